@@ -128,14 +128,9 @@ class Master(concurrent.futures.Executor):
     def _start_display(self) -> Display | NotebookBar | Lines:
         from pymw.dispatching import progress_display  # noqa: PLC0415  rich takes a while to import
 
-        def state() -> dict[str, int]:
-            """Return the counts, with the tasks that maps have not submitted yet."""
-            counts = self._dispatcher.state()
-            counts["submitted"] += sum(mapping.tasks_to_come() for mapping in list(self._maps))
-            return counts
-
         self._dispatcher.leave_stages_to_progress_bar()
-        return progress_display.start(state, self._dispatcher.shares)
+        dispatcher = self._dispatcher
+        return progress_display.start(dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come)
 
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:
         interface = self._interface
@@ -361,6 +356,7 @@ class Master(concurrent.futures.Executor):
             many = self.for_many_calls(shares_jobs=is_automatic)
             tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
+        self._dispatcher.sources.add(calls)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 

@@ -11,7 +11,7 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import database
+from pymw_server.embedded.records import database, functions
 from pymw_worker import log as log_file
 
 HOSTILE = "<script>alert(1)</script>\x1b[31m\u202eevil\x00'\""
@@ -76,6 +76,7 @@ def _end(db: sqlite3.Connection, number: int, when: float, failed: bool) -> None
     else:
         db.execute(_BACK, (State.OVER, Outcome.SUCCESS, Validity.VALID, Fault.NONE, when, 0, "", "", number))
         db.execute("UPDATE workunit SET canonical = ? WHERE id = ?", (number, number))
+        functions.note_work(db, number, 812.5, when - 900, when)
     db.execute("INSERT INTO finished (workunit) VALUES (?)", (number,))
 
 

@@ -62,9 +62,9 @@ def test_a_project_only_for_browsers_does_not_ask_to_install_boinc(invited: Proj
 
 
 def test_the_time_left_is_not_estimated_from_the_wait_for_the_first_results() -> None:
-    assert display.time_left(3000, 30, 0, 22) == ""
-    assert display.time_left(3000, 300, 0, 60) == ", about 9\N{NO-BREAK SPACE}minutes left"
-    assert display.time_left(3000, 30, 0, 3600) == ", about 4\N{NO-BREAK SPACE}days left"
+    assert display.time_left(3000, 30, 22) == ""
+    assert display.time_left(3000, 300, 60) == ", about 9\N{NO-BREAK SPACE}minutes left"
+    assert display.time_left(3000, 30, 3600) == ", about 4\N{NO-BREAK SPACE}days left"
 
 
 def test_small_credits_have_decimals() -> None:

@@ -8,14 +8,16 @@ from types import SimpleNamespace
 import pytest
 from pymw.boinc.protocol import rpc_format
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import Outcome, Validity
+from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, submission, waiting
+from pymw_server.embedded.records import database, functions, submission, waiting
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
-from pymw_server.embedded.web import timeline
+from pymw_server.embedded.web import display, timeline
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project
@@ -153,6 +155,22 @@ def test_the_timeline_shows_pauses_and_copies(site):
     site.wait(20)
     stopped, copy = (row.attempts[0].description for row in site.timeline())
     assert "stopped after" in stopped and copy.startswith("a copy of ")
+
+
+def test_the_time_left_on_the_web_page_leaves_out_pauses_and_unknown_totals(site):
+    def estimate():
+        (row,) = functions.summaries(site.db, 0)
+        return display.time_left(row.tasks, row.done, row.busy, row.is_open)
+
+    site.submit(*(f"wu{number}" for number in range(4)), batch="b", seconds=600)
+    client = site.join()
+    for pause in (0, 86_400):
+        site.now += pause + 600
+        client.returns(min(client.tasks), seconds=600)
+    assert estimate() == ", about 20\N{NO-BREAK SPACE}minutes left"
+    told = rpc_format.counts({"": FunctionCounts(submitted=4, finished=2, is_open=True)})
+    functions.note(site.db, "b", rpc_format.read_counts(Fields(told)["functions"]))
+    assert estimate() == ""
 
 
 def test_a_suspended_computer_gets_no_work_until_it_computes(site):

@@ -229,15 +229,16 @@ def test_ten_times_the_chunks_cost_ten_times_as_much():
 
 
 def test_progress_counts_the_tasks_that_a_map_has_not_submitted_yet(monkeypatch):
-    states = []
+    sources = []
     stopped = types.SimpleNamespace(stop=lambda: None)
-    monkeypatch.setattr(progress_display, "start", lambda state, delay: states.append(state) or stopped)
+    monkeypatch.setattr(progress_display, "start", lambda *given: sources.extend(given) or stopped)
     interface = Inline(room=1, hold=True)
     interface.width = 1
     with pymw.Master(interface, progress=True) as master:
         master.map(abs, range(1000))
         assert master.status()["submitted"] < 10
-        assert states[0]()["submitted"] == 1000
+        state, _, to_come = sources
+        assert state()["submitted"] + to_come() == 1000
         master.cancel()
 
 

@@ -39,6 +39,7 @@ from pymw.dispatching import account
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
+from pymw.dispatching.time_left import TaskSources
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
@@ -73,6 +74,7 @@ class Dispatcher(Owner):
     Attributes:
         counts: Its tasks by outcome.
         function_counts: The same for each function, by its name.
+        sources: The maps, which may submit more tasks.
         keeps_running: Whether a task counts as running as soon as the interface has it.
     """
 
@@ -88,6 +90,7 @@ class Dispatcher(Owner):
         """
         self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
         self.function_counts: defaultdict[str, FunctionCounts] = defaultdict(FunctionCounts)
+        self.sources = TaskSources()
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
@@ -367,6 +370,7 @@ class Dispatcher(Owner):
             for (function, how), number in ended.items():
                 self.counts[how] += number
                 self.function_counts[function].add(how, number)
+                self.function_counts[function].is_open = self.sources.tasks_to_come() != 0
                 self._open -= number
             if self._open == 0:
                 self._idle.notify_all()

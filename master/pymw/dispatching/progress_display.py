@@ -19,7 +19,6 @@ from rich.progress import (
     TaskProgressColumn,
     TextColumn,
     TimeElapsedColumn,
-    TimeRemainingColumn,
 )
 from rich.progress_bar import ProgressBar
 from rich.table import Table
@@ -27,6 +26,7 @@ from rich.text import Text
 
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
+from pymw.dispatching.time_left import TimeLeft
 from pymw.durations import duration
 from pymw.errors import PyMWError
 from pymw.terminal import in_a_line
@@ -40,6 +40,7 @@ _BAR_WIDTH = 30  # characters, of a step's bar
 
 State = Callable[[], dict[str, int]]
 Shares = Callable[[], Sequence[Share]]
+ToCome = Callable[[], int | None]  # the tasks that maps have not submitted yet; None if that is not known
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,14 +74,22 @@ class _Snapshot:
     """What a display shows.
 
     Attributes:
+        total: The number of all tasks; None while a map reads an iterable without a length.
         others: The numbers of running, failed and cancelled tasks that are not 0, in words.
         waits: Why tasks wait.
+        time_left: In words; empty if it is not known.
     """
 
     ended: int
-    total: int
+    total: int | None
     others: list[str]
     waits: list[Line]
+    time_left: str
+
+    @property
+    def count(self) -> str:
+        """The tasks that have ended, and of how many, in words."""
+        return str(self.ended) if self.total is None else f"{self.ended} of {self.total}"
 
 
 class _Bars(Progress):
@@ -97,7 +106,9 @@ class _Bars(Progress):
 class _Follower:
     """A thread that redraws the counts of a master, and why its tasks wait, until `stop`."""
 
-    def __init__(self, state: State, shares: Shares, period: float) -> None:
+    def __init__(self, state: State, shares: Shares, to_come: ToCome, period: float) -> None:
+        self._to_come = to_come
+        self._time_left = TimeLeft()
         self._state = state
         self._ask_shares = shares
         self._shares: Sequence[Share] = ()
@@ -132,7 +143,11 @@ class _Follower:
         numbers = {"running": running, "failed": state["failed"], "cancelled": state["cancelled"]}
         others = [f"{number} {name}" for name, number in numbers.items() if number]
         waits = [Line(in_a_line(share.line), share.reason.fraction) for share in shares if _is_news(share)]
-        return _Snapshot(ended, state["submitted"], others, waits[:_MOST_WAITS])
+        to_come = self._to_come()
+        total = None if to_come is None else state["submitted"] + to_come
+        seconds = self._time_left.seconds(state, to_come, shares)
+        time_left = "" if seconds is None else f"about {duration(round(seconds))} left"
+        return _Snapshot(ended, total, others, waits[:_MOST_WAITS], time_left)
 
 
 def _is_news(share: Share) -> bool:
@@ -143,7 +158,7 @@ def _is_news(share: Share) -> bool:
 class Display(_Follower):
     """A progress bar on stderr."""
 
-    def __init__(self, state: State, console: Console, shares: Shares = list) -> None:
+    def __init__(self, state: State, console: Console, shares: Shares = list, to_come: ToCome = int) -> None:
         self._bars = _Bars(
             TextColumn("tasks"),
             BarColumn(),
@@ -151,12 +166,12 @@ class Display(_Follower):
             MofNCompleteColumn(),
             TextColumn("{task.fields[more]}"),
             TimeElapsedColumn(),
-            TimeRemainingColumn(),
+            TextColumn("{task.fields[time_left]}"),
             console=console,
         )
-        self._bar = self._bars.add_task("tasks", total=None, more="")
+        self._bar = self._bars.add_task("tasks", total=None, more="", time_left="")
         self._bars.start()
-        super().__init__(state, shares, _PERIOD)
+        super().__init__(state, shares, to_come, _PERIOD)
 
     def stop(self) -> None:
         """Draw the last state, and leave it there."""
@@ -167,17 +182,22 @@ class Display(_Follower):
     def _draw(self) -> None:
         now = self._snapshot()
         self._bars.waits = now.waits
-        self._bars.update(self._bar, completed=now.ended, total=now.total or None, more=", ".join(now.others))
+        if now.total is None:
+            self._bars.tasks[0].total = None  # `update` cannot make it unknown again
+        words: dict[str, Any] = {"more": ", ".join(now.others), "time_left": now.time_left}
+        self._bars.update(self._bar, completed=now.ended, total=now.total or None, **words)
 
 
 class NotebookBar(_Follower):
     """A progress bar below a notebook's cell, drawn through IPython's `display`."""
 
-    def __init__(self, state: State, show: Callable[..., Any], shares: Shares = list) -> None:
+    def __init__(
+        self, state: State, show: Callable[..., Any], shares: Shares = list, to_come: ToCome = int
+    ) -> None:
         self._began = time.monotonic()
         self._last = {"text/plain": "tasks"}
         self._handle = show(self._last, raw=True, display_id=True)
-        super().__init__(state, shares, _NOTEBOOK_PERIOD)
+        super().__init__(state, shares, to_come, _NOTEBOOK_PERIOD)
 
     def stop(self) -> None:
         """Draw the last state, and leave it there."""
@@ -186,12 +206,10 @@ class NotebookBar(_Follower):
 
     def _draw(self) -> None:
         now, seconds = self._snapshot(), time.monotonic() - self._began
-        parts = [f"{now.ended} of {now.total} tasks", *now.others, duration(int(seconds))]
-        if 0 < now.ended < now.total:
-            seconds_left = seconds * (now.total - now.ended) / now.ended
-            parts.append(f"about {duration(round(seconds_left))} left")
-        words = ", ".join(parts)
-        lines = [f"{_html_bar(now.ended, now.total or 1)} {words}", *map(Line.for_notebook, now.waits)]
+        parts = [f"{now.count} tasks", *now.others, duration(int(seconds)), now.time_left]
+        words = ", ".join(filter(None, parts))
+        bar = "" if now.total is None else f"{_html_bar(now.ended, now.total or 1)} "
+        lines = [bar + words, *map(Line.for_notebook, now.waits)]
         plain = [words, *(line.text for line in now.waits)]
         shown = {"text/html": "<br>".join(lines), "text/plain": "\n".join(plain)}
         if shown != self._last:
@@ -202,13 +220,13 @@ class NotebookBar(_Follower):
 class Lines(_Follower):
     """A line of progress every few seconds, for logs and pipes. Short programs print none."""
 
-    def __init__(self, state: State, shares: Shares = list) -> None:
+    def __init__(self, state: State, shares: Shares = list, to_come: ToCome = int) -> None:
         self._last = ""
-        super().__init__(state, shares, _LINE_PERIOD)
+        super().__init__(state, shares, to_come, _LINE_PERIOD)
 
     def _draw(self) -> None:
         now = self._snapshot()
-        counts = ", ".join([f"tasks: {now.ended} of {now.total} have ended", *now.others])
+        counts = ", ".join([f"tasks: {now.count} have ended", *now.others])
         line = "; ".join([counts, *(wait.text for wait in now.waits)])
         if line != self._last:
             print(line, file=sys.stderr, flush=True)
@@ -225,9 +243,9 @@ def notebook_display(console: Console) -> Callable[..., Any] | None:
     return show
 
 
-def start(state: State, shares: Shares = list) -> Display | NotebookBar | Lines:
+def start(state: State, shares: Shares = list, to_come: ToCome = int) -> Display | NotebookBar | Lines:
     """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr."""
     console = Console(file=sys.stderr)
     if show := notebook_display(console):
-        return NotebookBar(state, show, shares)
-    return Display(state, console, shares) if console.is_terminal else Lines(state, shares)
+        return NotebookBar(state, show, shares, to_come)
+    return Display(state, console, shares, to_come) if console.is_terminal else Lines(state, shares, to_come)

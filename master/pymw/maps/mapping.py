@@ -171,11 +171,13 @@ class Map:
             for piece in pieces:
                 piece.cancel()
 
-    def tasks_to_come(self) -> int:
-        """Return about how many tasks will still be submitted; 0 if that is not known."""
+    def tasks_to_come(self) -> int | None:
+        """Return about how many tasks will still be submitted; None if that is not known."""
         if not self._is_open:
             return 0
-        left = self._source.left or 0
+        left = self._source.left
+        if left is None:
+            return None
         return -(-left // self._chunking.size(left, self._source.taken))
 
     def _is_to_finish(self) -> bool:

@@ -8,17 +8,17 @@ from __future__ import annotations
 import json
 import os
 import threading
-from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pymw.dispatching.time_left import TimeLeft
 from pymw.errors import PyMWError
 from pymw.system import files
 
 if TYPE_CHECKING:
-    from pymw.boinc.protocol.waiting_reasons import Share
+    from pymw.dispatching.dispatcher import Dispatcher
 
 _FILE = "account.json"
 _PERIOD = 3.0  # seconds
@@ -27,18 +27,23 @@ _END_TIMEOUT = 5.0  # seconds: the thread may be waiting for a project's answer
 
 @dataclass(frozen=True, slots=True)
 class LiveAccount:
-    """The number of running tasks, and a line for each reason why the others wait."""
+    """The number of running tasks, and a line for each reason why the others wait.
+
+    `seconds_left` is the program's estimate of its computing time; None if it has none.
+    """
 
     running: int
     waits: list[str]
+    seconds_left: int | None = None
 
 
 class Writer:
     """A thread that keeps the file up to date until `close`."""
 
-    def __init__(self, folder: Path, shares: Callable[[], Sequence[Share]]) -> None:
+    def __init__(self, folder: Path, dispatcher: Dispatcher) -> None:
         self._path = folder / _FILE
-        self._shares = shares
+        self._dispatcher = dispatcher
+        self._time_left = TimeLeft()
         self._process = os.getpid()
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._follow, name="pymw account", daemon=True)
@@ -66,9 +71,12 @@ class Writer:
                     written = account
 
     def _account(self) -> LiveAccount:
-        shares = self._shares()
+        shares = self._dispatcher.shares()
         running = sum(share.count for share in shares if share.reason.is_running)
-        return LiveAccount(running, [share.line for share in shares if not share.reason.is_running])
+        waits = [share.line for share in shares if not share.reason.is_running]
+        to_come = self._dispatcher.sources.tasks_to_come()
+        seconds = self._time_left.seconds(self._dispatcher.state(), to_come, shares)
+        return LiveAccount(running, waits, None if seconds is None else round(seconds))
 
 
 def read(folder: Path, pid: object) -> LiveAccount | None:
@@ -77,6 +85,7 @@ def read(folder: Path, pid: object) -> LiveAccount | None:
         content = json.loads((folder / _FILE).read_bytes())
         if content["pid"] != pid:  # a program that was killed has left it
             return None
-        return LiveAccount(int(content["running"]), [str(line) for line in content["waits"]])
-    except (OSError, ValueError, LookupError, TypeError):
+        waits, seconds = [str(line) for line in content["waits"]], content.get("seconds_left")
+        return LiveAccount(int(content["running"]), waits, None if seconds is None else int(seconds))
+    except (OSError, ValueError, LookupError, TypeError, OverflowError):
         return None

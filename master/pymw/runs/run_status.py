@@ -100,13 +100,13 @@ def status(folder: Path) -> dict[str, Any]:
     """Return a summary with owner, per_minute, per_minute_lately, seconds_left, functions, workers, failures.
 
     `per_minute` covers the time in which programs worked on the run, and is None if there are too few
-    results. `seconds_left` assumes the recent rate, and is None unless a program is working. Raises RunError.
+    results. `seconds_left` is the working program's estimate; None without one. Raises RunError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         connection.execute("BEGIN")  # a consistent snapshot
         facts = _summary(folder, connection)
         facts["owner"] = run_folder.owner(folder) if facts["in_use"] else {}
-        facts.update(_rates(facts, connection))
+        facts.update(_rates(folder, facts, connection))
         facts["functions"] = [_part("function", row) for row in connection.execute(_FUNCTIONS)]
         facts["workers"] = [_part("worker", row) for row in connection.execute(_WORKERS)]
         facts["failures"] = [
@@ -116,7 +116,7 @@ def status(folder: Path) -> dict[str, Any]:
     return facts
 
 
-def _rates(facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, Any]:
+def _rates(folder: Path, facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, Any]:
     now = time.time()
     since = max(now - LATELY, facts["owner"].get("since", 0.0))
     lately, _ = connection.execute(_RATES, (since,)).fetchone()
@@ -124,11 +124,11 @@ def _rates(facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, A
     last = facts["last_change"] or now
     per_minute = 60.0 * (all_time - 1) / (last - first) if all_time > 1 and last > first else None
     recent = 60.0 * lately / max(now - since, 1.0) if facts["in_use"] else None
-    left = facts["running"] + facts["waiting"]
+    live = live_account.read(folder, facts["owner"].get("pid")) if facts["in_use"] else None
     return {
         "per_minute": per_minute,
         "per_minute_lately": recent,
-        "seconds_left": 60.0 * left / recent if recent else None,
+        "seconds_left": live and live.seconds_left,
     }
 
 

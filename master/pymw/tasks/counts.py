@@ -8,12 +8,16 @@ from dataclasses import dataclass
 
 @dataclass(slots=True)
 class FunctionCounts:
-    """The numbers of one function's tasks. A task that raised an exception has failed."""
+    """The numbers of one function's tasks. A task that raised an exception has failed.
+
+    `is_open` says whether a map has more calls than it has submitted, so that `submitted` is not the total.
+    """
 
     submitted: int = 0
     finished: int = 0
     failed: int = 0
     cancelled: int = 0
+    is_open: bool = False
 
     def add(self, outcome: str, number: int) -> None:
         """Count tasks that are "finished", "failed" or "cancelled"."""

@@ -109,7 +109,7 @@ def counts(functions: Mapping[str, FunctionCounts]) -> str:
     """Write a program's numbers of tasks, by function."""
     parts = []
     for name, numbers in functions.items():
-        fields = [element(field, number) for field, number in asdict(numbers).items()]
+        fields = [element(field, int(number)) for field, number in asdict(numbers).items()]
         parts.append(block("counts", function_element(name), *fields))
     return block("functions", *parts)
 
@@ -120,7 +120,8 @@ def read_counts(text: str) -> dict[str, FunctionCounts]:
     for _, content in elements(text):
         fields = Fields(content)
         numbers = {field: fields.integer(field, high=2**53) for field in asdict(FunctionCounts())}
-        functions[read_function(fields)] = FunctionCounts(**numbers)
+        is_open = bool(numbers.pop("is_open"))
+        functions[read_function(fields)] = FunctionCounts(**numbers, is_open=is_open)
     return functions
 
 

@@ -28,8 +28,20 @@ WHERE id IN (SELECT workunit FROM result INDEXED BY result_active WHERE {IS_RUNN
     AND canonical IS NULL AND error_mask = 0
 GROUP BY 1, 2"""
 _FUNCTIONS = """
-SELECT program, function, batch, coalesce(reported, tasks) AS tasks, done, failed, created, ended
-FROM function_tally"""
+SELECT program, function, batch, coalesce(reported, tasks) AS tasks, done, failed, created, ended,
+    coalesce(busy, 0) AS busy, coalesce(is_open, 0) AS is_open
+FROM function_tally LEFT JOIN function_time USING (program, function)"""
+_NOTE_OPEN = """
+INSERT INTO function_time (program, function, is_open)
+SELECT program, function, ? FROM function_tally WHERE program = ? AND function = ?
+ON CONFLICT (program, function) DO UPDATE SET is_open = excluded.is_open"""
+# The time since the previous result counts, as far as this result's task was under way in it.
+_NOTE_BUSY = f"""
+INSERT INTO function_time (program, function, busy, busy_until)
+SELECT {program_of("workunit")}, function, :seconds, :now FROM workunit WHERE id = :workunit
+ON CONFLICT (program, function) DO UPDATE SET
+    busy = busy + max(0, min(:seconds, :now - busy_until)), busy_until = :now"""
+_TRANSFERS = 30.0  # seconds that a task may take besides its run time; anything more is a pause
 _NOTE = "UPDATE function_tally SET reported = ?, done = ?, failed = ? WHERE program = ? AND function = ?"
 
 
@@ -42,6 +54,8 @@ class FunctionSummary:
         function: "" for jobs that don't name theirs.
         batch: The batch of its first job.
         created, ended: The unix times of its first job's submission, and of the latest end of a job.
+        busy: The seconds in which computers have worked on it.
+        is_open: Whether its program has more calls than it has told.
     """
 
     program: str
@@ -53,6 +67,8 @@ class FunctionSummary:
     failed: int
     created: float
     ended: float
+    busy: float = 0.0
+    is_open: bool = False
 
     @property
     def tasks(self) -> int:
@@ -65,6 +81,13 @@ def note(db: sqlite3.Connection, program: str, functions: Mapping[str, FunctionC
     for name, counts in functions.items():
         tasks = counts.submitted - counts.cancelled
         db.execute(_NOTE, (tasks, counts.finished, counts.failed, program, name))
+        db.execute(_NOTE_OPEN, (counts.is_open, program, name))
+
+
+def note_work(db: sqlite3.Connection, workunit: int, elapsed: float, sent: float, now: float) -> None:
+    """Record that a result of a workunit, sent at this unix time, has come back after running this long."""
+    seconds = max(0.0, min(elapsed + _TRANSFERS, now - sent))
+    db.execute(_NOTE_BUSY, {"workunit": workunit, "seconds": seconds, "now": now})
 
 
 def summaries(db: sqlite3.Connection, since: float) -> list[FunctionSummary]:
@@ -90,6 +113,8 @@ def summaries(db: sqlite3.Connection, since: float) -> list[FunctionSummary]:
             failed=row["failed"],
             created=row["created"],
             ended=row["ended"],
+            busy=row["busy"],
+            is_open=bool(row["is_open"]),
         )
         functions.append(summary)
     return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))

@@ -345,6 +345,20 @@ CREATE TRIGGER pace_gone AFTER DELETE ON function_tally BEGIN
     DELETE FROM pace WHERE program = OLD.program AND function = OLD.function;
 END;
 """
+# For estimates of the time left: the seconds in which computers worked on a function, the end of the last
+# result that was counted in them, and whether the program has more calls than it has told. The pauses of
+# work from before this addition are not known.
+_TIME_LEFT = """
+CREATE TABLE function_time (
+    program TEXT NOT NULL, function TEXT NOT NULL, busy REAL NOT NULL DEFAULT 0,
+    busy_until REAL NOT NULL DEFAULT 0, is_open INTEGER NOT NULL DEFAULT 0, PRIMARY KEY (program, function)
+) WITHOUT ROWID;
+INSERT INTO function_time (program, function, busy, busy_until)
+SELECT program, function, ended - created, ended FROM function_tally WHERE ended > created;
+CREATE TRIGGER function_time_gone AFTER DELETE ON function_tally BEGIN
+    DELETE FROM function_time WHERE program = OLD.program AND function = OLD.function;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -400,6 +414,7 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     # The name of the client's task whose worker has asked for the result; "" if the client has.
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
     "pace": _FORECASTS,
+    "function_time": _TIME_LEFT,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

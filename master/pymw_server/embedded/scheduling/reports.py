@@ -23,7 +23,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
-from pymw_server.embedded.records import damaged_inputs, hosts, messages, sandboxes
+from pymw_server.embedded.records import damaged_inputs, functions, hosts, messages, sandboxes
 from pymw_server.embedded.scheduling import learning, paces, volunteer_disk
 from pymw_server.embedded.scheduling.forecast import benchmark
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
@@ -206,6 +206,7 @@ def _learn(
     memory = max(digest.memory for digest in arrived)
     seconds = min(report.elapsed, now - row["sent"])
     learning.note(db, workunit, host, seconds, memory, arrived[0].nbytes, now)
+    functions.note_work(db, row["workunit"], seconds, row["sent"], now)
     if not arrived[0].problem:  # a task that raises often ends early
         fpops = db.execute("SELECT fpops FROM host WHERE id = ?", (host,)).fetchone()["fpops"]
         paces.note(db, row["workunit"], host, seconds, row["calls"], benchmark(fpops, bool(workunit.gpu)))

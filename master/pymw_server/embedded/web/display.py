@@ -111,17 +111,18 @@ def mask(number: int, errors: int) -> str:
     return ", ".join(words) or "unknown"
 
 
-def time_left(tasks: int, ended: int, began: float, last: float) -> str:
+def time_left(tasks: int, ended: int, busy: float, is_open: bool = False) -> str:
     """Estimate the remaining time of a batch from its speed so far; "" if that is not known yet.
 
     Args:
         tasks, ended: How many tasks it has, and how many of them have ended.
-        began, last: When it was submitted, and when its latest task ended.
+        busy: The seconds in which computers have worked on it, which leaves out pauses.
+        is_open: Whether its program has more tasks than these.
     """
-    # At first, the time is mostly the wait for computers and their downloads.
-    if not 0 < ended < tasks or last <= began or (ended < tasks / 10 and last - began < 600):
+    # At first, the time is mostly the computers' downloads.
+    if is_open or not 0 < ended < tasks or not busy or (ended < tasks / 10 and busy < 600):
         return ""
-    return f", about {span((tasks - ended) * (last - began) / ended)} left"
+    return f", about {span((tasks - ended) * busy / ended)} left"
 
 
 def exit_status(number: int | None) -> str:

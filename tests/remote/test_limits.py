@@ -7,6 +7,7 @@ import json
 import random
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 import httpx
 import pymw
@@ -104,3 +105,22 @@ def test_a_task_that_is_too_large_fails_alone(site):
         for future in futures[1::2]:
             with pytest.raises(LimitExceeded, match="raise upload_max_filesize"):
                 future.result(SOON)
+
+
+def size_of(name):
+    return Path(name).stat().st_size
+
+
+def test_a_map_with_large_arguments_passes_the_factory_limits(site):
+    arguments = [random.Random(number).randbytes(100_000) for number in range(300)]
+    with as_stock_server(site, Limits()) as url, pymw.Master("boinc", project=url) as master:
+        assert list(master.map(len, arguments)) == [100_000] * 300
+
+
+def test_a_map_with_many_files_passes_the_factory_limits(site, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    sizes = {f"{number}.bin": 900_000 if number % 30 == 0 else 60_000 + number for number in range(300)}
+    for name, size in sizes.items():
+        Path(name).write_bytes(random.Random(name).randbytes(size))
+    with as_stock_server(site, Limits()) as url, pymw.Master("boinc", project=url, files=True) as master:
+        assert list(master.map(size_of, list(sizes))) == list(sizes.values())

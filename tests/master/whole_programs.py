@@ -1,7 +1,8 @@
 """Writes programs by chance that compare the values of their tasks with those of direct calls.
 
 A case has a value, a place where it lives, a way in which the function reaches it, a way to submit the call,
-and changes before and after submissions. `python whole_programs.py FOLDER SEED CASES` writes one program.
+and changes before and after submissions. Some tasks also change the value and a setting, which the next call
+must not see. `python whole_programs.py FOLDER SEED CASES` writes one program.
 """
 
 from __future__ import annotations
@@ -55,7 +56,8 @@ SUBMISSIONS = {
     "submit": "master.submit(task{i}, *args).result",
     "partial": "master.submit(functools.partial(task{i}, *args)).result",
     "map": "master.map(lambda _, *a: task{i}(*a), [0], *zip(args)).__next__",
-    "chunks": "master.map(lambda _, *a: task{i}(*a), [0, 1], *zip(args, args), chunksize=2).__next__",
+    "chunks": "master.map(lambda _, *a: task{i}(*a), [0, 1], *zip(args, args), chunksize=2)"
+    "; result = functools.partial(last, result)",
 }
 # A statement that makes a setting of {n}, and an expression that shows it.
 SETTINGS = [
@@ -93,6 +95,7 @@ def with_mark(f):
     MARK += 5
     try: return f()
     finally: MARK -= 5
+def last(values): return list(values)[-1]
 def same(one, other): return one is other or type(one) is int
 def compare(case, wanted, result):
     try: found = result()
@@ -143,7 +146,14 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
         lines.append(f"def read{i}(): return {words['read']}")
         lines.append(f"def imported{i}():\n    import {module} as m\n    return m.read{i}()")
     lines.append(f"class Reader{i}:\n    def read(self): return {words['read']}")
-    lines.append(f"def task{i}({parameters}): return {result}, {shown}")
+    lines.append(f"def plain{i}({parameters}): return {result}, {shown}")
+    lines.append(f"def task{i}({parameters}):\n    value = plain{i}({parameters})")
+    # An imported module keeps what tasks change.
+    if is_main and chance.random() < 0.7:
+        lines += [f"    global V{i}"] if place == "global" else []
+        spoiling = [assign.format(i=i, x=make.format(n=7)), *([change.format(v=name, n=7)] if change else [])]
+        lines += f"    {chance.choice(spoiling)}", f"    {'' if 'argv' in setting else setting.format(n=7)}"
+    lines.append("    return value")
 
     def changes() -> list[str]:
         n = chance.randint(1, 3)
@@ -153,8 +163,8 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
 
     for step in range(3):
         case = f"case {i}, step {step}: {kind}, {place}, {way}, {submission}"
-        lines += changes() if step or setting or chance.random() < 0.5 else []
-        lines += f"args = [{arguments}]", f"wanted = task{i}(*args)"
+        lines += changes() if (setting and not step) or chance.random() < 0.6 else []
+        lines += f"args = [{arguments}]", f"wanted = plain{i}(*args)"
         lines.append(f"result = {SUBMISSIONS[submission].format(i=i)}")
         lines += changes() if chance.random() < 0.3 else []
         lines.append(f"compare({case!r}, wanted, result)")

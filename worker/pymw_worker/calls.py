@@ -50,6 +50,16 @@ class Calls(object):
             and its number leads to the exception's type, its message, and its pickle in base64 or None.
             Outside of a slot, where no results are compared, the tracebacks and the seconds per call follow.
         """
+        task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
+        if task_changes is None:
+            return self._call_all(calls, seconds, stops)
+        task_changes.begin_series()
+        try:
+            return self._call_all(calls, seconds, stops)
+        finally:
+            task_changes.end_series()
+
+    def _call_all(self, calls, seconds, stops):
         function, getpid, process = self.function, os.getpid, os.getpid()
         ended = _Ended(calls, seconds)
         returned = ended.values

@@ -36,6 +36,12 @@ UNDONE = [
     ("A = [0]; B = {'a': A}", "A[0] += 1; return B['a'][0]"),
     ("last = None", "global last; old, last = last, 1; return old"),
     ("best = None", "global best\n if best is None or best < 1: best = 1; return 'new'\n return 'old'"),
+    ("", "globals()[f'a{_}'] = 1; return len(globals())"),
+    ("class K: pass", "size = len(dir(K)); K.last = _; return size"),
+    ("def f(): pass", "size = len(dir(f)); setattr(f, f'a{_}', 1); return size"),
+    ("n = 0", "global n, scratch; n += 1; scratch = _; return n"),
+    ("", "old = os.environ.get('STEP'); os.environ['STEP'] = '1'; return old"),
+    ("", "old = os.getcwd(); os.chdir('..'); return old"),
     ("LOCK = threading.Lock(); n = 0", "global n\n with LOCK: n += 1\n return n"),
     ("", "decimal.getcontext().prec -= 1; return decimal.getcontext().prec"),
     ("", "numpy.set_printoptions(precision=(n := numpy.get_printoptions()['precision'] - 1)); return n"),
@@ -55,12 +61,24 @@ KEPT = [
     ("def f(): pass", "if not hasattr(f, 'model'): f.model = os.urandom(8)\n return f.model"),
     ("def f(memo={}): return memo.setdefault(1, os.urandom(8))", "return f()"),
     ("class K:\n @functools.cached_property\n def p(self): return os.urandom(8)\nX = K()", "return X.p"),
+    ("", "global M\n if 'M' not in globals(): M = os.urandom(8)\n return M"),
+    ("", "global M\n try: return M\n except NameError: M = os.urandom(8)\n return M"),
     ("@functools.cache\ndef load(): return os.urandom(8)", "return load()"),
 ]
 # What stays beside a cache, and the variable that the warning names.
 LOUD = [
     ("M = None; n = 0", "global M, n\n if M is None: M = 1\n n += 1; return n", "n"),
     ("COUNTS = {}", "COUNTS[1] = COUNTS.get(1, 0) + 1; return COUNTS[1]", "COUNTS"),
+    ("", "global n\n try: n += 1\n except NameError: n = 1\n return n", "n"),
+    ("def f(): pass", "f.calls = getattr(f, 'calls', 0) + 1; return f.calls", "calls"),
+    ("class K: pass", "if not hasattr(K, 'log'): K.log = []\n K.log.append(1); return len(K.log)", "log"),
+]
+# Large variables that only a late call changes, and an expression that reads them.
+LARGE = [
+    ("BIG = list(range(100_000))", "BIG[5] = -1", "BIG[5]"),
+    ("BIG = dict.fromkeys(range(50_000), 0)", "BIG[-1] = 0", "len(BIG)"),
+    ("BIG = {'a': numpy.ones(300_000), 'b': list(range(9000))}", "BIG['a'][-1] = 2", "BIG['a'][-1]"),
+    ("BIG = numpy.ones(300_000)", "BIG[0] = 2", "BIG[0]"),
 ]
 SEEN = {}
 total = 0
@@ -120,8 +138,21 @@ def check_loud(cases, is_imported, is_warned):
         values, messages = calls_of(function_for(definitions, body, is_imported), range(3))
         assert len(set(values)) > 1, (body, values)
         assert [f".{name}, which an earlier task" in text for text in messages] == [True] * is_warned, (
-            messages
+            body,
+            messages,
         )
+
+
+def check_large(is_imported):
+    for definitions, change, read in LARGE:
+        source = definitions, f"old = float({read})\n if _ == 5: {change}\n return old", is_imported
+        function = function_for(*source)
+        assert calls_of(function, range(3)) == ([function(0)] * 3, []), change
+        values, messages = calls_of(function, range(8))
+        assert len(set(values)) == 1 or ".BIG, which an earlier task" in messages[0], (change, values)
+        if not is_imported:  # a task of one call is always compared
+            function = function_for(*source)
+            assert {master.submit(function, n).result() for n in range(8)} == {function(0)}, change
 
 
 pool = sys.argv[1]
@@ -147,6 +178,11 @@ def raise_on_singularity(_):
 
 
 if pool == "multicore":
+    check_large(is_imported=False)
+    check_large(is_imported=True)
+    writer = function_for("def read(_): return last", "global last; last = _", is_imported=True)
+    assert calls_of(writer, range(2)) == ([None] * 2, [])
+    assert ".last, which an earlier" in calls_of(sys.modules[writer.__module__].read, [0])[1][0]
     assert calls_of(raise_on_singularity, range(3)) == (["ignore"] * 3, [])
 lazy = "global M\n if M is None: M = 1; decimal.getcontext().prec = 5\n return decimal.getcontext().prec"
 assert pool == "joblib" or calls_of(function_for("M = None", lazy, False), range(3)) == ([5] * 3, [])

@@ -35,6 +35,8 @@ _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _SEQUENCES = (list, set, collections.deque)
 _LARGE_ARRAY = 1 << 20  # bytes
+# The last byte of an entry of pagemap has the bits 0x80 (in memory), 0x40 (in swap) and 0x20 (of a file).
+_FLAGS_OF_FILE_PAGES = [flags for flags in range(256) if flags & 0x20 or not flags & 0xC0]
 
 
 def kind_of_assignment(name, old_value, caches):
@@ -247,7 +249,36 @@ class _Checksum(object):
             return None
         elements = sys.modules["numpy"].asarray(array).ravel("K")
         self.size += elements.nbytes // 64
+        if elements.nbytes >= _LARGE_ARRAY and _is_as_in_file(elements):
+            return None, getattr(array, "_mask", None)
         return binascii.crc32(elements.view("u1")), getattr(array, "_mask", None)
+
+
+def _is_as_in_file(elements):
+    """Return whether Linux says that a flat array maps a file, and has no page that a write has copied.
+
+    See Documentation/admin-guide/mm/pagemap.rst. Unlike a checksum, this does not read the array.
+    """
+    mmap = sys.modules.get("mmap")
+    owner = elements
+    while getattr(owner, "base", None) is not None:
+        owner = owner.base
+    if mmap is None or not isinstance(getattr(owner, "obj", owner), mmap.mmap) or sys.byteorder != "little":
+        return False
+    address = elements.__array_interface__["data"][0]
+    first_page = address // mmap.PAGESIZE
+    page_count = (address + elements.nbytes - 1) // mmap.PAGESIZE - first_page + 1
+    try:
+        pagemap = open("/proc/self/pagemap", "rb", 0)
+        try:
+            pagemap.seek(first_page * 8)
+            entries = pagemap.read(page_count * 8)
+        finally:
+            pagemap.close()
+    except EnvironmentError:
+        return False
+    private_flags = entries[7::8].translate(None, bytearray(_FLAGS_OF_FILE_PAGES))  # novm
+    return len(entries) == page_count * 8 and not private_flags
 
 
 class _Pickler(pickle.Pickler):

@@ -225,11 +225,28 @@ class State(object):
         if self.changes is not None:
             self.changes.note_assignment(variables)
 
+    def group_to_delete(self, variable):
+        """Return a group for a variable that the program does not have."""
+        return _Group((variable,), pickle.dumps([Deleted]), False, False)
+
+    def disown(self, group):
+        """Let `trim` remove a group's attributes from their classes, unless a state sends them."""
+        for module_name, path, name in group.variables:
+            owner = len(path) == 1 and self.named.get((module_name, path[0]))
+            if isinstance(owner, type):
+                _class_names.setdefault(owner, set()).add(name)
+
+    def namespace_of(self, module_name, path):
+        """Return the dictionary of a module, class or function. Raises LookupError."""
+        if path:
+            return vars(self._find_owner(module_name, path))
+        return self.homes.get(module_name) or vars(sys.modules[module_name])
+
     def reader_of(self, variable):
         """Return a function such as `dict.get`, and the name by which it reads a variable."""
         module_name, path, name = variable
         if not path:
-            return (self.homes.get(module_name) or vars(sys.modules[module_name])).get, name
+            return self.namespace_of(module_name, path).get, name
         owner = self._find_owner(module_name, path)
         if isinstance(owner, type):
             owner = vars(owner)
@@ -275,6 +292,8 @@ class State(object):
         checks_of_call = ()
         try:
             function = self._prepare_call()
+            if changes is not None:
+                changes.note_process()
             checks_of_call = self.checks.before_call()
             return function(*args, **kwargs)
         finally:

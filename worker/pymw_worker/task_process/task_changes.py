@@ -14,6 +14,11 @@ next call. Some changes stay instead, as the manual promises:
 * all changes, once a call has filled a cache. Undoing only the others would break code that assigns several
   variables when it loads a model.
 
+A global or attribute that a call defines is a variable too, whose value in the program is ABSENT.
+
+Comparing large contents after each of many short calls would take most of the time. So the calls of one task
+may go unchecked, but the task ends with a comparison. If that finds a change, calls may have read it.
+
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
 master chooses what to watch (pymw/programs/graph/changed_by_tasks.py).
 
@@ -21,7 +26,9 @@ The master sends this file to workers that have another VERSION of it, or none. 
 workers have.
 """
 
+import os
 import time
+import types
 
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
@@ -32,28 +39,40 @@ _SMALL = 300  # elements of contents that are compared after every call
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
 
 _in_modules = {}  # the _WatchedGroup of each variable of an imported module; all functions share these
+_defined_in_modules = {}  # those of them that calls have defined
+_series = []  # has an entry for each running task that makes several calls
+_unsure = set()  # the TaskChanges that have left calls of such a task unchecked
 
 
 class Plan(object):
     """What the master has decided for one function. Stored bundles have these arguments, in this order.
 
     Args:
-        groups: For each group to watch: its number in the State, its variables to watch, and whether it maps
-            large arrays.
+        groups: For each group to watch: its number in the State, its variables to watch, and whether its
+            large arrays are compared.
         reloaded: The numbers of the groups that are loaded for each call, which is quicker than comparing.
         caches: The names of the variables and attributes that the task's code uses as caches.
         restores: Whether changes of the variables that are sent by value are undone.
         reported: The variables of which the master warns if they were overwritten.
-        assigns: Whether the task's code assigns any global or attribute.
+        owners: For each module, class and function in which a call may define names: its module's name, its
+            path, and whether the master warns of these names.
+        read_names: The names whose earlier values a call may read.
+        may_change: Whether the task's code shows any sign of changing an object.
+        restores_process: Whether the environment variables and the current directory are restored.
     """
 
-    def __init__(self, groups, reloaded, caches, restores, reported, assigns):
+    def __init__(
+        self, groups, reloaded, caches, restores, reported, owners, read_names, may_change, restores_process
+    ):
         self.groups = groups
         self.reloaded = reloaded
         self.caches = frozenset(caches)
         self.restores = restores
         self.reported = frozenset(reported)
-        self.assigns = assigns
+        self.owners = owners
+        self.read_names = frozenset(read_names)
+        self.may_change = may_change
+        self.restores_process = restores_process
 
 
 class _WatchedGroup(object):
@@ -66,20 +85,20 @@ class _WatchedGroup(object):
         overwritten: The variables that a call has overwritten, and that stay so.
         has_kept_changes: Whether any change of a call has stayed.
         is_due: Whether the contents are compared after the next call, however long that takes.
-        is_unsure: Whether a call has gone unchecked since they were last compared.
+        unchecked_calls: How many calls have ended since they were last compared.
     """
 
-    def __init__(self, group, variables, is_imported, is_mapped):
+    def __init__(self, group, variables, is_imported, reads_large_arrays):
         self.group = group
         self.variables = variables
         self.is_imported = is_imported
-        self.is_mapped = is_mapped
+        self.reads_large_arrays = reads_large_arrays
         self.bindings = []
         self.contents = None
         self.overwritten = set()
         self.has_kept_changes = False
         self.is_due = True
-        self.is_unsure = False
+        self.unchecked_calls = 0
 
     def note(self, state, own_modules):
         """Note the values, and their contents unless these are known."""
@@ -89,8 +108,8 @@ class _WatchedGroup(object):
         values = [value for _, _, value in self.bindings]
         if self.contents is None or list(map(id, values)) != old_ids:
             names = map(state.name_in_code, self.variables)
-            self.contents = Contents(zip(names, values), own_modules, not self.is_mapped)
-            self.is_unsure = False
+            self.contents = Contents(zip(names, values), own_modules, self.reads_large_arrays)
+            self.unchecked_calls = 0
 
     def forget(self):
         """Take note that the variables have got the program's values."""
@@ -116,20 +135,24 @@ class TaskChanges(object):
         self._is_noted = False  # whether the following lists are up to date
         self._bindings = []
         self._mutable = []
-        self._namespaces = []  # of modules, classes and functions, to which a task may add names
-        self._lengths = []
-        self._name_count = 0
+        self._owners = []  # those of the plan that this process has
+        self._namespaces = []  # their dictionaries
+        self._lengths = []  # of these, before the call
         self._running = []  # has an entry for each call in progress: some executors use threads
+        self._process = None  # its directory and environment variables before the call
         self._began = time.time()
         self._seconds = 0.0
 
-    def _watched_group(self, number, variables, is_mapped):
+    def _watched_group(self, number, variables, reads_large_arrays):
         is_imported = any([variable[0] in self._state.imported_names for variable in variables])
-        watched = _WatchedGroup(self._state.groups[number], variables, is_imported, is_mapped)
+        watched = _WatchedGroup(self._state.groups[number], variables, is_imported, reads_large_arrays)
         if not is_imported:
             return watched
         known = _in_modules.get(variables[0])
         if known is not None and known.variables == variables:
+            if reads_large_arrays and not known.reads_large_arrays:
+                known.reads_large_arrays = True
+                known.contents = None
             return known
         for variable in variables:
             if variable in _in_modules:  # another function has it in another group
@@ -156,14 +179,44 @@ class TaskChanges(object):
         self._running.append(None)
         if len(self._running) > 1:  # the other call needs its changes
             self._restores = False
-        elif self._stale or not self._is_noted:
+            return
+        if self._stale or not self._is_noted:
             self._guarded(self._prepare)
+        if self._namespaces:  # the call's arguments may have defined names
+            self._lengths = list(map(len, self._namespaces))
+
+    def note_process(self):
+        """Note what a call can change in the process, now that the program's settings are made."""
+        if self._plan.restores_process and self._restores:
+            try:
+                self._process = os.getcwd(), dict(os.environ)
+            except OSError:  # the directory has been removed
+                pass
+
+    def _restore_process(self):
+        (folder, variables), self._process = self._process, None
+        for name in set(os.environ).difference(variables):
+            del os.environ[name]
+        os.environ.update([pair for pair in variables.items() if os.environ.get(pair[0]) != pair[1]])
+        try:
+            has_moved = os.getcwd() != folder
+        except OSError:  # it was in a temporary directory
+            has_moved = True
+        if has_moved:
+            os.chdir(folder)
 
     def after_call(self):
         """Find out what the call has changed."""
         if len(self._running) == 1:
             self._guarded(self._compare)
+            if self._process is not None and self._restores:
+                self._guarded(self._restore_process)
         self._running.pop()
+
+    def after_series(self):
+        """Compare what the last calls of a task have left unchecked."""
+        if not self._running:
+            self._guarded(self._compare_unchecked)
 
     def _guarded(self, step):
         """Take a step. It must not fail the task, and doubt counts as a change."""
@@ -176,6 +229,7 @@ class TaskChanges(object):
         while self._stale:
             self._state.load(self._stale.pop())
         began = time.time()
+        self._find_namespaces()
         noted = []
         for watched in self._watched:
             try:
@@ -186,24 +240,69 @@ class TaskChanges(object):
             self._report(watched.overwritten)
         self._bindings = [binding for watched in noted for binding in watched.bindings]
         self._mutable = [watched for watched in noted if watched.contents.size]
-        if self._plan.assigns and self._restores:
-            self._namespaces = list(self._state.homes.values()) + list(map(vars, self._state.named.values()))
-            self._lengths = list(map(len, self._namespaces))
-            self._name_count = self._count_names()
         self._is_noted = True
         self._seconds += time.time() - began
 
+    def _find_namespaces(self):
+        """Find where calls may define names, and watch those that other functions have defined."""
+        self._owners, self._namespaces = [], []
+        for module_name, path, is_reported in self._plan.owners:
+            try:
+                self._namespaces.append(self._state.namespace_of(module_name, path))
+            except LookupError:  # this computer cannot import the module
+                continue
+            self._owners.append((module_name, path, is_reported))
+            for variable, watched in _defined_in_modules.items():
+                if variable[:2] == (module_name, path) and variable not in self._by_variable:
+                    self._watch_definition(watched, is_reported)
+
+    def _watch_definition(self, watched, is_reported):
+        (variable,) = watched.variables
+        self._watched.append(watched)
+        self._by_variable[variable] = watched
+        if is_reported and variable[2] in self._plan.read_names:
+            self._unreported.add(variable)
+
+    def _watch_new_names(self):
+        """Watch the names that the call has defined. A dictionary has them at its end."""
+        for owner, namespace, length in zip(self._owners, self._namespaces, self._lengths):
+            module_name, path, is_reported = owner
+            for name in list(namespace)[length:] if len(namespace) > length else ():
+                variable = module_name, path, name
+                is_of_python = name[:2] == "__" or type(namespace[name]) is types.ModuleType
+                if is_of_python or variable in self._by_variable:
+                    continue
+                is_imported = module_name in self._state.imported_names
+                watched = _WatchedGroup(self._state.group_to_delete(variable), (variable,), is_imported, True)
+                watched.bindings = [(namespace.get, name, ABSENT)]
+                self._bindings.extend(watched.bindings)
+                self._watch_definition(watched, is_reported)
+                if is_imported:
+                    _in_modules[variable] = _defined_in_modules[variable] = watched
+
     def _compare(self):
         changes = {}  # by _WatchedGroup: pairs of a variable and a kind of change
+        if self._namespaces and list(map(len, self._namespaces)) != self._lengths:
+            self._watch_new_names()
         for read, name, value in self._bindings:
             if read(name, ABSENT) is not value:
                 self._add_assignments(changes)
                 break
         for watched in self._mutable:
-            for kind in self._changes_of_contents(watched):
-                changes.setdefault(watched, []).extend([(variable, kind) for variable in watched.variables])
-        has_new_names = self._namespaces and list(map(len, self._namespaces)) != self._lengths
-        if changes or has_new_names or self._reloaded:
+            watched.unchecked_calls += 1
+            if not self._may_postpone(watched):
+                self._add_changed_contents(watched, changes)
+            elif self._plan.may_change:
+                _unsure.add(self)
+        if changes or self._reloaded:
+            self._decide(changes)
+
+    def _compare_unchecked(self):
+        changes = {}
+        for watched in self._mutable:
+            if watched.unchecked_calls and watched.contents is not None:
+                self._add_changed_contents(watched, changes)
+        if changes:
             self._decide(changes)
 
     def _add_assignments(self, changes):
@@ -213,28 +312,31 @@ class TaskChanges(object):
                     kind = kind_of_assignment(self._state.name_in_code(variable), value, self._plan.caches)
                     changes.setdefault(watched, []).append((variable, kind))
 
-    def _changes_of_contents(self, watched):
-        """Compare the contents; large ones only while that takes little of the time, or calls change them."""
-        if watched.contents.size <= _SMALL:
-            return watched.contents.changes(self._plan.caches)
+    def _may_postpone(self, watched):
+        """Return whether large contents wait for a later comparison, because these have taken their time."""
+        if watched.contents.size <= _SMALL or watched.is_due or (self._plan.may_change and not _series):
+            return False
+        return self._seconds > _SHARE_OF_TIME * (time.time() - self._began)
+
+    def _add_changed_contents(self, watched, changes):
         began = time.time()
-        if not watched.is_due and self._seconds > _SHARE_OF_TIME * (began - self._began):
-            watched.is_unsure = True
-            return ()
         kinds = watched.contents.changes(self._plan.caches)
-        if watched.is_unsure and OVERWRITTEN in kinds:  # calls may have read the change meanwhile
-            self._report(watched.variables)
-        watched.is_due = watched.is_unsure = False
-        self._seconds += time.time() - began
-        return kinds
+        for kind in kinds:
+            changes.setdefault(watched, []).extend([(variable, kind) for variable in watched.variables])
+            if kind != FILLED and watched.unchecked_calls > 1:  # calls may have read the change meanwhile
+                self._report(watched.variables)
+        watched.is_due = False
+        watched.unchecked_calls = 0
+        if watched.contents.size > _SMALL:
+            self._seconds += time.time() - began
 
     def _decide(self, changes):
         """Let each change stay, or be undone before the next call."""
         filled = [watched for watched in changes if FILLED in [kind for _, kind in changes[watched]]]
         has_own_cache = self._has_cached_values() or [each for each in filled if not each.is_imported]
-        if has_own_cache or (self._namespaces and self._count_names() > self._name_count):
+        if has_own_cache:
             self._restores = False
-            self._namespaces = self._reloaded = []
+            self._reloaded = []
         self._stale.update(self._reloaded)
         self._is_noted = False
         for watched in changes:
@@ -242,6 +344,7 @@ class TaskChanges(object):
             if self._restores and not watched.is_imported:
                 self._stale.add(watched.group)
                 watched.is_due = True
+                self._state.disown(watched.group)
                 continue
             for variable, kind in changes[watched]:
                 if kind == OVERWRITTEN or (kind == ADDED and not (filled or has_own_cache)):
@@ -249,17 +352,13 @@ class TaskChanges(object):
             if watched.has_kept_changes:  # as by `counts[word] = counts.get(word, 0) + 1`
                 self._report(watched.overwritten)
             watched.has_kept_changes = True
-        if not (self._restores or self._plan.reported):  # nothing is left to do
+        if not (self._restores or self._plan.reported or self._owners):  # nothing is left to do
             self._watched = []
 
     def _has_cached_values(self):
         """Return whether a functools.cache has values: its function does not run again."""
         functions = [obj for obj in self._state.named.values() if hasattr(type(obj), "cache_info")]
         return any([function.cache_info().currsize for function in functions])
-
-    def _count_names(self):
-        """Count the globals and attributes. One that a call adds is a cache: the program lacks it."""
-        return len([name for namespace in self._namespaces for name in namespace if name[:2] != "__"])
 
     def _report(self, variables):
         for variable in self._unreported.intersection(variables):
@@ -272,6 +371,18 @@ def note_assignment(variables):
     for variable in variables:
         if variable in _in_modules:
             _in_modules[variable].forget()
+
+
+def begin_series():
+    """Take note that a task begins to make several calls."""
+    _series.append(None)
+
+
+def end_series():
+    """Take note that these calls have ended."""
+    _series.pop()
+    while _unsure and not _series:
+        _unsure.pop().after_series()
 
 
 def with_plan(state, plan):

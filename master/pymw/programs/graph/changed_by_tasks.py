@@ -14,18 +14,23 @@ pymw_worker/task_process/task_changes.py compares the variables after each call.
 from __future__ import annotations
 
 import ast
+import builtins
+import sys
 from collections import Counter
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
+from types import FunctionType
 
 from pymw_worker.task_process import task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
+from pymw.programs.graph.definitions import is_definition
+from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.groups import Group
 from pymw.programs.graph.names import names_of
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.graph.variables import CALLED, Variable
+from pymw.programs.graph.variables import CALLED, OwnerPath, Variable
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import ReplacedPool, Workers
 from pymw.programs.own_modules.module_origin import top_of
@@ -35,12 +40,28 @@ from pymw.programs.settings import program_text
 
 _MAX_RELOADED = 1 << 14  # bytes of a pickle that is loaded for each call, without its mapped arrays
 _MAPPED_WITHOUT_COPY = {"builtins", "numpy", "pandas", "pickle", "pymw", "types", "__main__"}
+_OF_PROCESS = {"chdir", "environ"}
+_DEFINING_NAMES = {"__dict__", "exec", "globals", "setattr", "vars"}
+# Calls whose values code uses, as in `return next(numbers)`. Others are statements, which count as writes.
+_CHANGING_CALLS = (
+    "add",
+    "append",
+    "fit",
+    "heap",
+    "next",
+    "partial_fit",
+    "pop",
+    "read",
+    "setdefault",
+    "update",
+)
 
 
 def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers) -> PickledCall:
     """Return a program_state.State that watches what its calls can change."""
     restores = not workers.keeps_changes
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
+    may_change = _may_change_objects(snapshot)
     watched, reloaded, reported = [], [], []
     for number, group in enumerate(groups):
         variables = _variables_to_watch(group, snapshot)
@@ -51,17 +72,69 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
             continue
         is_mapped = any(isinstance(data, Stored) for data in group.stored)
         has_shared_part = any(key in group.objects for key in workers.inherited)
-        watched.append((number, tuple(map(tuple, variables)), is_mapped or has_shared_part))
-        if is_restored and is_mapped and snapshot.code.may_write and _loads_quickly(group):
+        reads_large_arrays = (may_change or not is_mapped) and not has_shared_part
+        if is_restored and is_mapped and may_change and _loads_quickly(group):
             reloaded.append(number)
+            reads_large_arrays = False
+        watched.append((number, tuple(map(tuple, variables)), reads_large_arrays))
         if is_reported:  # a task that sets a variable for itself does not read what another has left
             reported += [tuple(variable) for variable in variables if variable.name not in assigned_first]
-    if not watched:
+    owners = []
+    for module, path in sorted(_owners_of_new_names(snapshot)):
+        is_imported = module in snapshot.modules.imported
+        is_reported = _needs_warning(workers.replaces, is_imported)
+        if is_reported or (restores and not is_imported):
+            owners.append((module, path, is_reported))
+    may_change_process = may_change and bool(snapshot.code.names & _OF_PROCESS)
+    restores_process = restores and may_change_process and not has_caches(snapshot)
+    if not (watched or owners or restores_process):
         return state
     caches = sorted(_names_of_caches(snapshot))
-    assigns = bool(snapshot.code.assigned)
-    plan = PickledCall(task_changes.Plan, watched, reloaded, caches, restores, reported, assigns)
-    return PickledCall(task_changes.with_plan, state, plan)
+    read_names = sorted(snapshot.code.names - assigned_first) if owners else []
+    arguments = (
+        watched,
+        reloaded,
+        caches,
+        restores,
+        reported,
+        owners,
+        read_names,
+        may_change,
+        restores_process,
+    )
+    return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
+
+
+def _may_change_objects(snapshot: Snapshot) -> bool:
+    code = snapshot.code
+    if code.may_write or code.assigned or not code.names.isdisjoint(_DEFINING_NAMES):
+        return True
+    return any(name.startswith(_CHANGING_CALLS) for name in code.names)
+
+
+def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:
+    """Return the modules, classes and functions in which calls may define names that the program lacks."""
+    functions = list(filter(_may_have_new_names, snapshot.reached.codes))
+    if not functions:
+        return set()
+    modules = {function.module for function in functions} | snapshot.modules.as_objects
+    own_modules = snapshot.modules.imported.keys() | snapshot.modules.by_value.keys()
+    owners: set[tuple[str, OwnerPath]] = {(module, ()) for module in modules & own_modules}
+    mentioned = {name for function in functions for name in names_of(function.code).all}
+    for obj in snapshot.reached.definitions.values():
+        is_owner = isinstance(obj, type) or (type(obj) is FunctionType and obj.__name__ in mentioned)
+        if is_owner and is_definition(obj):
+            owners.add((obj.__module__, (obj.__qualname__,)))
+    return owners
+
+
+def _may_have_new_names(function: FunctionCode) -> bool:
+    """Return whether code may define a name, or reads a global that only another task can have defined."""
+    names = names_of(function.code)
+    if names.assigned_globals or names.assigned_attributes or not names.all.isdisjoint(_DEFINING_NAMES):
+        return True
+    defined = vars(sys.modules[function.module])
+    return any(name not in defined and name not in vars(builtins) for name in names.read)
 
 
 def has_caches(snapshot: Snapshot) -> bool:

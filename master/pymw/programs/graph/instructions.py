@@ -63,7 +63,7 @@ _TESTS_OF_VALUE = re.compile(
 )
 _TESTS_OF_KEY = re.compile(r"(\w+) (?=CONTAINS_OP|get |setdefault )")
 _COMPARISONS = re.compile(r"(\w+) (?=(?:\S+ )?COMPARE_OP)")  # `best is None or x > best` is not a cache
-_TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars)\b")
+_TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars|globals)\b")
 
 
 def lookups_in(words: str) -> frozenset[Lookup]:
@@ -90,7 +90,7 @@ def tested_names(words: str, code: CodeType) -> frozenset[str]:
     of_keys = _with_locals(_TESTS_OF_KEY.findall(words), code)
     if _TESTS_BY_STRING.search(words):
         of_values.update(constant for constant in code.co_consts if isinstance(constant, str))
-    if "AttributeError" in code.co_names:
+    if "AttributeError" in code.co_names or "NameError" in code.co_names:
         of_values.update(code.co_names)
     if "KeyError" in code.co_names:
         of_keys.update(code.co_names, code.co_freevars)
@@ -114,6 +114,8 @@ def assigned_first(steps: list[dis.Instruction]) -> frozenset[str]:
         if step.opcode in _JUMPS:
             break
         if previous.opname in GLOBAL_READS or previous.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            read.add(previous.argval)
+        if loads_string(previous):  # as in getattr(f, "calls", 0)
             read.add(previous.argval)
         is_of_global = step.opname == "STORE_ATTR" and previous.opname in GLOBAL_READS
         if (is_of_global or step.opname == "STORE_GLOBAL") and step.argval not in read:

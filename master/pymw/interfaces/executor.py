@@ -20,6 +20,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.own_processes import OwnProcesses
 from pymw.interfaces.pool import call as pool_call
 from pymw.interfaces.pool import here, output_files
 from pymw.interfaces.pool.code import Missing
@@ -74,6 +75,7 @@ class ExecutorInterface(Interface):
         self._closed = False
         self._stopped = threading.Event()
         self._numbered: WeakValueDictionary[int, Task] = WeakValueDictionary()  # as the executor knows them
+        self._own_processes: OwnProcesses | None = None
         self._key = here.register(self._run_numbered)
 
     def open(self, listener: Listener) -> None:
@@ -131,6 +133,8 @@ class ExecutorInterface(Interface):
             self._lives.pop(task, None)
             if task in self._held:
                 self._held.remove(task)
+        if self._own_processes is not None:
+            self._own_processes.cancel(task)
         if future is not None:
             future.cancel()
 
@@ -145,17 +149,23 @@ class ExecutorInterface(Interface):
             folder, self._folder = self._folder, None
         for future in futures:
             future.cancel()
+        if self._own_processes is not None:
+            self._own_processes.close()
         if folder is not None:
             folder.remove()
         here.forget(self._key)
 
     def progress(self, task: Task) -> float:
         """Return the task's progress, if it runs on this computer."""
+        if self._own_processes is not None and _has_files(task):
+            return self._own_processes.interface.progress(task)
         live = self._lives.get(task)
         return live.progress if live is not None else 0.0
 
     def records(self, task: Task) -> bytes:
         """Return what the task has reported, if it runs on this computer."""
+        if self._own_processes is not None and _has_files(task):
+            return self._own_processes.interface.records(task)
         live = self._lives.get(task)
         return live.records if live is not None else b""
 
@@ -207,10 +217,9 @@ class ExecutorInterface(Interface):
             data = code.local if times <= self.width else None
         number, files = self._files_of(task)
         self._numbered[number] = task
-        has_files = task.options.files or task.options.outputs
         return self.executor.submit(
             here.run,
-            "" if has_files else self._key,
+            self._key,
             number,
             code.digest,
             data,
@@ -230,11 +239,19 @@ class ExecutorInterface(Interface):
         return number, path
 
     def _run_numbered(self, number: int) -> Ending | None:
-        """Run a task without copying it, when the executor turns out to use threads of this process."""
+        """Run a task when the executor turns out to use threads of this process."""
         task = self._numbered.get(number)
         if task is None or task.call is None:  # it was cancelled
             return None
-        return self._run_here(task, pickle.loads(task.call))
+        if not _has_files(task):
+            return self._run_here(task, pickle.loads(task.call))
+        with self._lock:
+            if task not in self._tasks:  # it was cancelled, or this is closed
+                return None
+            if self._own_processes is None:
+                self._own_processes = OwnProcesses(self.width, self.hash_seed)
+            end = self._own_processes.start(task)
+        return end.result()
 
     def _run_here(self, task: Task, call: tuple[tuple[Any, ...], dict[str, Any]]) -> Ending | None:
         """Run a task in the calling thread of the pool."""
@@ -282,6 +299,10 @@ class ExecutorInterface(Interface):
             self.listener.ended([(task, end)])
         else:
             self.listener.room_again()
+
+
+def _has_files(task: Task) -> bool:
+    return bool(task.options.files or task.options.outputs)
 
 
 def _failure(error: BaseException) -> Ending:

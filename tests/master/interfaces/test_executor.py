@@ -14,12 +14,14 @@ from pathlib import Path
 from typing import Any
 
 import pymw
+import pymw_worker
 import pytest
 from loky.process_executor import ProcessPoolExecutor as LokyExecutor
 from pymw import errors
 from pymw.interfaces import executor as executor_module
 from pymw.interfaces.base import Interface
 from pymw.interfaces.executor import ExecutorInterface
+from pymw.interfaces.pool import here
 
 from tests.bench.waiting import wait_for
 from tests.master.interfaces.conformance import Conformance, Shared
@@ -191,14 +193,41 @@ def test_tasks_in_threads_of_one_process_have_their_own_files(tmp_path: Path) ->
     with (
         ThreadsOfOthers() as threads,
         pymw.Master(ExecutorInterface(threads, 4), outputs="*.txt", files_to=tmp_path) as master,
+        pytest.MonkeyPatch.context() as patch,
     ):
         many = master.for_many_calls()  # packs the function before these threads hide its module
+        patch.setattr(here, "_masters", {})  # as in another process
         futures = [many.submit(leave_two, number) for number in range(12)]
         for number, future in enumerate(futures):
             assert future.exception(SOON) is None
             assert sorted(future.files) == sorted(["all.txt", f"{number}.txt"])
             assert future.files["all.txt"].read_text() == str(number)
     assert Path.cwd() == before
+
+
+def report_and_wait(signal: Path) -> None:
+    pymw_worker.progress(0.5)
+    while not signal.exists():
+        time.sleep(0.01)
+    Path("done.txt").write_text("done")
+
+
+def test_a_task_with_files_leaves_the_program_its_modules_and_its_directory(tmp_path: Path) -> None:
+    def surroundings():
+        return Path.cwd(), sys.modules["__main__"], sys.modules.get(__name__)
+
+    before = surroundings()
+    with (
+        ThreadsOfOthers() as threads,
+        pymw.Master(ExecutorInterface(threads, 2), outputs="*.txt", files_to=tmp_path) as master,
+    ):
+        future = master.submit(report_and_wait, tmp_path / "signal")
+        try:
+            wait_for(lambda: master._interface.progress(future) == 0.5)
+            assert surroundings() == before
+        finally:
+            (tmp_path / "signal").touch()
+        assert future.exception(SOON) is None and future.files["done.txt"].read_text() == "done"
 
 
 def test_tasks_in_the_program_s_own_process_leave_its_settings(tmp_path: Path) -> None:

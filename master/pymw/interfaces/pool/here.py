@@ -2,7 +2,7 @@
 
 Some executors run calls in threads of the program itself, without saying so: Dask with processes=False,
 mpi4py with one process. There, sys.stdout and the modules belong to the program, so the task uses the
-function directly.
+function directly, or else runs in another process (interfaces/own_processes.py).
 """
 
 from __future__ import annotations
@@ -46,10 +46,7 @@ def run(
     heard: str | None = None,
     wanted: OutputRequest | None = None,
 ) -> Any:
-    """Run a task. Return its Ending in the master's process, elsewhere the result of call.run_alone.
-
-    The key is "" for a task with its own files, which needs call.run_alone everywhere.
-    """
+    """Run a task. Return its Ending in the master's process, elsewhere the result of call.run_alone."""
     run_here = _masters.get(key)
     if run_here is not None:
         return run_here(number)

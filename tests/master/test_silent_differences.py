@@ -128,6 +128,28 @@ def test_a_run_compares_markers_stated_packages_and_modules_that_were_imported_b
     assert outcome(2, "FAST", "cloudpickle>=1") == ("(2, True)", 5)
 
 
+OPTIONAL = """
+import importlib, runpy, pymw
+def optional(name):
+    with open("log", "a") as log: log.write(".")
+    try: return importlib.import_module(name).VALUE
+    except ImportError: return 0
+def script(name):
+    with open("log", "a") as log: log.write(".")
+    return runpy.run_module(name)["VALUE"]
+with pymw.Master(1, run="./run", fresh=True) as master:
+    print(master.submit(optional, "extra").result(), master.submit(script, "step").result())
+"""
+
+
+@pytest.mark.slow
+def test_a_run_compares_modules_that_were_missing_or_only_run(tmp_path):
+    assert run(tmp_path, {"main.py": OPTIONAL, "step.py": "VALUE = 1"}).stdout == "0 1\n"
+    assert run(tmp_path, {}).stdout == "0 1\n"
+    assert (tmp_path / "log").read_text() == ".."
+    assert run(tmp_path, {"extra.py": "VALUE = 2", "step.py": "VALUE = 3"}).stdout == "2 3\n"
+
+
 LATE_PACKAGE = """
 import importlib, pathlib, pymw
 def look():

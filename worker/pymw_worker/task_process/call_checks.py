@@ -211,6 +211,8 @@ class FunctionChecks(object):
 
     def before_call(self):
         """Return the checks that begin anew with each call, for `after_call`."""
+        if self.folders:
+            sys.meta_path.insert(0, _searches)
         checks = []
         for module_name in self.seeded:
             package = module_name.split(".")[0]
@@ -224,7 +226,10 @@ class FunctionChecks(object):
     def after_call(self, checks_of_call):
         """Report what the call has done."""
         if self.folders:
+            if _searches in sys.meta_path:
+                sys.meta_path.remove(_searches)
             _report_modules(self.folders)
+            _searches.report_unloaded(self.folders)
         if not (checks_of_call or self.caches or _process.checks):
             return
         of_arguments = _process.checks.pop(ARGUMENT, [])
@@ -259,6 +264,35 @@ def _report_modules(folders):
             if module not in _module_checksums:
                 _module_checksums[module] = checksum_of_file(path)
             report(LOADED_MODULE, "%s:%s" % (name, _module_checksums[module]))
+
+
+class _Searches(object):
+    """Notes the modules that calls look for, as a finder that finds nothing.
+
+    sys.modules lacks those that do not exist yet, and those that runpy has run.
+    """
+
+    def __init__(self):
+        self._checksums = {}  # by name; None until the module is reported
+
+    def find_spec(self, name, path=None, target=None):
+        self._checksums.setdefault(name, None)
+
+    def report_unloaded(self, folders):
+        """Report the modules that may be in these folders. One that is missing has an empty checksum."""
+        for name, checksum in list(self._checksums.items()):
+            if name in sys.modules:
+                del self._checksums[name]
+            elif checksum is None:
+                stems = [os.path.join(folder, *name.split(".")) for folder in folders]
+                endings = os.sep + "__init__.py", ".py"
+                files = [stem + end for stem in stems for end in endings if os.path.isfile(stem + end)]
+                self._checksums[name] = checksum_of_file(files[0]) if files else ""
+        for pair in list(self._checksums.items()):
+            report(LOADED_MODULE, "%s:%s" % pair)
+
+
+_searches = _Searches()
 
 
 def checksum_of_file(path):

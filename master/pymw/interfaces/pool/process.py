@@ -93,9 +93,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     runner = batch.Runner(connection, shared, streams, Surroundings(), heard)
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
-    variables.kept.update(setup.get("variables", {}))
-    shared_memory.inherited.update(setup.get("shared objects", {}))
-    variables.process.is_single = setup["is_single"]
+    _inherit_variables(setup)
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         connection.close()  # the master then waits only a moment for threads of the initializer
         return
@@ -103,6 +101,13 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         runner.run(message)
         del message
     streams.pass_on()  # threads of tasks, and exit handlers, may still print
+
+
+def _inherit_variables(setup: dict[str, Any]) -> None:
+    """Note the variables that belong to this process instead of being sent with each function."""
+    variables.kept.update(setup.get("variables", {}))
+    shared_memory.inherited.update(setup.get("shared objects", {}))
+    variables.process.is_single = setup["is_single"]
 
 
 def _be_child(number: int, master: int, life: int) -> None:

@@ -11,7 +11,7 @@ from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
 from pymw_worker.stderr import open_stderr, say, say_unloadable
-from pymw_worker.supervisor import environment, options, supervise, tidying
+from pymw_worker.supervisor import environment, options, supervise, tidying, workspace
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.text import message_of
 
@@ -92,6 +92,8 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
                     LOCK_POSTPONED,
                     "Waiting to acquire slot directory lock.  Another instance may be running.",
                 )
+            if slot.has_client:  # an earlier worker may have been killed before it could do so
+                workspace.remove_links(slot)
             slot.forget_postponement()
             if task_options.tidy:
                 return tidying.run(slot)

@@ -1,7 +1,9 @@
 """Reads and writes files: after a power failure a file is either the old or the new version, complete."""
 
 import binascii
+import errno
 import os
+import stat
 import sys
 import time
 
@@ -28,6 +30,29 @@ def do_without_sync():
 def read_bytes(path, most=-1):
     """Return the bytes of a file, at most `most` of them. Raises OSError or IOError."""
     stream = open(path, "rb")
+    try:
+        return stream.read(most)
+    finally:
+        stream.close()
+
+
+def open_plain(path, mode="rb"):
+    """Open a file in whose place a task may have put a link or a pipe. Raises OSError or IOError for those.
+
+    Args:
+        mode: "rb" or "r+b".
+    """
+    flags = ["+" in mode and "O_RDWR" or "O_RDONLY", "O_BINARY", "O_NOFOLLOW", "O_NONBLOCK"]
+    descriptor = os.open(path, sum([getattr(os, flag, 0) for flag in flags]))
+    if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+        os.close(descriptor)
+        raise OSError(errno.EINVAL, "Not a plain file", path)
+    return os.fdopen(descriptor, mode)
+
+
+def read_plain(path, most=-1):
+    """Return what `read_bytes` does, of a file that is opened by `open_plain`."""
+    stream = open_plain(path)
     try:
         return stream.read(most)
     finally:

@@ -58,7 +58,7 @@ def read(path):
     """Return the file's last entries as one line; "" if there is no such file."""
     if not os.path.isfile(path):
         return ""
-    words = ["%s:%s" % entry for entry in parse(text.to_text(durable.read_bytes(path, _MAX_FILE)))]
+    words = ["%s:%s" % entry for entry in parse(text.to_text(durable.read_plain(path, _MAX_FILE)))]
     while len(" ".join(words)) > _MAX_LINE:
         del words[0]
     return " ".join(words)

@@ -8,7 +8,7 @@ import os
 import sys
 import time
 
-from pymw_worker import names, reports
+from pymw_worker import durable, names, reports
 
 INTERVAL = 0.5  # seconds; the client gets a report once a second
 
@@ -54,11 +54,7 @@ def begin_part(number, parts):
 def read_progress(path):
     """Return the number in a progress file, or None if there is none."""
     try:
-        stream = open(path)
-        try:
-            return _clamped(float(stream.read(32)))
-        finally:
-            stream.close()
+        return _clamped(float(durable.read_plain(path, 32).decode("ascii")))
     except (IOError, OSError, ValueError):
         return None
 

@@ -8,7 +8,7 @@ computers, have the same value.
 import os
 import sys
 
-from pymw_worker import names, text
+from pymw_worker import durable, names, text
 
 try:
     from _thread import allocate_lock  # novm
@@ -174,11 +174,6 @@ def unpack(data, after=0):
 def read(path):
     """Return the bytes of all records in a file; none if the file does not exist, or is a link."""
     try:
-        flags = [getattr(os, name, 0) for name in ("O_RDONLY", "O_BINARY", "O_NOFOLLOW", "O_NONBLOCK")]
-        stream = os.fdopen(os.open(path, sum(flags)), "rb")
-        try:
-            return stream.read(MOST)
-        finally:
-            stream.close()
+        return durable.read_plain(path, MOST)
     except EnvironmentError:
         return "".encode("ascii")

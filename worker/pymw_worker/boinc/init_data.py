@@ -30,7 +30,7 @@ def read(folder):
     if not os.path.exists(path):
         return None
     try:
-        data = durable.read_bytes(path, MAX_SIZE)
+        data = durable.read_plain(path, MAX_SIZE)
     except EnvironmentError:
         raise Unreadable("%s cannot be read: %s" % (NAME, reason(sys.exc_info()[1])))
     text = decode(data)
@@ -54,7 +54,7 @@ def blank_secrets(folder):
     The client never reads the file, and writes all of it each time. A read-only file stays as it is.
     """
     try:
-        stream = open(os.path.join(folder, NAME), "r+b")
+        stream = durable.open_plain(os.path.join(folder, NAME), "r+b")
         try:
             data = stream.read(MAX_SIZE)
             for tag in _SECRET:

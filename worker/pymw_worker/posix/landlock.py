@@ -20,6 +20,7 @@ _OLDEST = 2  # version 1 refuses to move a file to another folder
 # linux/landlock.h
 _EXECUTE, _WRITE_FILE, _READ_FILE, _READ_FOLDER = 1, 2, 4, 8
 _REMOVE_FILE, _MAKE_FILE = 1 << 5, 1 << 8
+_MAKE_SPECIAL = sum([1 << bit for bit in (6, 9, 10, 11, 12)])  # devices, sockets, pipes, symbolic links
 _TRUNCATE = 1 << 14  # from version 3 on
 _OF_VERSION_2 = (1 << 14) - 1  # all operations on files and folders, except truncating
 _READ = _EXECUTE | _READ_FILE | _READ_FOLDER
@@ -77,7 +78,7 @@ def enter(slot, readable, network, writable, gpu=False):
         slot: absolute path of the slot folder.
         readable: paths of files and folders that the task needs.
         network: whether it may use the network.
-        writable: other folders that only the task has.
+        writable: the folders that only the task uses.
         gpu: whether it may use graphics cards.
     """
     interface = version()
@@ -102,7 +103,8 @@ def enter(slot, readable, network, writable, gpu=False):
                 _allow(rules, path, everything & _CONNECT_TO_PATHS)
         for path in writable:
             _allow(rules, path, everything)
-        if not _allow(rules, slot, everything):
+        # The client opens files in the slot while the task runs, and follows links.
+        if not _allow(rules, slot, everything & ~_MAKE_SPECIAL):
             return 0
         import ctypes
 

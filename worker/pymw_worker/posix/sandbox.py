@@ -66,9 +66,19 @@ def _enter_linux(slot, readable, network, gpu):
         # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
         short_path.replace(temporary, scratch)
     short_path.mend_variables()
-    landlock_version = attempt(landlock.enter, slot, readable, network, [scratch] + own_folders, gpu)
+    writable = [scratch] + own_folders + _current_folder_in(slot)
+    landlock_version = attempt(landlock.enter, slot, readable, network, writable, gpu)
     has_seccomp = attempt(call_filter.enter, network, gpu)
     return _description(landlock_version, has_seccomp, network, gpu)
+
+
+def _current_folder_in(slot):
+    """Return a list with the current folder, if it is in the slot.
+
+    That is the task's folder; for a warm process it is the guests' whole slot, in which no client looks.
+    """
+    folder = os.getcwd()
+    return os.path.realpath(slot) in (folder, os.path.dirname(folder)) and [folder] or []
 
 
 def _description(landlock_version, has_seccomp, network, gpu):

@@ -154,7 +154,7 @@ class Settings(object):
         stamp = init_data.stamp(self._slot)
         if stamp == self._preferences_stamp:
             return
-        data = durable.read_bytes(os.path.join(self._slot, init_data.NAME), init_data.MAX_SIZE)
+        data = durable.read_plain(os.path.join(self._slot, init_data.NAME), init_data.MAX_SIZE)
         if "</app_init_data>" not in data.decode("latin-1"):  # the client is writing it
             return
         preferences = Preferences(data, self._host)

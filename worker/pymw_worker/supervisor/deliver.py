@@ -83,7 +83,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         durable.sweep(os.path.dirname(path), os.path.basename(path) + ".")
     data = _read(workspace.path(names.OUTCOME))
     delivered = outcome.read(workspace.path(names.OUTCOME))
-    if delivered.files and os.path.exists(workspace.path(names.PACKED)):
+    if delivered.files and os.path.isfile(workspace.path(names.PACKED)):
         outputs.move(workspace.path(names.PACKED), files)
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
@@ -204,10 +204,10 @@ def _utc(seconds):
 
 
 def _read(path):
-    """Return the bytes of a file; none if it does not exist."""
-    if not os.path.exists(path):
+    """Return the bytes of a task's file; none if it does not exist."""
+    if not os.path.isfile(path):
         return "".encode("ascii")
-    return durable.read_bytes(path)
+    return durable.read_plain(path)
 
 
 def note_unfit_python(slot, workspace, status, run, mark):

@@ -16,6 +16,7 @@ What must never happen:
 
 * The supervisor runs or unpickles the program's code: it could no longer answer the client.
 * A process of the task outlives the supervisor, or runs while the client has suspended it.
+* The supervisor follows a link that the task has made: the task would reach beyond its sandbox.
 * The finish file exists before the outputs are on the disk: the client would upload half a result.
 * The worker exits with an error where it could postpone, or state the error: the client would back off.
 * The worker or its task acts in a slot that has become another job's: it would spoil that job.
@@ -218,6 +219,7 @@ class Supervisor(object):
         self._slot.check()
         if self._slot.has_client:
             workspace.make_removable(self._slot.folder)
+            workspace.remove_links(self._slot)
         if os.name != "nt":
             short_path.remove(self._scratch)
         elif self._slot.has_client:

@@ -257,6 +257,8 @@ def place(source, folder, name, linked=True):
     target = paths.below(folder, name)
     if os.path.lexists(target):
         return  # it is older than the checkpoint, and the task may have changed it
+    if not os.path.realpath(target).startswith(os.path.join(os.path.realpath(paths.of(folder)), "")):
+        return  # the task has replaced one of its folders by a link
     os.stat(source)
     if not os.path.isdir(os.path.dirname(target)):
         os.makedirs(os.path.dirname(target))
@@ -270,6 +272,26 @@ def place(source, folder, name, linked=True):
     import shutil
 
     shutil.copyfile(source, target)
+
+
+def remove_links(slot):
+    """Remove all but plain files and folders from the top of a client's slot. Raises EnvironmentError.
+
+    The worker, the launcher and the client open files there by name, with the volunteer's rights. A task's
+    link would make them read, upload or overwrite what the task may not, and a pipe would make them wait for
+    ever. So call it before anything is opened, whenever a task may have run. While one runs, files are opened
+    with `durable.open_plain`.
+    """
+    for name in os.listdir(paths.whole(slot.folder)):
+        path = os.path.join(paths.whole(slot.folder), name)
+        try:
+            mode = os.lstat(path).st_mode
+        except OSError:  # the client has just taken it
+            continue
+        is_plain = stat.S_ISREG(mode) or (stat.S_ISDIR(mode) and not _is_junction(path))
+        is_note = name == names.STATE and stat.S_ISLNK(mode) and not os.path.exists(path)
+        if not is_plain and not is_note:
+            remove(path)
 
 
 def remove(path):

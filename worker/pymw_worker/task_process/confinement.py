@@ -70,12 +70,11 @@ def apply(slot, arguments_path, readable):
         _tell(slot, "wasi, Python %s" % sys.version.split()[0])
         return False
     _limit("RLIMIT_CORE", 0)
-    try:
-        data = init_data.read(slot)
-        if data is None:
-            return False
-    except init_data.Unreadable:  # the server writes parts of it
-        data = init_data.InitData("")
+    # An earlier process of the task may have removed the client's file; the supervisor's variable stays.
+    has_client = names.DECOYS_VARIABLE in os.environ or os.path.exists(os.path.join(slot, init_data.NAME))
+    if not has_client:
+        return False
+    data = init_data.known(slot)  # it may be unreadable: the server writes parts of it
     os.umask(sys.platform == "darwin" and _UMASK_OF_MACOS or _UMASK)
     network, gpu = arguments.ask_for_network(arguments_path), bool(arguments.gpu(arguments_path))
     protection = _enter_sandbox(slot, readable, network, gpu)

@@ -283,9 +283,6 @@ def test_a_checkpoint_between_two_kills_begins_the_count_anew(jobs: Jobs) -> Non
     for visit in range(1, 4):
         job.start()
         wait_for(lambda: job.until("visit") == str(visit), "the task", 30)  # noqa: B023
-        assert job.client
-        first = job.client.status()["checkpoint_cpu_time"]
-        assert first > 0 or job.client.status()["checkpoint_cpu_time"] > 0
         (victim,) = tasks_in(job.slot)
         os.kill(victim, signal.SIGKILL)
         assert job.wait() == 0

@@ -430,6 +430,8 @@ class Supervisor(object):
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
         if status == process.KILLED:
+            if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
+                self._workspace.state.kills = 0
             self._workspace.state.kills += 1
             self._workspace.remember()
             if self._workspace.state.kills <= KILLS_ALLOWED:

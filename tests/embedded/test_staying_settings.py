@@ -1,0 +1,290 @@
+"""Workers that stay in a real client obey its volunteer's settings, and leave other projects their share."""
+
+# ruff: noqa: PTH109, PTH110, PTH123  tasks travel as their source
+
+import http.client
+import itertools
+import re
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+from pymw_server.embedded.project import Success
+from pymw_server.embedded.volunteer import Volunteer
+
+from tests.bench.packages import Packages
+from tests.bench.soak import rounds
+from tests.bench.waiting import wait_for
+from tests.embedded import work
+from tests.embedded.conftest import Lab, opened
+from tests.worker.job import alive
+
+pytestmark = pytest.mark.slow
+
+SECONDS = 240.0  # for a step, on a busy machine
+_numbers = itertools.count()
+
+
+def wait_as_guest():
+    """Return at once in a client's slot; in a stay, note the process and wait to be released."""
+    import os
+    import time
+
+    if "pymw_stay" in os.getcwd():
+        with open("../pid.new", "w") as file:
+            file.write(str(os.getpid()))
+        os.replace("../pid.new", "../pid")  # noqa: PTH105
+        while not os.path.exists("../enough"):
+            time.sleep(0.1)
+
+
+def sleep(seconds):
+    import time
+
+    time.sleep(seconds)
+
+
+def submit(lab: Lab, function: Callable[..., None], *args: object) -> str:
+    """Submit a short job, and return its name."""
+    name = f"job_{next(_numbers)}"
+    lab.project.submit([work.workunit(lab.project, name, function, *args, rsc_fpops_est=3e9)])
+    return name
+
+
+def unfinished(lab: Lab) -> int:
+    counts = lab.project.counts()
+    return counts.workunits - counts.succeeded
+
+
+def results(lab: Lab, condition: str) -> list[tuple[str, str]]:
+    """The workunit and the stderr of these results."""
+    query = "SELECT workunit.name, stderr FROM result JOIN workunit ON workunit.id = result.workunit WHERE "
+    with lab.project._reading() as db:
+        return [(name, stderr) for name, stderr in db.execute(query + condition)]
+
+
+def delivered_by_stays(lab: Lab) -> set[str]:
+    return {name for name, _ in results(lab, "result.id = canonical AND stay != ''")}
+
+
+def tell(client: Volunteer, *request: object) -> None:
+    assert client.answer(*map(str, request)) is not None, request
+
+
+def prefer(client: Volunteer, **preferences: int) -> None:
+    """Change computing preferences, as the BOINC Manager does."""
+    path = client.folder / "global_prefs_override.xml"
+    text = path.read_text()
+    for tag, value in preferences.items():
+        text = re.sub(f"<{tag}>[^<]*</{tag}>", "", text)
+        text = text.replace("</global_preferences>", f"<{tag}>{value}</{tag}></global_preferences>")
+    path.write_text(text)
+    tell(client, "--read_global_prefs_override")
+
+
+def set_proxies(client: Volunteer, http_port: int = 0, socks_port: int = 0) -> None:
+    http_host, socks_host = ("127.0.0.1" if port else "" for port in (http_port, socks_port))
+    tell(client, "--set_proxy_settings", http_host, http_port, "", "", socks_host, socks_port, "", "", "")
+
+
+class Guest:
+    """A job that runs in a stay of the lab's client, until it is released. Creating it waits for that."""
+
+    def __init__(self, lab: Lab) -> None:
+        self._lab = lab
+        self._folder, self._pid = wait_for(self._look, "a guest", SECONDS, lab.tell)
+        ((self.name, _),) = results(lab, "result.state = 4 AND stay != ''")
+        # It stays open, because the client empties the slot as soon as the stay has ended.
+        self._stderr = (self._folder.parents[1] / "stderr.txt").open()
+        self._said = ""
+
+    def _look(self) -> tuple[Path, int] | None:
+        if not unfinished(self._lab):
+            submit(self._lab, wait_as_guest)
+        for path in self._lab.clients[0].folder.glob("slots/*/pymw_stay/job/pid"):
+            with suppress(FileNotFoundError):
+                if alive(pid := int(path.read_text())):
+                    return path.parent, pid
+        return None
+
+    def is_alive(self) -> bool:
+        return alive(self._pid)
+
+    def computes(self) -> bool:
+        """Whether its process exists and is not stopped."""
+        with suppress(OSError):
+            return Path(f"/proc/{self._pid}/stat").read_text().rpartition(") ")[2][0] not in "TZX"
+        return False
+
+    def finish(self) -> None:
+        """Release it, and check that its stay delivers its value."""
+        (self._folder / "enough").touch()
+        outcome = work.outcome(self._lab.project, self.name, SECONDS, self._lab.tell).outcome
+        assert isinstance(outcome, Success) and self.name in delivered_by_stays(self._lab)
+
+    def end_of_stay(self) -> str:
+        """Wait until its stay has ended, and return the worker's reason."""
+
+        def reason() -> re.Match[str] | None:
+            self._said += self._stderr.read()
+            return re.search(r"has stayed for \d+ more: (.*)\n", self._said)
+
+        found = wait_for(reason, "the stay to end", SECONDS, self._lab.tell)
+        assert not self.is_alive()
+        return found[1]
+
+    def close(self) -> None:
+        self._stderr.close()
+
+
+@pytest.fixture(scope="module")
+def lab(boinc_client: None, packages: Packages, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    with opened(tmp_path_factory.mktemp("settings"), packages, stay_seconds=400) as created:
+        created.add_client()
+        yield created
+
+
+@pytest.fixture
+def client(lab: Lab) -> Iterator[Volunteer]:
+    """The lab's client. A test's changes of its settings are undone."""
+    (client,) = lab.clients
+    yield client
+    prefer(client, cpu_usage_limit=100, max_bytes_sec_up=0)
+    tell(client, "--set_run_mode", "auto")
+    tell(client, "--set_network_mode", "auto")
+    tell(client, "--project", client.url, "allowmorework")
+    client.update()
+
+
+@pytest.fixture
+def guest(lab: Lab, client: Volunteer) -> Iterator[Guest]:
+    with closing(Guest(lab)) as running:
+        yield running
+
+
+@contextmanager
+def http_proxy(port: int) -> Iterator[tuple[int, list[str]]]:
+    """Yield the port of a proxy that leads only to this port of the loopback, and the URLs that it gets."""
+    urls: list[str] = []
+
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def forward(self) -> None:
+            urls.append(self.path)
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            headers = {"Content-Type": self.headers.get("Content-Type", "text/plain")}
+            with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=SECONDS)) as server:
+                server.request(self.command, urlsplit(self.path).path, body, headers)
+                reply = server.getresponse()
+                data = reply.read()
+            with suppress(ConnectionError):
+                self.send_response_only(reply.status)
+                self.send_header("Content-Length", str(len(data)))
+                self.end_headers()
+                self.wfile.write(data)
+
+        do_GET = do_POST = forward
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as proxy:
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            yield proxy.server_port, urls
+        finally:
+            proxy.shutdown()
+
+
+def test_a_stay_survives_throttling(client: Volunteer, guest: Guest) -> None:
+    prefer(client, cpu_usage_limit=50)
+    for _ in range(3):
+        wait_for(lambda: not guest.computes(), "the guest to pause", SECONDS)
+        wait_for(lambda: guest.computes() or not guest.is_alive(), "the guest to continue", SECONDS)
+    guest.finish()
+
+
+def test_a_stay_ends_when_the_network_is_suspended(client: Volunteer, guest: Guest) -> None:
+    tell(client, "--set_network_mode", "never")
+    assert guest.end_of_stay() == "the network is suspended"
+
+
+def test_a_stay_stops_and_then_ends_when_computing_is_suspended(client: Volunteer, guest: Guest) -> None:
+    tell(client, "--set_run_mode", "never")
+    wait_for(lambda: not guest.computes(), "the guest to stop", SECONDS)
+
+    def has_ended() -> bool:
+        assert not guest.computes()
+        return not guest.is_alive()
+
+    wait_for(has_ended, "the guest to end", SECONDS)
+    # A client leaves a task in memory only until its first checkpoint.
+    assert guest.end_of_stay() in ("computing is suspended", "the client has ended the job (quit)")
+
+
+def test_after_no_new_tasks_a_stay_finishes_its_guest_and_takes_no_other(
+    lab: Lab, client: Volunteer, guest: Guest
+) -> None:
+    tell(client, "--project", client.url, "nomorework")
+    # A client tells its tasks nothing, and its project only in its next request.
+    requests = client.log().count("Scheduler request completed")
+    client.update()
+    wait_for(lambda: client.log().count("Scheduler request completed") > requests + 1, "requests", SECONDS)
+    waiting = submit(lab, wait_as_guest)
+    guest.finish()
+    assert guest.end_of_stay() in ("it takes no more", "the project has ended the stay")
+    assert not results(lab, f"workunit.name = '{waiting}' AND result.sent")
+
+
+def test_a_stay_uses_an_http_proxy_and_ends_behind_another(lab: Lab, client: Volunteer, guest: Guest) -> None:
+    with http_proxy(lab.server.port) as (port, urls):
+        try:
+            set_proxies(client, http_port=port)
+            assert guest.end_of_stay() == "the client's proxy has changed"
+            with closing(Guest(lab)) as second:
+                assert client.url + "stay" in urls
+                set_proxies(client, socks_port=port)
+                assert second.end_of_stay() == "the client uses a proxy that is not for HTTP"
+        finally:
+            set_proxies(client)
+            client.stop()  # until then it keeps its last proxy
+            client.start()
+
+
+def test_no_job_stays_if_transfers_are_limited(lab: Lab, client: Volunteer, guest: Guest) -> None:
+    prefer(client, max_bytes_sec_up=1_000_000)
+    assert guest.end_of_stay() == "the volunteer has limited transfers"
+    assert isinstance(work.outcome(lab.project, guest.name, SECONDS, lab.tell).outcome, Success)
+    ((_, stderr),) = results(lab, f"result.id = canonical AND stay = '' AND workunit.name = '{guest.name}'")
+    assert "stayed for 0 more: the volunteer has limited transfers" in stderr
+
+
+def seconds_of_jobs(client: Volunteer, lab: Lab) -> list[float]:
+    """For how long each finished job of a project has had a processor, by the client's own record."""
+    logs = client.folder.glob(f"job_log_127.0.0.1_{lab.server.port}_*")
+    return [float(seconds) for log in logs for seconds in re.findall(r" et ([0-9.]+) ", log.read_text())]
+
+
+@pytest.mark.timeout(2400)
+def test_a_second_project_keeps_its_share(boinc_client: None, packages: Packages, tmp_path: Path) -> None:
+    """Both have more work than the client can do. The owner's limit lets several stays fit into the test."""
+    with (
+        opened(tmp_path / "staying", packages, stay_seconds=rounds(6, 60)) as staying,
+        opened(tmp_path / "other", packages) as other,
+    ):
+        client = staying.add_client()
+        tell(client, "--project_attach", other.project.settings.url, other.project.volunteer_key())
+
+        def has_had_enough_stays() -> bool:
+            for project, seconds in ((staying, 2), (other, rounds(3, 20))):
+                if unfinished(project) < 6:
+                    submit(project, sleep, seconds)
+            return len(seconds_of_jobs(client, staying)) > 4
+
+        # Up to the start of the last stay: until then the client has had the time to make up for the others.
+        wait_for(has_had_enough_stays, "five stays", 2000, staying.tell)
+        own, others = sum(seconds_of_jobs(client, staying)[:-1]), sum(seconds_of_jobs(client, other))
+        assert delivered_by_stays(staying)
+    assert others / (own + others) > 0.9 * 0.5

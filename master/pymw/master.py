@@ -18,7 +18,9 @@ from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.errors import FunctionError, warn
 from pymw.files.named_files import NamedFiles
+from pymw.files.returning import unasked
 from pymw.files.returning.output_files import FOLDER, OutputFiles
+from pymw.files.task_folder import Unasked
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
@@ -186,8 +188,11 @@ class Master(concurrent.futures.Executor):
         task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
         files_key = b""
         if self._looks_at_named_files(options):
-            files_key = self._named_files.add_to(task, args, kwargs, in_place)
+            files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
+        if in_place:
+            task.writes = Unasked()  # its files are where they belong
         self._dispatcher.identify(task, args, kwargs, files_key)
+        unasked.ask_for(task)
         return task
 
     def _create_of_command(
@@ -324,7 +329,8 @@ class Master(concurrent.futures.Executor):
 
     def _expect_files(self, iterables: Iterable[Any]) -> None:
         if self._options.sends_named_files:
-            self._named_files.expect(iterables, self._options.outputs if self._options.in_place else ())
+            written = self._options.outputs if self._options.in_place else ()
+            self._named_files.expect(iterables, written, self._dispatcher.is_output)
 
     def _map(
         self,

@@ -17,7 +17,9 @@ pytestmark = pytest.mark.slow
 
 EXISTING = ["top.txt", "data/one.txt", "data/two.txt", "logs/run.log", "results/last.txt"]
 NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]
-DECOYS = ["patients.txt", "label_list.txt", "private/notes.txt", "top.sav"]
+DECOYS = ["patients.txt", "label_list.txt", "private/notes.txt", "top.sav", "decoy.log"]
+# Only programs with these may differ: tasks remove no files, and no reading of the code finds a hidden path.
+NOT_REPEATED = ["fromhex", "os.replace", "os.remove", "unlink", "raise"]
 # {a} and {b} are expressions for paths, {folder} is one for a folder, and {word} is unique.
 STATEMENTS = [
     "seen.append(Path({a}).read_text())",
@@ -101,6 +103,12 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
     monkeypatch.chdir(tmp_path / "direct")
     value, raised = called_directly(names[f"task{seed}"], argument)
     monkeypatch.chdir(tmp_path / "generic")
+    sent = set()
+    add = pymw.Master._add
+    # A finished task has dropped its function's files.
+    monkeypatch.setattr(
+        pymw.Master, "_add", lambda self, task: (sent.update(inputs_of(task)), add(self, task))
+    )
     future = master.submit(names[f"task{seed}"], argument)
     error = future.exception(120)
 
@@ -115,7 +123,9 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
         # What a task writes may follow from a named difference in what it has read.
         is_explained = name in said or is_kept_aside or not is_equal or "in vain" in said
         assert expected.get(name) == actual.get(name) or is_explained, f"{name}\n{story}"
-    assert not set(DECOYS) & set(inputs_of(future)), story
+    assert not set(DECOYS) & sent, story
+    if raised is None and not any(word in source for word in NOT_REPEATED):
+        assert is_equal and actual == expected, story
     everything = "".join([*actual.values(), *tree(kept).values()])
     for name, contents in before.items():
         is_replaced_by_program = raised is None and error is None and contents not in expected.get(name, "")

@@ -128,7 +128,7 @@ def test_an_ending_in_the_function_completes_the_arguments():
         ("a.txt", []),
         ("maps/my.ini", ["a.txt", "maps/dark frame.fits"]),
         ("maps/result.json", []),
-        ("out/fit-1/result.yaml", []),
+        ("out/fit-1/result.yaml", ["a.txt"]),  # PyMW has not made this folder, whatever its name
     ],
 )
 def test_a_file_brings_the_rest_of_its_format_and_what_its_settings_name(argument, others):

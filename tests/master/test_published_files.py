@@ -112,7 +112,7 @@ class Volunteers:
 
 def published(*arguments):
     interface = Volunteers()
-    NamedFiles(interface).expect([list(arguments)], ())
+    NamedFiles(interface).expect([list(arguments)], (), lambda name: False)
     return interface.published
 
 

@@ -403,6 +403,10 @@ class Dispatcher(Owner):
     def note(self, handles: list[tuple[Task, str]]) -> None:
         """Save the interface's handles of tasks; only a run does."""
 
+    def is_output(self, name: str) -> bool:
+        """Return whether a task has written the program's file that has this name in tasks."""
+        return self._files.holds(name)
+
     # Overridden by a run that keeps its results.
 
     def keep_text(self, name: str, text: str) -> None:

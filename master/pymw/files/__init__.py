@@ -22,10 +22,10 @@ call's job, and names a place in `areas` for its output. Six rules hold:
 6. A file is replaced only by a task that succeeded, and that either had its contents or wrote it anew.
    Otherwise both versions are kept.
 
-Rule 5 is not in force yet: only what `outputs` matches comes back.
-
 Sending; start reading at named_files.py, which does these steps for each task with `files=True`:
 
+uses/             rule 1: reads the source, to learn which paths a call reads and writes
+used_paths.py     rules 1 and 5: turns these into inputs and the places of outputs
 search.py         rule 1: the files that a task's paths name
 companions.py     rules 1 and 4: the files that libraries read together with these
 strings.py        the strings that a value holds

@@ -14,7 +14,7 @@ import copy
 import os
 import threading
 from collections import deque
-from collections.abc import Iterable, Mapping, Sized
+from collections.abc import Callable, Iterable, Mapping, Sized
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
@@ -27,13 +27,15 @@ from pymw_worker.errors import FormatError
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
-from pymw.files import data_files, parcels, strings
+from pymw.files import data_files, parcels, strings, used_paths
 from pymw.files.file_names import last_link
 from pymw.files.guesses import Consent
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
 from pymw.files.publishing import Outgoing
+from pymw.files.returning import unasked
 from pymw.files.search import NamedPath, Search, endings_among
+from pymw.files.uses import reading as uses
 from pymw.future import Future
 from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
@@ -56,6 +58,9 @@ class Interface(Protocol):
 
     def will_publish(self, files: Mapping[str, Outgoing]) -> None:
         """Count files that tasks will get."""
+
+    def room_for_outputs(self, options: Options) -> int:
+        """Return the bytes of files that a task can bring back."""
 
 
 @dataclass
@@ -115,6 +120,7 @@ class _Function:
         strings: The strings of its code and variables.
         endings: Those that may complete an argument.
         modules: The program's modules that they name.
+        uses: What it does with paths in all of its calls.
         files: The files that they name, by their names in the task.
         reading: Their state; None before they are read.
         with_modules: The bundle with more modules, by their names.
@@ -126,6 +132,7 @@ class _Function:
     strings: set[str]
     endings: set[str]
     modules: frozenset[str]
+    uses: uses.Uses
     files: dict[str, Path] = field(default_factory=dict)
     reading: _Reading | None = None
     with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
@@ -160,28 +167,44 @@ class NamedFiles:
         other._folders_of_map = {}
         return other
 
-    def expect(self, iterables: Iterable[Any], written: Iterable[str]) -> None:
+    def expect(
+        self, iterables: Iterable[Any], written: Iterable[str], is_output: Callable[[str], bool]
+    ) -> None:
         """Count the files in a map's lists, so that its first job can say how much all will publish."""
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
-        search = Search(written)
+        search = Search(written, is_output=is_output)
         lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
         self._publish(_find(search, search.of_call(strings.in_values(lists), (), set())))
 
-    def add_to(self, task: Task, args: tuple[Any, ...], kwargs: Mapping[str, Any], in_place: bool) -> bytes:
+    def add_to(
+        self,
+        task: Task,
+        args: tuple[Any, ...],
+        kwargs: Mapping[str, Any],
+        in_place: bool,
+        is_output: Callable[[str], bool],
+    ) -> bytes:
         """Give a new task its files; return their key, which is b"" for none. Raises FunctionError.
 
-        With `in_place`, the task runs in the program's folder, and only the key is needed.
+        With `in_place`, the task runs in the program's folder, and only the key is needed. `is_output`
+        returns whether a task has written the file of some name.
         """
         code = task.bundle or task.work.pack(args, dict(kwargs))[0]
-        search = _search_for(task.options)
+        search = _search_for(task.options, is_output)
         plain = code.without_arguments or code
         arguments = [*args, *kwargs.values()]
         texts = set(strings.in_values(arguments))
         numbers = [argument for argument in arguments if type(argument) is int]
         with self._lock:
             function = self._function(task.work, plain, search, in_place)
-            named = search.of_call(texts, numbers, function.endings)
+            used = uses.of_call(task.work.function, args, kwargs, function.uses)
+            search = search.with_old_outputs() if used.is_complete else search
+            named = used_paths.inputs(used.found, search, are_of_function=False)
+            if not used.is_complete:
+                named = _joined(named, search.of_call(texts, numbers, function.endings))
+                if function.uses.is_complete:
+                    named = _joined(named, search.of_function(function.strings))
             of_call = [self._read_argument(each, search, function, in_place) for each in named]
             assert function.reading is not None
             keys = [reading.key for reading in (function.reading, *of_call) if reading.key]
@@ -197,6 +220,9 @@ class NamedFiles:
             else:
                 task.bundle = self._bundle(code, function, of_call)
                 self._add_parcels(task, [reading.parcel for reading in of_call if reading.parcel])
+                written = used_paths.outputs(used.found | function.uses.found, search)
+                room = self._interface.room_for_outputs(task.options)
+                task.writes = unasked.expected(task, written.certain, written.possible, written.folders, room)
         return fingerprint.of_parts(keys) if keys else b""
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
@@ -231,11 +257,16 @@ class NamedFiles:
             texts = strings.of_function(code)
             present = set(bundle.read(code.data).inputs())
             modules = named_modules.find(texts, (), code.mentions)
-            function = _Function(code.digest, present, texts, endings_among(texts), modules)
+            used = uses.of_function(work.function, code)
+            function = _Function(code.digest, present, texts, endings_among(texts), modules, used)
             self._functions[work] = function
         elif self._folders_of_map is not None and function.reading is not None:
             return function
-        files = _find(search, search.of_function(function.strings), in_place)
+        search = search.with_old_outputs() if function.uses.is_complete else search
+        named = used_paths.inputs(function.uses.found, search, are_of_function=True)
+        if not function.uses.is_complete:
+            named = _joined(named, search.of_function(function.strings))
+        files = _find(search, named, in_place)
         reading = self._read(files, function.reading, only_key=True, is_sent=not in_place)
         if reading is not function.reading:
             sent = self._to_send(files, warns=False)
@@ -347,9 +378,14 @@ class NamedFiles:
             task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
 
 
-def _search_for(options: Options) -> Search:
+def _joined(known: list[NamedPath], others: list[NamedPath]) -> list[NamedPath]:
+    """Return the paths of both lists, each once."""
+    return sorted({named.name: named for named in (*others, *known)}.values())
+
+
+def _search_for(options: Options, is_output: Callable[[str], bool]) -> Search:
     written = options.outputs if options.in_place else ()
-    return Search(written, listed=[path for _, path in options.listed_files])
+    return Search(written, listed=[path for _, path in options.listed_files], is_output=is_output)
 
 
 def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) -> _Found:

@@ -1,4 +1,7 @@
-"""Finds the files and folders that a task's strings name. It never leaves the program's folder.
+"""Finds the files and folders that a task's paths name. It never leaves the program's folder.
+
+`of_paths` takes the paths that uses/ has found. For code that cannot be read, `of_function` and `of_call`
+take all of its strings:
 
     "tables/a.csv", "tables"          the file, the folder with all its files
     "tables/*.csv", "run_{}.npy"      the files that match
@@ -13,10 +16,11 @@ file. A link that only a walk or a pattern finds leads to files that the user ma
 
 from __future__ import annotations
 
+import copy
 import os
 import re
 import stat
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
@@ -30,7 +34,6 @@ _LONGEST = 1024  # characters of a path
 _FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # of str.format and %
 _BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
 _ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
-_IN_FOLDER_OF_TASK = re.compile(r"/[^/]+-[1-9]\d*/")  # as in pymw_files/simulate-1/out.yaml
 # Tools keep these beside the program's data. They change often, and no task reads them.
 _NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__", "pymw_runs"])
 # Folders with one of these are an environment, a run, or a project with its keys.
@@ -67,8 +70,17 @@ class NamedPath(NamedTuple):
 class Search:
     """Looks for paths from the folder that is the current one when it is created."""
 
-    def __init__(self, written: Iterable[str] = (), listed: Iterable[str] = ()) -> None:
-        """Take the patterns of the files that tasks write into the program's folder, and the listed paths."""
+    def __init__(
+        self,
+        written: Iterable[str] = (),
+        listed: Iterable[str] = (),
+        is_output: Callable[[str], bool] = lambda _: False,
+    ) -> None:
+        """Take the patterns of the files that tasks write into the program's folder, and the listed paths.
+
+        `is_output` returns whether a task has written the file of some name.
+        """
+        self._is_output = is_output
         self._folders = program_folders()
         self._listed = list(map(Path, listed))
         self._outputs = list(written)
@@ -102,6 +114,43 @@ class Search:
                     named_paths.add(named.guessed("its name is an argument with an ending from the code"))
         return self._with_companions(named_paths, are_of_function=False)
 
+    def of_paths(self, paths: Iterable[str], are_of_function: bool) -> list[NamedPath]:
+        """Return what some paths and patterns name that the code is known to read."""
+        named_paths: set[NamedPath] = set()
+        for path in filter(_may_be_path, paths):
+            if named := self._existing(path):
+                named_paths.add(named)
+            elif "*" in path or "?" in path:
+                named_paths.update(self._as_folder(list(self._matching(path))))
+            else:
+                named_paths.update(self._with_stem(path))
+        return self._with_companions(named_paths, are_of_function)
+
+    def with_old_outputs(self) -> Search:
+        """Return a search that also finds the files which `outputs` matches, for code that reads them."""
+        other = copy.copy(self)
+        other._written = []
+        return other
+
+    def holds_outputs(self, path: str) -> bool:
+        """Return whether `outputs` matches a path, or what is in it."""
+        name = self.name_for(path)
+        return name is not None and bool(outputs.chosen({f"{name}/*": None}, self._outputs, {}))
+
+    def name_for(self, path: str) -> str | None:
+        """Return the name in the task for a path that need not exist; None if it has none."""
+        if not _may_be_path(path) or not self._folders:
+            return None
+        return self._name_of(Path(os.path.abspath(path)))  # noqa: PTH100  links stay as they are
+
+    def _as_folder(self, matches: list[NamedPath]) -> list[NamedPath]:
+        """Return the folder instead of matches that are all of it, so that they travel together."""
+        if len(matches) > 1 and not any(each.is_astray for each in matches):
+            folder = self._existing(str(matches[0].path.parent))
+            if folder and {each.path for each in matches} == set(folder.path.iterdir()):
+                return [matches[0]._replace(name=folder.name, path=folder.path, is_folder=True)]
+        return matches
+
     def of_argument(self, string: str) -> NamedPath | None:
         """Return what an argument of a command names, without companions."""
         return self._existing(string) if _may_be_path(string) else None
@@ -126,7 +175,7 @@ class Search:
 
     def may_be_output(self, name: str) -> bool:
         """Return whether a task may have written a file. Its contents must then not decide what is sent."""
-        return bool(_IN_FOLDER_OF_TASK.search(name) or outputs.chosen({name: None}, self._outputs, {}))
+        return bool(self._is_output(name) or outputs.chosen({name: None}, self._outputs, {}))
 
     def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
         """Return these paths, and the files that libraries read together with them."""

@@ -171,6 +171,18 @@ def _parts_of_library_object(value: Any) -> list[Any]:
     return []
 
 
+def is_opened(value: Any) -> bool:
+    """Return whether a value is an open file or a compiled library, which a task opens again."""
+    is_library = _is_of(value, "ctypes", "CDLL") or _is_of(value, "ctypes", "_CFuncPtr")
+    return is_library or bool(handles.reduced(value))
+
+
+def has_key(value: Any, key: Any) -> bool:
+    """Return whether a value is a dictionary or a table that has a key or a column of this name."""
+    is_table = _is_of(value, "pandas", "Series") or _is_of(value, "pandas", "DataFrame")
+    return (isinstance(value, dict) or (is_table and isinstance(key, str))) and key in value
+
+
 def _is_of(value: Any, module: str, class_name: str) -> bool:
     return isinstance(value, getattr(sys.modules.get(module), class_name, ()))
 

@@ -23,7 +23,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw.errors import InterfaceError
 from pymw.files.returning.file_report import FileReport
 from pymw.files.returning.in_place import ProgramFolder, sync
-from pymw.files.returning.unasked import unasked_of
+from pymw.files.returning.unasked import path_of, unasked_of
 from pymw.future import Future
 from pymw.system import files
 from pymw.tasks import ending
@@ -32,6 +32,7 @@ from pymw.tasks.ending import Ending
 FOLDER = "pymw_files"
 _PLACES = "attempts"
 _KEPT = "kept"  # versions of files that could not take their place, or have lost it
+_OF_TASK = re.compile(r".+-[1-9]\d*")  # as in pymw_files/simulate-1
 
 Task = Future[Any]
 
@@ -60,6 +61,22 @@ class OutputFiles:
         self._has_made_folder = False
         self._homes: WeakKeyDictionary[Task, Path] = WeakKeyDictionary()  # of tasks with in_place
         self.in_place = ProgramFolder()
+
+    def holds(self, name: str) -> bool:
+        """Return whether the program's file of some name is an output, also of an earlier program or run."""
+        path = path_of(name, Path.cwd())
+        if self.in_place.has_written(path):
+            return True
+        for folder in path.parents[: name.count("/")]:
+            if _OF_TASK.fullmatch(folder.name):
+                is_in_run = (folder.parent.parent / "run.sqlite").exists()
+                if (
+                    is_in_run
+                    or folder.is_relative_to(self.folder)
+                    or folder.is_relative_to(Path.cwd() / FOLDER)
+                ):
+                    return True
+        return False
 
     def count(self, task: Task) -> None:
         """Number a task in order of submission; with in_place, record the current folder instead."""

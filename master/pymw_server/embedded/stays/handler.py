@@ -9,6 +9,7 @@ import sqlite3
 import time
 from collections.abc import Collection, Mapping
 from functools import partial
+from typing import Any
 
 from pymw.boinc.protocol import code_signing, jobs
 from pymw_worker.errors import FormatError
@@ -101,7 +102,7 @@ class StayHandler:
         if step is not exchange.NOTHING or not exchange.wants_job(ask) or not ask.wait:
             return step
         held = self.lobby.hold(carrier, ask)
-        disconnection = asyncio.ensure_future(http.receive())
+        disconnection: asyncio.Future[Any] = asyncio.ensure_future(http.receive())
         try:
             await asyncio.wait([held, disconnection], return_when=asyncio.FIRST_COMPLETED)
         finally:

@@ -196,7 +196,7 @@ def test_outputs_that_are_put_in_place_are_not_new_input_for_the_run(here: Path)
 def test_no_hint_asks_for_a_file_that_was_sent_as_an_argument(here: Path) -> None:
     (here / "a").write_text("b")
     done = pymw(here, "map", "-i", "generic", "--raw", "--files", "sim", "cat", ":::", "a")
-    assert (done.stdout, done.stderr) == ("b", "")
+    assert done.stdout == "b" and done.stderr.count("pymw: ") == 1 and "volunteers could read" in done.stderr
 
 
 def test_programs_and_folders_among_the_arguments_are_sent(here: Path) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 import numpy
 import pymw
 import pytest
+from pymw.boinc.protocol.statuses import Outcome
 from pymw_packager import launcher_config, usual
 from pymw_packager.client_process import free_port
 from pymw_server.embedded.layout import Layout
@@ -128,9 +129,10 @@ def test_a_typo_is_reported_after_one_attempt(built: Lab) -> None:
 
 
 def attempts(lab: Lab) -> int:
-    """Return how many results of the project's present jobs were sent to computers."""
+    """Return how many results of the project's present jobs were sent to computers, and not given back."""
     with closing(database.connect(Layout(lab.project.folder).database)) as db:
-        return int(db.execute("SELECT count(host) FROM result").fetchone()[0])
+        query = "SELECT count(host) FROM result WHERE outcome != ?"
+        return int(db.execute(query, (Outcome.DIDNT_NEED,)).fetchone()[0])
 
 
 def with_a_package():  # type: ignore[no-untyped-def]
@@ -147,7 +149,7 @@ def test_after_three_idle_weeks_the_volunteer_holds_only_the_app_version(built: 
         client.stop(10)
         (folder,) = (client.folder / "projects").glob("127.*")
         version = Layout(built.project.folder).apps / "pymw" / usual.VERSION / LINUX
-        own = re.compile(r"pymw_runtime_.*|pymw_pythons\.txt.*")  # what the launcher makes of it
+        own = re.compile(r"pymw_runtime_.*|pymw_pythons\.txt.*|pymw_decoy")  # what it makes itself
 
         def others() -> list[str]:
             names = [path.name for path in folder.iterdir()]

@@ -307,7 +307,8 @@ class Scheduler:
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         disk.note_sent([assignment.workunit for assignment in assigned], now)
         assigned = self.carriers.invite(assigned, host, now)
-        if not assigned and (tidying := disk.tidying_task()):
+        # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
+        if not assigned and not self.carriers.any_on(host) and (tidying := disk.tidying_task()):
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
         parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
         if assigned:

@@ -103,6 +103,11 @@ class Carriers:
         """Return the job that may stay with this secret now. Any thread may call it."""
         return self._by_secret.get(secret)
 
+    def any_on(self, host: Host) -> bool:
+        """Return whether a client still has an invited job, which `for_scheduler` may hide."""
+        volunteer = self._volunteers.get(host.id)
+        return volunteer is not None and bool(volunteer.carriers)
+
     def for_scheduler(self, request: SchedulerRequest, host: Host, now: float) -> SchedulerRequest:
         """Note a client's request, and return it as the scheduler must see it.
 

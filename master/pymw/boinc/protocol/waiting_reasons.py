@@ -329,7 +329,7 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
         since = moment(holder.paused, now)
         return Reason("suspended", f"{name} is suspended since {since}; an idle computer may take it", True)
     if holder.postponed:
-        cause = in_a_line(holder.postponed)[:_LONGEST_PROBLEM].rstrip(".")
+        cause = in_a_line(holder.postponed).rstrip(".")  # task_messages has limited its length
         return Reason("postponed", f"postponed on {name}: {cause}; an idle computer may take it", True)
     if holder.stage is Stage.DOWNLOADING:
         return Reason("downloading", f"{name} is downloading its packages or data")

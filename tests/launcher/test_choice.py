@@ -226,7 +226,7 @@ def test_without_a_fitting_python_it_says_what_it_looked_for_and_ends_with_206(
     assert application.started() is None
 
 
-@pytest.mark.parametrize(("missing", "kind"), [("python3", "python"), ("worker.zip", "other")])
+@pytest.mark.parametrize(("missing", "kind"), [("python3", "python"), ("worker.zip", "installation")])
 def test_under_a_client_the_last_line_tells_the_program_why(
     application: Application, fake: MakeFake, missing: str, kind: str
 ) -> None:

@@ -181,5 +181,6 @@ def test_named_files_absolute_paths_and_the_home_folder(volunteer, study):
     assert "files=[True, '~/.cache/hub/model/']" in (without_model or done.stderr)
     # The volunteer has kept the flat field and the model, once each, and deletes photos with their jobs.
     downloads = [path for path in volunteer.parent.glob("client0/projects/*/*") if path.is_file()]
-    kept = [path.stat().st_size // 100_000 for path in downloads if not path.name.startswith("arguments")]
+    not_data = ("arguments", "pymw_worker")  # the worker is about as large as the flat field
+    kept = [path.stat().st_size // 100_000 for path in downloads if not path.name.startswith(not_data)]
     assert (kept.count(10), kept.count(20), kept.count(50)) == (0, 1, 1)

@@ -65,7 +65,7 @@ def own(fields):
 
 assert master.submit(own, "x y").result().x == 1
 other = master.submit(own, "y x")
-assert other.result().x == 2 if is_local else "Point(y, x)" in str(other.exception())
+assert other.result().x == 2
 
 
 @dataclasses.dataclass

@@ -155,18 +155,19 @@ def test_a_removed_file_that_another_program_holds_leaves_its_name_free(anywhere
     steps = ["unlink /w/d/a", "open-new /w/d/a 1", "write 1 new", "unlink /w/d/a", "rmdir /w/d"]
     remove = anywhere.shell_command(*steps)
     # One shell starts both. Each command has its own process ids, and Wine's server, which two commands
-    # would share, takes a process of the one for that of the other.
+    # would share, may take a process of the one for that of the other.
     script = f"""
         mkfifo scanning removing
         {{ {scan} 0<>scanning; echo "scanner $?"; }} | {{
-            read opened; read pausing
-            {remove} 0<>removing; echo "remover $?"
+            read opened; read pausing; echo "$pausing"
+            {remove} 0<>removing 2>&1; echo "remover $?"
             echo stop >scanning
             read ended; echo "$ended"
         }}
     """
     printed = anywhere.shell(script)
-    assert printed == ["unlink 0", "open-new 0", "write 3", "unlink 0", "rmdir 0", "remover 0", "scanner 75"]
+    removed = ["unlink 0", "open-new 0", "write 3", "unlink 0", "rmdir 0"]
+    assert printed == ["pausing", *removed, "remover 0", "scanner 75"]
     assert anywhere.files() == {}
 
 

@@ -68,6 +68,7 @@ def run(program: str, work: Callable[[], int], expected: tuple[type[Exception], 
         complain(program, f"{error.filename or 'a file'}: {error.strerror or error}")
     except KeyboardInterrupt:
         complain(program, "interrupted; nothing half-written is left")
+        _forget_interruption()
         return INTERRUPTED
     finally:
         sys.unraisablehook = hook
@@ -110,6 +111,15 @@ def _terminated(signum: int, frame: FrameType | None) -> None:
             return _interrupt_later()
         frame = frame.f_back
     raise KeyboardInterrupt
+
+
+def _forget_interruption() -> None:
+    """Keep `python -m` from ending by SIGINT, and not with our status.
+
+    Python takes an interruption for unhandled once it has left code that was run from a text, as the imports
+    of dataclasses and named tuples do. Running another text clears that mark.
+    """
+    exec("pass")
 
 
 def _interrupt_again(dropped: sys.UnraisableHookArgs) -> None:

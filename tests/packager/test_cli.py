@@ -195,6 +195,21 @@ def test_an_interruption_that_python_drops_ends_a_command_as_well(name: str) -> 
     assert done.stderr == "pymw-test: interrupted; nothing half-written is left.\n"
 
 
+INTERRUPTED_IN_A_TEXT = """
+from pymw_packager import command
+
+raise SystemExit(command.run("pymw-test", lambda: exec("raise KeyboardInterrupt"), ()))
+"""
+
+
+def test_an_interruption_in_generated_code_gives_the_same_status(tmp_path: Path) -> None:
+    (tmp_path / "interrupted.py").write_text(INTERRUPTED_IN_A_TEXT)
+    program = [sys.executable, "-m", "interrupted"]
+    done = subprocess.run(program, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
+    assert done.returncode == 130
+    assert done.stderr == "pymw-test: interrupted; nothing half-written is left.\n"
+
+
 @pytest.mark.only_if(sys.version_info >= (3, 11), reason="only later ones can ignore the current folder")
 def test_modules_in_the_current_folder_are_not_imported(tmp_path: Path) -> None:
     for name in ("pip", "signal", "random"):

@@ -28,6 +28,7 @@ uses/             rule 1: reads the source, to learn which paths a call reads an
 used_paths.py     rules 1 and 5: turns these into inputs and the places of outputs
 search.py         rule 1: the files that a task's paths name
 companions.py     rules 1 and 4: the files that libraries read together with these
+settings.py       rule 1: the texts in a file of settings that may be paths
 strings.py        the strings that a value holds
 publishing.py     rules 2 and 3; the gate itself is pymw_packager.private_files, because layers need it too
 public_list.py    rule 2: the file with the whole list

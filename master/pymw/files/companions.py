@@ -2,10 +2,9 @@
 
     shapefile.Reader("stands.shp")      # also reads stands.dbf and stands.shx
     wfdb.rdrecord("records/100")        # reads records/100.hea and records/100.dat
-    config.read("pipeline.ini")         # has the line `dark = frames/dark.fits`
 
 A format that is known to span files gets these files. Any other file with the same stem is a guess.
-Only the names and the settings decide, as a volunteer's report must never send a file.
+Only these files decide, as a volunteer's report must never send a file.
 """
 
 from __future__ import annotations
@@ -16,7 +15,6 @@ import re
 from pathlib import Path
 
 from pymw.files import data_files
-from pymw.programs import config_files
 
 # Files of these formats are whole by themselves. Beside one with the same stem, they are usually its results,
 # its source or someone's notes on it, which must not become public.
@@ -48,9 +46,6 @@ _HDF5_ENDING = re.compile(rb"\.(?:h5|hdf5?|he5|nxs|nc)(?=\0)")
 _CONTROL = re.compile(rb"[\x00-\x1f]")
 _PIECE = 1 << 22  # bytes that are read at once
 _LONGEST_LINK = 255  # bytes
-_MAX_SETTINGS = 1 << 16  # bytes; a larger file holds data
-_COMMENT = re.compile(r"(?:^|\s)[#;]")
-_QUOTED_OR_WORD = re.compile(r""""([^"\n]+)"|'([^'\n]+)'|([^\s"'=,\[\]{}]+)""")
 
 
 def known(path: Path) -> list[Path]:
@@ -122,18 +117,6 @@ def _first_word(name: str) -> str:
 
 def _is_whole(name: str) -> bool:
     return os.path.splitext(name)[1].lower() in _WHOLE  # noqa: PTH122
-
-
-def in_settings(path: Path) -> list[str]:
-    """Return the words in a file of settings, without those in comments; none for other files."""
-    text = config_files.text_of(path, _MAX_SETTINGS)
-    words = []
-    for line in text.splitlines():
-        setting = _COMMENT.split(line)[0]
-        words += ["".join(groups) for groups in _QUOTED_OR_WORD.findall(setting)]
-        value = re.split(r"[=:]", setting, maxsplit=1)[-1]  # it may have spaces, but no quotes
-        words.append(value.strip())
-    return words
 
 
 @functools.lru_cache(maxsize=16)

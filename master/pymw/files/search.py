@@ -26,7 +26,7 @@ from typing import NamedTuple
 
 from pymw_worker import outputs
 
-from pymw.files import companions
+from pymw.files import companions, settings
 from pymw.files.file_names import last_link, program_folders
 from pymw.files.strings import looks_like_path
 
@@ -35,7 +35,7 @@ _FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # o
 _BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
 _ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
 # Tools keep these beside the program's data. They change often, and no task reads them.
-_NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__", "pymw_runs"])
+_NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__"])
 # Folders with one of these are an environment, a run, or a project with its keys.
 _MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
 
@@ -84,6 +84,7 @@ class Search:
         self._folders = program_folders()
         self._listed = list(map(Path, listed))
         self._outputs = list(written)
+        self._are_of_tools: dict[Path, bool] = {}
         # If "results/" counted as input, a run would repeat every task because the last start has filled it.
         self._written = [
             pattern for pattern in self._outputs if not re.search(r"[*?[]", pattern.split("/")[0])
@@ -216,24 +217,24 @@ class Search:
         found = [self._existing(str(path), spelled) for path in paths]
         return [named for named in found if named and not named.is_folder]
 
-    def folders_in_settings(self, settings: NamedPath) -> list[NamedPath]:
+    def folders_in_settings(self, file: NamedPath) -> list[NamedPath]:
         """Return the folders that a file of settings names. They are never sent."""
-        if settings.is_folder or self.may_be_output(settings.name):
+        if file.is_folder or self.may_be_output(file.name):
             return []
-        words = filter(_may_be_path, companions.in_settings(settings.path))
-        return [named for named in self._in_settings(settings, words) if named.is_folder]
+        words = filter(_may_be_path, settings.texts_in(file.path))
+        return [named for named in self._in_settings(file, words) if named.is_folder]
 
-    def _files_in_settings(self, settings: NamedPath) -> list[NamedPath]:
-        if self.may_be_output(settings.name):
+    def _files_in_settings(self, file: NamedPath) -> list[NamedPath]:
+        if self.may_be_output(file.name):
             return []
-        words = filter(looks_like_path, companions.in_settings(settings.path))
-        files = [named for named in self._in_settings(settings, words) if not named.is_folder]
-        return [named.guessed(f"{settings.name} has its name") for named in files]
+        words = filter(looks_like_path, settings.texts_in(file.path))
+        files = [named for named in self._in_settings(file, words) if not named.is_folder]
+        return [named.guessed(f"{file.name} has its name") for named in files]
 
-    def _in_settings(self, settings: NamedPath, words: Iterable[str]) -> list[NamedPath]:
+    def _in_settings(self, file: NamedPath, words: Iterable[str]) -> list[NamedPath]:
         found = []
         for word in words:
-            found += [self._existing(word), self._existing(str(settings.path.parent / word))]
+            found += [self._existing(word), self._existing(str(file.path.parent / word))]
         return [named for named in found if named]
 
     def _with_stem(self, string: str) -> list[NamedPath]:
@@ -311,7 +312,18 @@ class Search:
 
     def _is_input(self, named: NamedPath) -> bool:
         """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
-        return "/." not in f"/{named.name}" and not self._is_written(named.name)
+        if "/." in f"/{named.name}" or self._is_written(named.name):
+            return False
+        return not self._is_within_tools(named.path.parent)
+
+    def _is_within_tools(self, folder: Path) -> bool:
+        """Return whether a folder below the program's is, or lies in, an environment, a run or a project."""
+        if folder not in self._are_of_tools:
+            is_below = self._name_of(folder) is not None
+            self._are_of_tools[folder] = is_below and (
+                _is_of_tools(folder) or self._is_within_tools(folder.parent)
+            )
+        return self._are_of_tools[folder]
 
     def _is_written(self, name: str) -> bool:
         return bool(self._written and outputs.chosen({name: None}, self._written, {}))
@@ -343,10 +355,14 @@ def _pattern(string: str) -> str:
     return f"{pattern}*" if _BEGINNING.fullmatch(pattern) else ""
 
 
+def _is_of_tools(folder: Path) -> bool:
+    return any((folder / mark).exists() for mark in _MARKS_OF_TOOLS)
+
+
 def _walk(name: str, folder: Path, above: frozenset[Path]) -> Iterator[tuple[str, Path]]:
     """Yield the name and path of each file below a folder. It follows links, unless they form a circle."""
     real_folder = folder.resolve()
-    if real_folder in above or any((folder / mark).exists() for mark in _MARKS_OF_TOOLS):
+    if real_folder in above or _is_of_tools(folder):
         return
     for path in sorted(folder.iterdir()):
         if path.name in _NOT_DATA:

@@ -4,7 +4,7 @@
     _target_: models.Ricker
     dark: frames/dark.fits
 
-Only words are wanted, so no format is parsed, and a file in any encoding is accepted.
+A file in any encoding is accepted.
 """
 
 from __future__ import annotations

@@ -17,9 +17,6 @@ Wine, and ARM processors were always emulated by QEMU. `make reach` repeats the 
 
 The worker's own tests run under Python 2.6, 2.7 and 3.6 to 3.13. They also run under Python 2.5, except for
 the tests that need `multiprocessing`, which came with 2.6. Python 3.0 to 3.5 have not been tried.
-
-In rows that are dated 2026-12-19, a 64-bit platform's embedded Python came from Debian or from a wheel. Today
-it comes from conda-forge.
 """
 CLIENTS = """\
 Each of these BOINC clients is Debian's unmodified package, and ran on the release of Debian that it comes
@@ -44,7 +41,8 @@ task in it. The BOINC client was simulated.
 PACKAGES = """\
 For each platform, `pymw-package --package numpy scipy pandas` built an app version, and a task used each of
 the packages. A package was left out if the platform has no build of it. The app versions for macOS were only
-built and checked.
+built and checked. The 64-bit Pythons of this table and the next were Debian's or a wheel's,
+not conda-forge's.
 """
 FIELDS = """\
 These are widely used scientific packages. The packages in each row were built into one Python for

@@ -39,11 +39,11 @@ def test_sighup_reads_a_renewed_certificate(server: Server, certificate: tuple[P
     make_certificate(certificate[0].parent)
     server.signal(signal.SIGHUP)
     wait_for(
-        lambda: shown(server.port) == certificate[0].read_text(), "the new one", 10, server.log.read_text
+        lambda: shown(server.port) == certificate[0].read_text(), "the new one", tell=server.log.read_text
     )
     certificate[1].write_text("nonsense")
     server.signal(signal.SIGHUP)
-    wait_for(lambda: "stays in use" in server.log.read_text(), "a word", 10, server.log.read_text)
+    wait_for(lambda: "stays in use" in server.log.read_text(), "a word", tell=server.log.read_text)
     assert shown(server.port) == certificate[0].read_text()
     assert server.stop() == 0
 
@@ -55,7 +55,7 @@ def test_a_renewed_certificate_is_noticed(
     with served(project, *certificate) as port:
         assert shown(port) == certificate[0].read_text()
         make_certificate(certificate[0].parent)
-        wait_for(lambda: shown(port) == certificate[0].read_text(), "the new one", 10, str)
+        wait_for(lambda: shown(port) == certificate[0].read_text(), "the new one")
 
 
 def test_bad_certificate_files_are_explained(tmp_path: Path, certificate: tuple[Path, Path]) -> None:

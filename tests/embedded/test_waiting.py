@@ -7,6 +7,7 @@ import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from pathlib import Path
 
 import pymw
 import pytest
@@ -222,12 +223,14 @@ def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
         assert futures[0].state == "cancelled"
 
 
-def test_the_states_of_a_task_on_this_computer() -> None:
+def test_the_states_of_a_task_on_this_computer(tmp_path: Path) -> None:
+    seen = tmp_path / "seen"
     with pymw.Master("multicore", max_workers=1) as master:
-        first = master.submit(time.sleep, 0.5)
+        first = master.submit(wait_for, seen.exists, "the test to see this task")
         second = master.submit(divmod, 1, 0)
         assert second.state.startswith("waiting")
         wait_for(lambda: first.state == "running", "the state", 20, lambda: first.state)
         assert "1 task: a worker has it" in master.why()
+        seen.touch()
         assert isinstance(second.exception(), ZeroDivisionError)
         assert (first.state, second.state, master.why()) == ("finished", "failed", "")

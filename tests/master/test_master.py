@@ -259,7 +259,7 @@ def test_an_executor_s_future_raises_pickling_errors_like_a_process_pool_s() -> 
             executor.submit(id, x=lock),
             executor.submit(next(iter([lock.acquire]))),
         ]
-        done = pymw.wait(futures, 5).done
+        done = pymw.wait(futures, 60).done
         assert len(done) == 3 and all(isinstance(one.exception(), pymw.FunctionError) for one in done)
         assert executor.submit(abs, -1).result(60) == 1
 

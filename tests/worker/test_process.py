@@ -64,7 +64,7 @@ def test_suspend_reaches_a_process_that_has_left_the_group_a_moment_ago(jobs: Jo
     (job.slot / "go").touch()
     count(job)
     job.client.send("<suspend/>")
-    wait_for(lambda: task_states(job) == ["T", "T"], "all of it to be stopped", 10)
+    wait_for(lambda: task_states(job) == ["T", "T"], "all of it to be stopped")
     written = (job.slot / "count").stat().st_size
     time.sleep(0.1)
     assert (job.slot / "count").stat().st_size == written

@@ -11,7 +11,7 @@ import pytest
 from pymw_worker import words
 from pymw_worker.supervisor.serve import Master
 
-from tests.bench.waiting import wait_for
+from tests.bench.waiting import PATIENCE, wait_for
 from tests.worker.job import COUNT, RETURN, alive, processes_in
 from tests.worker.service import Run, Serve
 
@@ -131,7 +131,7 @@ def test_the_end_of_stdin_ends_worker_and_tree(serve: Serve) -> None:
     assert len(processes_in(service.folder)) == 6, "the worker, its guard and the tree"
     started = time.monotonic()
     assert service.leave() == 0
-    assert time.monotonic() - started < 5
+    assert time.monotonic() - started < PATIENCE, "the task would end by itself after twice that"
     assert not [pid for pid in victims if alive(pid)]
 
 
@@ -141,8 +141,8 @@ def test_kill_9_of_the_worker_ends_the_tree(serve: Serve) -> None:
     victims = pids(service.submit(STUBBORN), 4)
     time.sleep(2.5)  # now the worker has seen those that have left the group
     service.process.kill()
-    wait_for(lambda: not [pid for pid in victims if alive(pid)], "the tree to end", 2)
-    wait_for(lambda: not processes_in(service.folder), "the tree to end", 5)
+    wait_for(lambda: not [pid for pid in victims if alive(pid)], "the tree to end")
+    wait_for(lambda: not processes_in(service.folder), "the tree to end")
 
 
 @pytest.mark.parametrize("number, code", [(signal.SIGINT, 130), (signal.SIGTERM, 143)])

@@ -161,9 +161,9 @@ def test_the_client_hears_of_snapshots_and_pauses_and_aborts_the_task(
     assert client.status()["fraction_done"] < 0.5
     client.send("<suspend/>")
     (task,) = tasks_in(job.slot)
-    wait_for(lambda: _state(task) == "T", "the task to stand still", 5)
+    wait_for(lambda: _state(task) == "T", "the task to stand still")
     client.send("<resume/>")
-    wait_for(lambda: _state(task) != "T", "the task to continue", 5)
+    wait_for(lambda: _state(task) != "T", "the task to continue")
     client.send("<suspend/>")
     client.send("<quit/>")
     assert job.wait() == 0

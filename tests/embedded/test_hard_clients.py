@@ -36,7 +36,7 @@ def hard_lab(
 ) -> Iterator[Lab]:
     """A lab with two clients of several processors; each holds few tasks, so that both work."""
     folder = tmp_path_factory.mktemp("hard")
-    with opened(folder, packages, deadline_grace=2, max_in_progress=3) as lab:
+    with opened(folder, packages, takeovers=False, deadline_grace=2, max_in_progress=3) as lab:
         lab.add_client(ncpus=8)
         lab.add_client(ncpus=8)
         yield lab
@@ -106,6 +106,8 @@ def test_a_server_killed_again_and_again_loses_and_doubles_nothing(hard_lab: Lab
 def test_a_client_that_was_offline_past_its_deadline_does_no_harm(absent: Absent) -> None:
     lab, away, future = absent.lab, absent.lab.clients[0], absent.future
     project = lab.project
+    with project._writing() as db:  # only the first attempt is meant to be late, also on a busy machine
+        db.execute("UPDATE workunit SET delay_bound = 3600")
     with lab.explaining():
         lab.server.start()
         lab.add_client()

@@ -2,15 +2,19 @@
 
 import hashlib
 import zipfile
+from collections.abc import Iterator
+from pathlib import Path
 
 import pymw
+import pytest
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
+from tests.bench.packages import Packages
 from tests.bench.waiting import wait_for
 from tests.embedded import books
-from tests.embedded.conftest import Lab
+from tests.embedded.conftest import Lab, opened
 from tests.embedded.control import executing, kept_from_work
 from tests.embedded.survivor import square_after
 
@@ -18,6 +22,12 @@ TASKS = 4
 SECONDS = 2  # a client counts whole seconds, and zero seconds give no credit
 RIGHT = b"_dumps(value, forms)\n        except MemoryError:\n            raise\n        except:  #"
 WRONG = RIGHT.replace(b"value,", b"value+1,").replace(b":  #", b":#")
+
+
+@pytest.fixture
+def lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Lab]:
+    with opened(tmp_path, packages, takeovers=False) as created:
+        yield created
 
 
 def doctor(client: Volunteer) -> None:

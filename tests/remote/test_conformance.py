@@ -24,7 +24,8 @@ class TestRemote(Shared, OnProject):
     @classmethod
     def projects(cls, tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterator[None]:
         """Two projects, one of which has two volunteers."""
-        patient = {"deadline_grace": 0.5, "retry_patience": 0.5}
+        # The suite's tasks wait for their tests, and on a busy machine they would seem late.
+        patient = {"deadline_grace": 0.5, "retry_patience": 0.5, "copy_late_tasks": False}
         with (
             pytest.MonkeyPatch.context() as patch,
             quick(fetching=False),

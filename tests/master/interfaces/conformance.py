@@ -112,7 +112,7 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
     @pytest.mark.sample
     def test_a_large_value_and_argument_travel(self, master: pymw.Master) -> None:
         data = os.urandom(1 << 20) * 24
-        assert master.submit(same, data).result(SOON) == data
+        assert master.submit(same, data).result(10 * SOON) == data  # seconds of real work
 
     def test_keyword_arguments_travel(self, master: pymw.Master) -> None:
         assert master.submit(combine, 1, b=2).result(SOON) == (1, 2)

@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from pymw.boinc.protocol import rpc_format
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.tasks.counts import FunctionCounts
@@ -300,6 +300,38 @@ def test_the_option_network_reaches_the_project_by_url_and_leaves_the_text_uncha
     workunit = replace(plain, network=network)
     assert rpc_format.read_job(rpc_format.job(workunit).removeprefix("<job>")).network is network
     assert workunit.text() == plain.text()
+
+
+LAYER = "large_" + "0" * 32
+
+
+def layer_with(status):
+    return f"<file_info>\n<name>{LAYER}</name>\n<status>{status}</status>\n</file_info>\n"
+
+
+def download(site):
+    """Let one computer download the layer of the task `wu` without an end, while two others are idle."""
+    site.db.execute("INSERT INTO input_file (name, nbytes, md5, created) VALUES (?, 1e6, '', 0)", (LAYER,))
+    site.submit("wu", inputs=(Input(LAYER, "layer", sticky=True),))
+    downloading = site.join()
+    downloading.extra = layer_with(0)
+    idle = [site.join(), site.join()]
+    site.wait(300)
+    assert list(downloading.tasks) == ["wu_0"] and not any(client.tasks for client in idle)
+    return idle
+
+
+def test_a_task_that_waits_for_a_download_goes_to_a_computer_that_has_the_file(site):
+    _, equipped = download(site)
+    equipped.extra = layer_with(1)
+    site.wait(20)
+    assert list(equipped.tasks) == ["wu_1"]
+
+
+def test_a_download_without_an_end_is_begun_again_elsewhere(site):
+    idle = download(site)
+    site.wait(320)
+    assert [name for client in idle for name in client.tasks] == ["wu_1"]
 
 
 def test_the_owner_can_turn_copies_off(site):

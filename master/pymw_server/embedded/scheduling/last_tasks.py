@@ -25,7 +25,7 @@ _WORTH_A_MOVE, _WORTH_A_COPY = 1.1, 1.5
 _LEAST_GAIN = 5.0  # seconds, of a copy or of leaving a task to others
 _CLEARLY_SOONER = 1.25
 _NEGLIGIBLE = 0.1  # of the time for which a task has stalled: work that may be thrown away
-_EFFECTS_STALL = 600.0  # seconds, after which a task that may have effects is given to another computer
+_LONG_STALL = 600.0  # seconds
 _SCARCE = 5  # unsent results for each processor, above which every computer gets some
 _EXAMINED = 200  # prospects in one request
 # A forecast is reused for a time that grows with its cost, so that forecasts take a small and constant share
@@ -42,9 +42,9 @@ class Takeover:
     is_move: bool
 
     @property
-    def may_repeat_effects(self) -> bool:
-        """Whether it has stalled for so long that even a task with effects may run again."""
-        return self.prospect.stalled >= _EFFECTS_STALL
+    def has_stalled_for_long(self) -> bool:
+        """Whether that is worth repeating even a task's effects, or the download of its large files."""
+        return self.prospect.stalled >= _LONG_STALL
 
 
 class Outlook:

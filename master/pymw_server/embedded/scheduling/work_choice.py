@@ -295,7 +295,8 @@ class ResultQueue:
             offer = self._offer(db, search, row, True, now)
             if not isinstance(offer, _Offer):
                 continue
-            if _may_have_effects(row, offer.version) and not takeover.may_repeat_effects:
+            is_costly = _may_have_effects(row, offer.version) or _repeats_download(row, offer, search.wanted)
+            if is_costly and not takeover.has_stalled_for_long:
                 continue
             if search.adds(offer):
                 substitute = transitions.make_substitute(db, row["id"], takeover.is_move, now)
@@ -361,6 +362,18 @@ class ResultQueue:
 def _may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
     """Return whether a task may use the network. Programs of earlier releases don't say it."""
     return version.plan_class == "network" if row["network"] is None else bool(row["network"])
+
+
+def _repeats_download(row: sqlite3.Row, offer: _Offer, wanted: WorkRequest) -> bool:
+    """Return whether a task waits for large files, and would wait for them on this computer too.
+
+    Otherwise one task would go from each idle computer to the next, and all would download its files.
+    """
+    if row["stage"] != Stage.DOWNLOADING.value or isinstance(wanted.receiver, StayingWorker):
+        return False
+    present = set(wanted.request.files).difference(wanted.request.downloads)
+    inputs = offer.workunit.on(offer.version.platform).inputs
+    return any(each.file.startswith("large_") and each.file not in present for each in inputs)
 
 
 def _version(

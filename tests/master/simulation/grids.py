@@ -50,7 +50,7 @@ def run(
     with master_of(grid, match, **options) as master:
         with grid.hold():
             tasks = [master.submit(instructions, length) for length in lengths]
-        assert master.wait(60)
+        assert master.wait(500)  # some runs take seconds of processor time
     return tasks
 
 

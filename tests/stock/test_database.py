@@ -1,5 +1,8 @@
 """The connection to a project's database, on a real MariaDB."""
 
+import socket
+from dataclasses import replace
+
 import pytest
 from pymw.errors import ProjectError
 from pymw_server.stock.database import Database
@@ -30,6 +33,23 @@ def test_the_error_for_a_wrong_password_does_not_show_it(stock_project: StockPro
         Database(DatabaseAccess(access.name, access.user, "wrong-word", access.host))
     assert "wrong-word" not in str(caught.value)
     assert "wrong-word" not in repr(DatabaseAccess(access.name, access.user, "wrong-word", access.host))
+
+
+def test_the_host_may_end_with_a_port(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pymw_server.stock.database._TIMEOUT", 0.2)  # the listener never answers
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        access = DatabaseAccess("lab", "boincadm", "secret", f"127.0.0.1:{listener.getsockname()[1]}")
+        with pytest.raises(ProjectError):
+            Database(access)
+        listener.setblocking(False)
+        connection, _ = listener.accept()
+        connection.close()
+
+
+def test_localhost_with_a_port_is_reached_through_the_socket(stock_project: StockProject) -> None:
+    database = Database(replace(stock_project.home.database, host="localhost:3307"))
+    assert database.rows("SELECT name FROM app") == [("pymw",)]
+    database.close()
 
 
 def test_bytes_come_back_unchanged(stock_project: StockProject) -> None:

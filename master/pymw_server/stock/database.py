@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -17,6 +18,7 @@ from pymw_server.stock.home import DatabaseAccess
 
 _TIMEOUT = 20  # seconds for one answer of the database
 _SOCKETS = ("/run/mysqld/mysqld.sock", "/var/lib/mysql/mysql.sock", "/tmp/mysql.sock")
+_PORT = 3306
 _LOCAL = ("", "localhost")
 
 
@@ -81,8 +83,10 @@ class Database:
 
     def _connect(self) -> pymysql.Connection[Cursor]:
         access = self._access
+        host, port = _host_and_port(access.host)
         connection = pymysql.connect(
-            host=access.host or "localhost",
+            host=host or "localhost",
+            port=port,
             user=access.user,
             password=access.password,
             database=access.name,
@@ -94,7 +98,7 @@ class Database:
             defer_connect=True,
         )
         try:
-            connection.connect(_local_socket() if access.host in _LOCAL else None)
+            connection.connect(_local_socket() if host in _LOCAL else None)
         except (pymysql.Error, OSError) as error:
             raise ProjectError(
                 f"the database {access.name} cannot be reached as {access.user}: {_reason(error)}"
@@ -105,6 +109,13 @@ class Database:
 def marks(values: Sequence[Any]) -> str:
     """Return a placeholder for each value, for a statement's `IN (...)`."""
     return ", ".join(["%s"] * len(values))
+
+
+def _host_and_port(db_host: str) -> tuple[str, int]:
+    """Split db_host of config.xml, which BOINC lets end with a port."""
+    if match := re.fullmatch(r"([^:]*):([0-9]+)", db_host):
+        return match[1], int(match[2])
+    return db_host, _PORT
 
 
 def _local_socket() -> socket.socket | None:

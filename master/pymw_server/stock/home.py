@@ -82,7 +82,10 @@ def _span(command: str, option: re.Pattern[str]) -> tuple[int, int]:
 
 @dataclass(frozen=True)
 class DatabaseAccess:
-    """How to connect to the project's database. The hosts "" and localhost mean this computer."""
+    """How to connect to the project's database.
+
+    The hosts "" and localhost mean this computer. A host may end with a colon and a port.
+    """
 
     name: str
     user: str

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 import random
 from contextlib import closing
 from pathlib import Path
@@ -31,6 +32,7 @@ class Program:
         self.unsent = [f"job_{number}" for number in range(tasks)]
         self.sent, self.copied, self.cancelled, self.ends = set(), [], [], {}
         self.tasks = {name: self._task(name, Options(**options)) for name in self.unsent}
+        self.clients = []
         self.numbers = itertools.count()
         self.copies = Copies(self, lambda _: SimpleNamespace(name=f"copy_{next(self.numbers)}"))
 
@@ -41,6 +43,9 @@ class Program:
 
     def working(self, names):
         return {name: "a volunteer" for name in names if name in self.sent}
+
+    def idle_computers(self):
+        return sum(not client.queue for client in self.clients)
 
     def lost(self, names):
         return set()
@@ -188,6 +193,7 @@ def test_one_suspended_hoarder_of_three_delays_a_map_of_ten_minutes_by_less_than
     chance = random.Random(seed)
     program = Program(monkeypatch, 180)
     clients = [Hoarder(program, host, chance.randint(5, 50), chance.randrange(75)) for host in range(3)]
+    program.clients = clients
     while program.tasks:
         assert program.now < 1200
         program.wait(5)
@@ -195,6 +201,16 @@ def test_one_suspended_hoarder_of_three_delays_a_map_of_ten_minutes_by_less_than
             if client.host or program.now < 120:
                 client.work(5)
             client.ask()
+
+
+def test_a_computer_that_has_got_nothing_gets_copies_from_one_that_has_taken_all(monkeypatch):
+    program = Program(monkeypatch, 50)
+    program.clients = [Hoarder(program, 0, 50, next_request=math.inf), Hoarder(program, 1, 0, next_request=0)]
+    greedy, _ = program.clients
+    while not program.copied:
+        assert program.now < 120
+        program.wait(5)
+        greedy.work(5)
 
 
 @pytest.mark.slow

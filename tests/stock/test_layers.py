@@ -145,6 +145,27 @@ def bound(project: StockProject) -> list[tuple[str, list[str]]]:
     return [(app, [name for name in documents.entries(xml.decode()) if name in HOSTS]) for app, xml in rows]
 
 
+def test_programs_learn_how_many_computers_have_asked_lately_and_have_no_job(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    for _ in range(4):
+        attach(project, LINUX)
+    (busy,), (gone,) = project.database.rows("SELECT id FROM host LIMIT 2")
+    project.insert("result", name="of_another_application", hostid=busy, server_state=4)
+    project.database.change("UPDATE host SET rpc_time = rpc_time - 3600 WHERE id = %s", (gone,))
+    look_after(project)
+    assert backend.idle_computers() == 2
+
+    path = project.home.facts.with_name(project_status.FILE)
+    path.write_bytes(replace(backend._status(), time=time.time() - 3600).data())
+    assert backend.idle_computers() == 0
+
+
+def test_the_status_of_an_earlier_assimilator_is_read() -> None:
+    earlier = {"format": 1, "time": 5.0, "platforms": [LINUX], "problem": "", "stuck": {}, "note": ""}
+    assert project_status.parse(json.dumps(earlier).encode()) == project_status.Status(5.0, (LINUX,))
+
+
 def test_jobs_follow_the_computers_with_only_their_layers(
     project: StockProject, backend: ServerBackend
 ) -> None:

@@ -94,13 +94,14 @@ class Copies:
         self._follow(tasks, now)
         with self._lock:
             races = list(self._races.items())
-            overdue = self._next_to_copy(tasks, most, now)
+            overdue = self._overdue(tasks, most)
         # A copy must not take the computer that a first attempt is waiting for.
         if not overdue or len(races) < len(tasks) or now < self._next_try:
             return
+        wanted = overdue[: self._room(now)]
         originals = [name for name, race in races if name in race.taken]
-        if len(self._backend.working(originals)) == len(originals):
-            self._submit({name: tasks[name] for name in overdue}, most)
+        if wanted and len(self._backend.working(originals)) == len(originals):
+            self._submit({name: tasks[name] for name in wanted}, most)
 
     def settle(self, jobs: Iterable[FinishedJob], tasks: Mapping[str, Task]) -> list[FinishedJob]:
         """Return the ends that decide their tasks, with the names of the originals."""
@@ -157,21 +158,27 @@ class Copies:
                 elif copy in working and race.taken[copy] is None:
                     race.taken[copy] = now
 
-    def _next_to_copy(self, tasks: Mapping[str, Task], most: int, now: float) -> list[str]:
-        """Return the overdue jobs that should get a copy now."""
-        idle = sum(since <= now for since in self._idle_from.values())
-        if not idle or most < 1:
-            return []
-        unsent = sum(self._races[original].taken[copy] is None for copy, original in self._originals.items())
-        wanted = min(_AT_ONCE, _ON_OFFER + idle) - unsent
-        if wanted < 1:
+    def _room(self, now: float) -> int:
+        """Return how many more copies should be on offer."""
+        # Only the project knows of a computer that has got nothing, because others have taken all jobs.
+        without_jobs = self._backend.idle_computers()
+        with self._lock:
+            with_room = sum(since <= now for since in self._idle_from.values())
+            copies = self._originals.items()
+            unsent = sum(self._races[original].taken[copy] is None for copy, original in copies)
+        idle = max(without_jobs, with_room)
+        return max(0, min(_AT_ONCE, _ON_OFFER + idle) - unsent) if idle > 0 else 0
+
+    def _overdue(self, tasks: Mapping[str, Task], most: int) -> list[str]:
+        """Return the overdue jobs, in the order in which they should get copies."""
+        if most < 1:
             return []
         # Clients start their oldest jobs first, so the copy of a new one is least likely to be wasted.
         overdue = [
             name for name, race in reversed(self._races.items()) if self._is_due(race, tasks[name], most)
         ]
         overdue.sort(key=lambda name: self._races[name].copies)
-        return overdue[:wanted]
+        return overdue
 
     def _is_due(self, race: _Race, task: Task, most: int) -> bool:
         """Return whether all jobs of a task are overdue on their computers."""

@@ -25,9 +25,10 @@ _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
 _NAME = re.compile(r"<name>\s*([^<\s]+)\s*</name>")
 _ACTIVE = "rpc_time > UNIX_TIMESTAMP() - 86400"
 _LARGEST = f"SELECT MAX(m_nbytes), MAX(d_free) FROM host WHERE {_ACTIVE}"
-_LAST_IDLE_REQUEST = f"""
-SELECT MAX(rpc_time) FROM host WHERE {_ACTIVE}
-AND id NOT IN (SELECT hostid FROM result WHERE server_state = {State.IN_PROGRESS:d})"""
+_HAS_NO_JOB = f"id NOT IN (SELECT hostid FROM result WHERE server_state = {State.IN_PROGRESS:d})"
+_LAST_IDLE_REQUEST = f"SELECT MAX(rpc_time) FROM host WHERE {_ACTIVE} AND {_HAS_NO_JOB}"
+_LATELY = 1200  # seconds; without next_rpc_delay, a client that has found no work first waits for about 600
+_IDLE = f"SELECT COUNT(*) FROM host WHERE rpc_time > UNIX_TIMESTAMP() - {_LATELY} AND {_HAS_NO_JOB}"
 _BUSY_APPS = f"""
 SELECT name FROM app a WHERE EXISTS (
     SELECT 1 FROM result r WHERE r.appid = a.id AND r.server_state = {State.IN_PROGRESS:d})"""
@@ -122,6 +123,12 @@ def slots_for_layers(home: ServerHome, database: Database) -> int:
     # Some always stay free, so that a new job of another application gets one at once.
     share = 0.5 if is_shared else 0.8
     return max(1, int(share * home.feeder_slots))
+
+
+def idle_computers(database: Database) -> int:
+    """Return how many computers have asked lately, and have no job. Raises ProjectError."""
+    ((count,),) = database.rows(_IDLE)
+    return int(count)
 
 
 def shortage(memory: float, disk: float, most_memory: float, most_disk: float) -> str:

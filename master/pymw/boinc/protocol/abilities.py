@@ -82,6 +82,10 @@ class StatesOffers:
         """Return how many processors its active computers lend; 0 if it does not say."""
         return 0
 
+    def idle_computers(self) -> int:
+        """Return how many of its computers have asked lately, and have no job; 0 if it does not say."""
+        return 0
+
     learns: bool = False
     """Whether the project itself learns how long functions take."""
 

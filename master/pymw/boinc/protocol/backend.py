@@ -312,6 +312,10 @@ class DescribedBackend(Backend):
         quorum, cores = self._facts.min_quorum, max(1, self._facts.cores)
         return Demand(target_nresults=quorum, min_quorum=quorum, cores=cores)
 
+    def idle_computers(self) -> int:
+        status = self._status()
+        return 0 if status.is_stale() else status.idle
+
     @abstractmethod
     def _status(self) -> Status:
         """Return what a stock project's assimilator has published last."""

@@ -33,6 +33,7 @@ class Status:
         problem: why the scheduler sends no jobs at all, in a sentence; "" if it does.
         stuck: why no computer gets a job, by the job's name; only for the oldest jobs.
         note: a fault of the project that harms other applications, in a sentence; "" if there is none.
+        idle: how many computers have asked lately, and have no job.
     """
 
     time: float = 0.0
@@ -40,6 +41,11 @@ class Status:
     problem: str = ""
     stuck: Mapping[str, str] = field(default_factory=dict)
     note: str = ""
+    idle: int = 0
+
+    def is_stale(self) -> bool:
+        """Return whether the assimilator has stopped renewing it."""
+        return self.time < time.time() - _STALE
 
     def data(self) -> bytes:
         """Return the content of the file."""
@@ -52,7 +58,7 @@ class Status:
             job, reason: its name, and the reason so far.
             is_expected: whether the project's setup includes an assimilator that publishes its status.
         """
-        is_stale = self.time < time.time() - _STALE
+        is_stale = self.is_stale()
         is_queued = reason.kind.endswith("queue")
         # The web RPCs report a job as in progress from its first result to its end, also between results.
         may_be_queued = is_queued or reason == SENT
@@ -91,6 +97,7 @@ def parse(data: bytes) -> Status:
             _line(content["problem"]),
             {job: _line(text) for job, text in content["stuck"].items()},
             _line(content["note"]),
+            int(content.get("idle", 0)),  # release 1.2.0 does not write it
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

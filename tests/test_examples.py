@@ -23,7 +23,10 @@ EXAMPLES = {
 
 def run(*words: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, *words]
-    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
+    # On a busy machine, an example lasts long enough to report its progress.
+    done.stderr = re.sub(r"(?m)^tasks: [^\n]* have ended[^\n]*\n", "", done.stderr)
+    return done
 
 
 @pytest.mark.parametrize("interface", ["generic", "multicore"])

@@ -16,9 +16,11 @@ from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
-from pymw.dispatching.named_files import NamedFiles
-from pymw.dispatching.output_files import FOLDER, OutputFiles
 from pymw.errors import FunctionError, warn
+from pymw.files.named_files import NamedFiles
+from pymw.files.returning import unasked
+from pymw.files.returning.output_files import FOLDER, OutputFiles
+from pymw.files.task_folder import Unasked
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
@@ -128,14 +130,9 @@ class Master(concurrent.futures.Executor):
     def _start_display(self) -> Display | NotebookBar | Lines:
         from pymw.dispatching import progress_display  # noqa: PLC0415  rich takes a while to import
 
-        def state() -> dict[str, int]:
-            """Return the counts, with the tasks that maps have not submitted yet."""
-            counts = self._dispatcher.state()
-            counts["submitted"] += sum(mapping.tasks_to_come() for mapping in list(self._maps))
-            return counts
-
         self._dispatcher.leave_stages_to_progress_bar()
-        return progress_display.start(state, self._dispatcher.shares)
+        dispatcher = self._dispatcher
+        return progress_display.start(dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come)
 
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:
         interface = self._interface
@@ -191,8 +188,11 @@ class Master(concurrent.futures.Executor):
         task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
         files_key = b""
         if self._looks_at_named_files(options):
-            files_key = self._named_files.add_to(task, args, kwargs, in_place)
+            files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
+        if in_place:
+            task.writes = Unasked()  # its files are where they belong
         self._dispatcher.identify(task, args, kwargs, files_key)
+        unasked.ask_for(task)
         return task
 
     def _create_of_command(
@@ -329,7 +329,8 @@ class Master(concurrent.futures.Executor):
 
     def _expect_files(self, iterables: Iterable[Any]) -> None:
         if self._options.sends_named_files:
-            self._named_files.expect(iterables, self._options.outputs if self._options.in_place else ())
+            written = self._options.outputs if self._options.in_place else ()
+            self._named_files.expect(iterables, written, self._dispatcher.is_output)
 
     def _map(
         self,
@@ -361,6 +362,7 @@ class Master(concurrent.futures.Executor):
             many = self.for_many_calls(shares_jobs=is_automatic)
             tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
+        self._dispatcher.sources.add(calls)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 

@@ -24,10 +24,11 @@ class TestRemote(Shared, OnProject):
     @classmethod
     def projects(cls, tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterator[None]:
         """Two projects, one of which has two volunteers."""
-        patient = {"deadline_grace": 0.5, "retry_patience": 0.5}
+        # The suite's tasks wait for their tests, and on a busy machine they would seem late.
+        patient = {"deadline_grace": 0.5, "retry_patience": 0.5, "copy_late_tasks": False}
         with (
             pytest.MonkeyPatch.context() as patch,
-            quick(),
+            quick(fetching=False),
             opened(tmp_path_factory.mktemp("wide"), packages, 2, **patient) as wide,
             opened(tmp_path_factory.mktemp("narrow"), packages, 1, **patient) as narrow,
         ):

@@ -18,18 +18,19 @@ from pymw_worker.bundle import SOURCE
 
 from pymw import results
 from pymw.boinc.protocol import project_facts
-from pymw.boinc.protocol.backend import Backend, Comparison, Job, batch_of, data_name
+from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.backend import Backend, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
-from pymw.interfaces import environments, publishing
+from pymw.files import parcels, publishing
+from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.tasks import agreement as agreements
@@ -265,7 +266,7 @@ class JobMaker:
         plan = self.environments.plan(bundle, task.options)
         if (bundle.digest, plan.fact) not in self._staged:
             self._staged[bundle.digest, plan.fact] = self._stage(bundle, task.options, plan, batch_of(name))
-        self.announcer.announce_growth()
+        self.announcer.announce_additions()
         packed, staged, data = self._staged[bundle.digest, plan.fact]
         line = (
             f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"
@@ -299,6 +300,7 @@ class JobMaker:
             layers_disk=plan.disk,
             function=task.work.name,
             calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
+            network=task.options.network,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
                 demand,

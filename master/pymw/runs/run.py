@@ -16,18 +16,20 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
-from pymw import results
+from pymw_packager.warn_once import WarnOnce
+
+from pymw import results, terminal
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
-from pymw.dispatching.output_files import OutputFiles
-from pymw.dispatching.returning.unasked import unasked_of
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
+from pymw.files import originals, parcels
+from pymw.files.returning.output_files import OutputFiles
+from pymw.files.returning.unasked import unasked_of
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.named_files import parcels
-from pymw.runs import live_account, record, run_folder, store
+from pymw.runs import live_account, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
@@ -68,6 +70,7 @@ class RunDispatcher(Dispatcher):
         self._adopts = type(interface).adopt is not Interface.adopt
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
         self._is_leaving = False
+        self._warnings = WarnOnce()
         self._naming = threading.Lock()
         self._equal: dict[bytes, int] = {}  # how often each call was submitted
         self._keys: FunctionKeys | None = None
@@ -83,7 +86,7 @@ class RunDispatcher(Dispatcher):
         except BaseException:
             self._recorder.close()
             raise
-        self._account = live_account.Writer(self._store.folder, self.shares)
+        self._account = live_account.Writer(self._store.folder, self)
 
     def _keep_origin(self, interface: Interface) -> None:
         """Save how `pymw retry` and `pymw cancel` create the interface again. Raises RunError."""
@@ -121,7 +124,8 @@ class RunDispatcher(Dispatcher):
             )
         with self._naming:
             key, function = self._function(bundle, task.options)
-        call_key = hashlib.sha256(key + fingerprint.of_call(args, kwargs) + files).digest()[:_SIZE]
+        arguments = fingerprint.of_call(args, kwargs) + unkeyed.names_of_markers(bundle, args, kwargs)
+        call_key = hashlib.sha256(key + arguments + files).digest()[:_SIZE]
         with self._naming:
             if (task.options.outputs or unasked_of(task)) and not self._has_files:
                 self._prepare_files()
@@ -146,7 +150,8 @@ class RunDispatcher(Dispatcher):
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
         context = b"\0".join([started_with, *options.value_key])
-        if (known := self._known.get(bundle.key + context)) is not None:
+        known_as = bundle.key + context + repr(options.packages).encode()
+        if (known := self._known.get(known_as)) is not None:
             return known
         if self._closing:  # `add` refuses the task
             return bundle.key, 0
@@ -162,7 +167,7 @@ class RunDispatcher(Dispatcher):
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
-        return self._known.setdefault(bundle.key + context, (key, numbers[key]))
+        return self._known.setdefault(known_as, (key, numbers[key]))
 
     def add(self, task: Task) -> None:
         """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""
@@ -210,6 +215,13 @@ class RunDispatcher(Dispatcher):
             return False
         if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
+            return False
+        if changed := end.facts.get(originals.CHANGED):
+            message = f"computing {task.work.name} again, because {changed} changed while it waited or ran"
+            self._warnings.warn(terminal.visible(message), topic=(originals.CHANGED, "again"))
+            return False
+        if edited := unkeyed.edited_module(end, task.bundle):
+            self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
             return False
         if task.options.in_place:
             self._files.in_place.remember(task, end)
@@ -308,10 +320,24 @@ class RunDispatcher(Dispatcher):
             if error is None and self._has_nested_pickles(task):
                 end.data = None  # its value is pickled again, in a form that pymw.load_run accepts
             record.note_files(end, self._store.folder)
+            if error is None:
+                self._note_changed_input(task, end)
         settled = [_keepable(ended) for ended in settled]
         if not self._recorder.end([(ended[0].record, ended) for ended in settled]):
             assert self._recorder.error is not None
             self.settle([_failed(task, self._recorder.error) for task, *_ in settled])
+
+    def _note_changed_input(self, task: Task, end: Ending) -> None:
+        """Mark a value that may come from other contents of a file than its key has, and warn."""
+        changed = next(filter(None, (files.changed() for files in task.originals)), "")
+        if changed:
+            end.facts = {**end.facts, originals.CHANGED: changed}
+            message = (
+                f"{changed} has changed while {task.work.name} waited or ran, so the task may have read "
+                "another version than that at submit, and the run will not use its value again: give each "
+                "version of an input its own name"
+            )
+            self._warnings.warn(terminal.visible(message), topic=originals.CHANGED)
 
     def _has_nested_pickles(self, task: Task) -> bool:
         """Return whether a process pool has made several calls in a task: it pickles each value apart."""

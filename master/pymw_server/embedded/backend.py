@@ -15,7 +15,8 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import Backend, Comparison, FinishedJob, Job
+from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
@@ -78,6 +79,9 @@ class EmbeddedBackend(Backend):
         self._project.submit(
             job.workunit(arguments, batch) for job, arguments in zip(jobs, staged, strict=True)
         )
+
+    def processors(self) -> int:
+        return self._project.processors()
 
     def is_full(self) -> bool:
         """Return whether the project's disk is full, and log when that changes."""

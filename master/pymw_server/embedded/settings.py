@@ -116,10 +116,14 @@ class Settings:
             computers. Use it if strangers check each other's results, but not if they share one key.
         next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
             sooner, but causes more requests. Clients that have other projects wait longer.
+        stay_seconds: A worker that has finished a short job stays, and gets new jobs without its client for
+            at most this many seconds. With 0, every job goes through a client, which takes seconds longer.
         deadline_grace: Wait this many seconds after a task's deadline, and after the server's start, before
             the task counts as late.
         retry_patience: If a task has failed on every computer seen in the last 24 hours, wait this many
             seconds for a new one before giving up.
+        copy_late_tasks: If true, an idle computer gets a copy of a task that it would finish clearly sooner
+            than the computer that has it. If false, only tasks that have not started go to other computers.
         max_in_progress: A computer has at most this many tasks at once, for each of its processors.
         max_results_per_rpc: A client gets at most this many tasks in one reply.
         max_processors: At most this many processors of a computer count for max_in_progress and daily_quota.
@@ -147,8 +151,10 @@ class Settings:
     create_accounts: bool = True
     one_result_per_account: bool = False
     next_rpc_delay: float = 5.0
+    stay_seconds: float = 400.0
     deadline_grace: float = 60.0
     retry_patience: float = 600.0
+    copy_late_tasks: bool = True
     max_in_progress: int = 100
     max_results_per_rpc: int = 200
     max_processors: int = 64
@@ -181,7 +187,7 @@ class Settings:
             value = getattr(self, field.name)
             if isinstance(value, bool) or not isinstance(value, int | float):
                 continue
-            may_be_0 = field.name.startswith("keep_")
+            may_be_0 = field.name.startswith(("keep_", "stay_"))
             if not 0 < value < 1e9 and not (may_be_0 and value == 0):
                 least = "0 or more" if may_be_0 else "greater than 0"
                 raise WrongSetting(field.name, f"the setting {field.name} must be {least}, and is {value}")

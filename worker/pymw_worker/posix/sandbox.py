@@ -59,14 +59,26 @@ def _enter_linux(slot, readable, network, gpu):
 
     is_filtered = call_filter.is_active()
     scratch, temporary = os.path.join(slot, names.SCRATCH), os.environ.get("TMPDIR")
-    may_mount = not private_tmp.hides([slot] + readable) and _works_in_fork(private_tmp.enter, scratch)
-    if may_mount and private_tmp.enter(scratch):
+    needed, own_folders = [slot] + readable, []
+    if _works_in_fork(private_tmp.enter, scratch, needed):
+        own_folders = private_tmp.enter(scratch, needed)
+    if private_tmp.TMP in own_folders:
         # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed from one mount to another.
         short_path.replace(temporary, scratch)
     short_path.mend_variables()
-    landlock_version = attempt(landlock.enter, slot, readable, network, scratch, gpu)
+    writable = [scratch] + own_folders + _current_folder_in(slot)
+    landlock_version = attempt(landlock.enter, slot, readable, network, writable, gpu)
     has_seccomp = attempt(call_filter.enter, network, gpu)
     return _description(landlock_version, has_seccomp, network, gpu)
+
+
+def _current_folder_in(slot):
+    """Return a list with the current folder, if it is in the slot.
+
+    That is the task's folder; for a warm process it is the guests' whole slot, in which no client looks.
+    """
+    folder = os.getcwd()
+    return os.path.realpath(slot) in (folder, os.path.dirname(folder)) and [folder] or []
 
 
 def _description(landlock_version, has_seccomp, network, gpu):

@@ -9,6 +9,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
 from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import environment, process
+from pymw_worker.task_process import self_check
 from pymw_worker.text import to_bytes, to_text
 
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
@@ -82,7 +83,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         durable.sweep(os.path.dirname(path), os.path.basename(path) + ".")
     data = _read(workspace.path(names.OUTCOME))
     delivered = outcome.read(workspace.path(names.OUTCOME))
-    if delivered.files and os.path.exists(workspace.path(names.PACKED)):
+    if delivered.files and os.path.isfile(workspace.path(names.PACKED)):
         outputs.move(workspace.path(names.PACKED), files)
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
@@ -90,9 +91,13 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     facts = _facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
+    facts.update(_call_time(workspace, run))
     lacking = lacks.read(workspace.path(names.LACKS))
     if lacking:
         facts[lacks.FACT] = lacking
+    stopped = _stopped(workspace)
+    if stopped:
+        facts[self_check.FACT] = stopped
     if os.path.exists(workspace.path(names.CARD)):
         from pymw_worker.gpu import cards
 
@@ -125,6 +130,9 @@ def explain(workspace, delivered, run):
         lacking = lacks.read(workspace.path(names.LACKS))
         if lacking:
             write("%s%s\n" % (lacks.LINE, lacking))
+    stopped = _stopped(workspace)
+    if stopped:
+        write("%s%s\n" % (self_check.LINE, stopped))
     if delivered.status == outcome.VALUE:
         say("the task returned a value")
     elif delivered.status == outcome.EXCEPTION:
@@ -135,8 +143,24 @@ def explain(workspace, delivered, run):
         say(delivered.message)
 
 
+def _call_time(workspace, run):
+    """Return the fact with the seconds of the function's call alone; none if it has not returned."""
+    try:
+        seconds = float(_read(workspace.path(names.CALL_TIME)).decode("ascii"))
+    except ValueError:
+        return {}
+    # The task's own clock has continued while it was suspended.
+    return seconds >= 0 and {"call": "%.6f" % min(seconds, run.state.elapsed)} or {}
+
+
 def _traceback(workspace):
     return to_text(_read(workspace.path(names.TRACEBACK)))
+
+
+def _stopped(workspace):
+    """Return what the task's sandbox has stopped, in words; "" if it was not checked."""
+    words = to_text(_read(workspace.path(names.STOPPED)))
+    return words and self_check.in_words(self_check.from_words(words))
 
 
 def _facts(workspace, run):
@@ -180,10 +204,10 @@ def _utc(seconds):
 
 
 def _read(path):
-    """Return the bytes of a file; none if it does not exist."""
-    if not os.path.exists(path):
+    """Return the bytes of a task's file; none if it does not exist."""
+    if not os.path.isfile(path):
         return "".encode("ascii")
-    return durable.read_bytes(path)
+    return durable.read_plain(path)
 
 
 def note_unfit_python(slot, workspace, status, run, mark):

@@ -16,6 +16,7 @@ What must never happen:
 
 * The supervisor runs or unpickles the program's code: it could no longer answer the client.
 * A process of the task outlives the supervisor, or runs while the client has suspended it.
+* The supervisor follows a link that the task has made: the task would reach beyond its sandbox.
 * The finish file exists before the outputs are on the disk: the client would upload half a result.
 * The worker exits with an error where it could postpone, or state the error: the client would back off.
 * The worker or its task acts in a slot that has become another job's: it would spoil that job.
@@ -29,6 +30,7 @@ from pymw_worker import arguments, names, outcome, outputs, reporting
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.clock import Stopwatch
+from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import (
     deliver,
@@ -79,15 +81,17 @@ class Supervisor(object):
         interruption: the Interruption of this process.
         start: starts the task's process, as Starter.start does.
         python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
+        stay: a function like Stay.run, to call when the task has a result; None if the job must not stay.
     """
 
-    def __init__(self, slot, client, clock, options, interruption, start, python=None):
+    def __init__(self, slot, client, clock, options, interruption, start, python=None, stay=None):
         self._slot = slot
         self._client = client
         self._clock = clock
         self._options = options
         self._interruption = interruption
         self._python = python
+        self._stay = stay
         self._bundle = slot.resolve(options.bundle)
         self._arguments = slot.resolve(options.arguments)
         # Resolved now, because the task can delete the client's links.
@@ -108,6 +112,7 @@ class Supervisor(object):
                 options, slot, self._workspace, client, start, self._layers
             )
         self._tree = None
+        self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = slot.path(names.SCRATCH)
         self._suspended = False
 
@@ -173,6 +178,7 @@ class Supervisor(object):
                     end = ENDED
         finally:
             if self._tree is not None:
+                self._leftovers.note()
                 self._tree.kill(0 if self._slot.is_lost() else self._runner.grace)
             self._tidy()
         return self._act_on(end)
@@ -209,9 +215,11 @@ class Supervisor(object):
 
     def _tidy(self):
         """Undo changes for the task outside of its folder, and let the client empty the slot."""
+        self._leftovers.remove()
         self._slot.check()
         if self._slot.has_client:
             workspace.make_removable(self._slot.folder)
+            workspace.remove_links(self._slot)
         if os.name != "nt":
             short_path.remove(self._scratch)
         elif self._slot.has_client:
@@ -321,6 +329,7 @@ class Supervisor(object):
     def _report(self):
         """Report the progress to the client, and whether there is a new checkpoint."""
         self._next_report = self._clock.now() + REPORT_PERIOD
+        self._leftovers.note()
         cpu = self._cpu()
         mark = self._checkpoint_mark()
         before, self._checkpoint = self._checkpoint, mark
@@ -421,6 +430,8 @@ class Supervisor(object):
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
         if status == process.KILLED:
+            if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
+                self._workspace.state.kills = 0
             self._workspace.state.kills += 1
             self._workspace.remember()
             if self._workspace.state.kills <= KILLS_ALLOWED:
@@ -451,16 +462,30 @@ class Supervisor(object):
         state = facts.state
         if state.kills > KILLS_ALLOWED:
             code = exit_codes.OUT_OF_MEMORY
+        cpu = state.cpu
+        if code == exit_codes.OK and self._stay is not None and self._tree is not None:
+            cpu = self._stay_on(state)
         # A client expects its output files behind links.
         if code != exit_codes.OK and self._result != self._slot.path(self._options.result):
             write("%s%d\n" % (exit_codes.STATED, code))
             code = exit_codes.OK
         if code == exit_codes.OK:
             deadline = self._clock.now() + LAST_REPORT_TIMEOUT
-            while not self._client.report(state.cpu, state.cpu, 1.0) and self._clock.now() < deadline:
+            while not self._client.report(cpu, cpu, 1.0) and self._clock.now() < deadline:
                 time.sleep(POLL_PERIOD)
             if self._slot.has_client:
                 self._slot.finish()
         if not self._slot.has_client:
             self._workspace.clear()
         return code
+
+    def _stay_on(self, state):
+        """Run more of the project's jobs, after the outputs are safe; return the job's processor seconds."""
+        try:
+            self._workspace.clear_task()  # they need the space, and may be another program's
+        except EnvironmentError:
+            return state.cpu
+        paths = {names.RESULT: self._result, names.LOG: self._log}
+        if arguments.ask_for_files(self._arguments):
+            paths[names.FILES] = self._files
+        return self._stay(paths, state.cpu, state.elapsed)

@@ -11,7 +11,7 @@ from pymw_worker import container, durable, names, outcome, paths
 from pymw_worker.errors import FormatError
 from pymw_worker.posix import seals
 
-_FOLDERS = (names.TASK_FOLDER, names.SCRATCH, names.SAVED)
+_FOLDERS = (names.TASK_FOLDER, names.SAVED)
 _FILES = (
     names.OUTCOME,
     names.PACKED,
@@ -20,7 +20,9 @@ _FILES = (
     names.REPORTS,
     names.PRINTED,
     names.SANDBOX,
+    names.STOPPED,
     names.CARD,
+    names.CALL_TIME,
     names.LACKS,
     names.CHECKPOINT,
     names.STATE,
@@ -192,14 +194,16 @@ class Workspace(object):
             remove(self._slot.path(names.LACKS))
             self._remove_all(_NAMED_CHECKPOINT)
             self._empty_outbox()
+        self._clear_scratch()
         for name in (
-            names.SCRATCH,
             names.OUTCOME,
             names.PACKED,
             names.TRACEBACK,
             names.PROGRESS,
             names.SANDBOX,
+            names.STOPPED,
             names.CARD,
+            names.CALL_TIME,
         ):
             remove(self._slot.path(name))
         for path in (self.task_folder, self._slot.path(names.SCRATCH)):
@@ -215,11 +219,23 @@ class Workspace(object):
         for name in _FOLDERS + _FILES:
             remove(self._slot.path(name))
         self._remove_all(_SECRET, _NAMED_CHECKPOINT)
+        self._clear_scratch()
+
+    def clear_task(self):
+        """Remove the files of a task that has ended, except its outcome. Raises EnvironmentError."""
+        remove(self.task_folder)
+        self._clear_scratch()
 
     def begin_anew(self):
         """Remove all of the job's files, to make space for an outcome. Raises EnvironmentError."""
         self.clear()
         self._empty_outbox()
+
+    def _clear_scratch(self):
+        if self._slot.has_client:  # a warm process may have this very folder as its /tmp
+            empty(self._slot.path(names.SCRATCH))
+        else:
+            remove(self._slot.path(names.SCRATCH))
 
     def _empty_outbox(self):
         if self._saved:
@@ -241,6 +257,8 @@ def place(source, folder, name, linked=True):
     target = paths.below(folder, name)
     if os.path.lexists(target):
         return  # it is older than the checkpoint, and the task may have changed it
+    if not os.path.realpath(target).startswith(os.path.join(os.path.realpath(paths.of(folder)), "")):
+        return  # the task has replaced one of its folders by a link
     os.stat(source)
     if not os.path.isdir(os.path.dirname(target)):
         os.makedirs(os.path.dirname(target))
@@ -254,6 +272,26 @@ def place(source, folder, name, linked=True):
     import shutil
 
     shutil.copyfile(source, target)
+
+
+def remove_links(slot):
+    """Remove all but plain files and folders from the top of a client's slot. Raises EnvironmentError.
+
+    The worker, the launcher and the client open files there by name, with the volunteer's rights. A task's
+    link would make them read, upload or overwrite what the task may not, and a pipe would make them wait for
+    ever. So call it before anything is opened, whenever a task may have run. While one runs, files are opened
+    with `durable.open_plain`.
+    """
+    for name in os.listdir(paths.whole(slot.folder)):
+        path = os.path.join(paths.whole(slot.folder), name)
+        try:
+            mode = os.lstat(path).st_mode
+        except OSError:  # the client has just taken it
+            continue
+        is_plain = stat.S_ISREG(mode) or (stat.S_ISDIR(mode) and not _is_junction(path))
+        is_note = name == names.STATE and stat.S_ISLNK(mode) and not os.path.exists(path)
+        if not is_plain and not is_note:
+            remove(path)
 
 
 def remove(path):
@@ -275,6 +313,16 @@ def remove(path):
         os.rmdir(path)
     except EnvironmentError:
         _remove_tree(path)
+
+
+def empty(path):
+    """Remove the contents of a folder; remove anything else that has its name. Raises EnvironmentError."""
+    if _is_junction(paths.whole(path)) or os.path.islink(path) or not os.path.isdir(path):
+        remove(path)
+        return
+    _allow(path)
+    for name in os.listdir(paths.whole(path)):
+        remove(os.path.join(paths.whole(path), name))
 
 
 def _remove_tree(path):

@@ -15,13 +15,14 @@ workers have.
 
 import binascii
 import gc
+import os
 import pickle
 import sys
 import time
 import types
 import weakref
 
-VERSION = 1
+VERSION = 2
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -29,6 +30,8 @@ COPIED_GENERATOR = "copied-generator"
 SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
+OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
+LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
 
@@ -175,7 +178,7 @@ class _Process(object):
                 check.excuse_seeding()
             if check.name not in names and _has_evidence(check):
                 names.append(check.name)
-                _report(check)
+                report(check.finding, check.name)
         self._seconds += time.time() - began
         return names
 
@@ -196,16 +199,20 @@ class FunctionChecks(object):
         seeded: The names of the modules whose generator the program has seeded, such as "numpy.random".
         packages: The packages that the function imports.
         seeds_itself: Whether the function seeds generators, so that their new state is no evidence.
+        folders: The folders whose modules are reported after each call, as it may import them by name.
     """
 
-    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False):
+    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False, folders=()):
         self.caches = list(caches)
         self.seeded = list(seeded)
         self.packages = packages
         self.seeds_itself = seeds_itself
+        self.folders = folders
 
     def before_call(self):
         """Return the checks that begin anew with each call, for `after_call`."""
+        if self.folders:
+            sys.meta_path.insert(0, _searches)
         checks = []
         for module_name in self.seeded:
             package = module_name.split(".")[0]
@@ -218,6 +225,11 @@ class FunctionChecks(object):
 
     def after_call(self, checks_of_call):
         """Report what the call has done."""
+        if self.folders:
+            if _searches in sys.meta_path:
+                sys.meta_path.remove(_searches)
+            _report_modules(self.folders)
+            _searches.report_unloaded(self.folders)
         if not (checks_of_call or self.caches or _process.checks):
             return
         of_arguments = _process.checks.pop(ARGUMENT, [])
@@ -239,6 +251,64 @@ def with_checks(state, checks):
     return state
 
 
+_module_checksums = weakref.WeakKeyDictionary()  # of each module's file, when it was first seen loaded
+
+
+def _report_modules(folders):
+    """Report all modules from these folders: a call does not import again what an earlier one has."""
+    for name, module in list(sys.modules.items()):
+        path = type(module) is types.ModuleType and vars(module).get("__file__")
+        if not isinstance(path, str) or not path.startswith(folders):
+            continue
+        if path.startswith(tuple([os.path.join(folder, name.split(".")[0]) for folder in folders])):
+            if module not in _module_checksums:
+                _module_checksums[module] = checksum_of_file(path)
+            report(LOADED_MODULE, "%s:%s" % (name, _module_checksums[module]))
+
+
+class _Searches(object):
+    """Notes the modules that calls look for, as a finder that finds nothing.
+
+    sys.modules lacks those that do not exist yet, and those that runpy has run.
+    """
+
+    def __init__(self):
+        self._checksums = {}  # by name; None until the module is reported
+
+    def find_spec(self, name, path=None, target=None):
+        self._checksums.setdefault(name, None)
+
+    def report_unloaded(self, folders):
+        """Report the modules that may be in these folders. One that is missing has an empty checksum."""
+        for name, checksum in list(self._checksums.items()):
+            if name in sys.modules:
+                del self._checksums[name]
+            elif checksum is None:
+                stems = [os.path.join(folder, *name.split(".")) for folder in folders]
+                endings = os.sep + "__init__.py", ".py"
+                files = [stem + end for stem in stems for end in endings if os.path.isfile(stem + end)]
+                self._checksums[name] = checksum_of_file(files[0]) if files else ""
+        for pair in list(self._checksums.items()):
+            report(LOADED_MODULE, "%s:%s" % pair)
+
+
+_searches = _Searches()
+
+
+def checksum_of_file(path):
+    """Return what changes with a file's contents; "" if it cannot be read."""
+    import hashlib
+
+    try:
+        stream = open(path, "rb")
+        try:
+            return hashlib.sha256(stream.read()).hexdigest()[:16]
+        finally:
+            stream.close()
+    except EnvironmentError:
+        return ""
+
+
 def _has_evidence(check):
     try:
         return check.has_evidence()
@@ -246,8 +316,9 @@ def _has_evidence(check):
         return True
 
 
-def _report(check):
-    line = "%s%s %s\n" % (REPORT, check.finding, check.name)
+def report(finding, name):
+    """Tell the master of a finding about a variable."""
+    line = "%s%s %s\n" % (REPORT, finding, name)
     try:
         # A pool's process shows its stderr at once, but can also save a line without showing it.
         keep = getattr(getattr(sys.stderr, "buffer", None), "keep", None)

@@ -7,14 +7,29 @@ The job's data files and layers may follow. The current folder is the task's fol
 
 import os
 import sys
+import time
 import types
 
 from pymw_worker import arguments, durable, names, outcome, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
-from pymw_worker.task_process import confinement, leaving
+from pymw_worker.task_process import confinement, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 
+# What nearly every task needs.
+_COMMON = (
+    "pymw_worker.task_process.function",
+    "pymw_worker.values",
+    "pymw_worker.checkpoint",
+    "pymw_worker.reporting",
+    "hashlib",
+    "random",
+    "zlib",
+    "faulthandler",
+    "cloudpickle",
+)
+
+_now = getattr(time, "perf_counter", time.time)  # taken now: a task may replace it
 
 _first_main = []  # keeps that module alive, because Python 2 would clear its names
 
@@ -24,27 +39,55 @@ def main(preloaded=()):
 
     preloaded: names of modules that a newly started process would not have loaded yet.
     """
-    bundle_path, arguments_path, slot = sys.argv[1:4]
-    os.environ[names.SLOT_VARIABLE] = slot
-    card, gpu = None, arguments.gpu(arguments_path)
+    os.environ[names.SLOT_VARIABLE] = sys.argv[3]
+    card, gpu = None, arguments.gpu(sys.argv[2])
     if gpu:
         from pymw_worker.task_process import graphics
 
         card = graphics.find(gpu[0], gpu[1], sys.argv[1:])
-    confinement.enter(sys.argv[1:])
+    enter(sys.argv[1:])
+    leaving.end(run(preloaded, card))
+
+
+def import_common():
+    """Import what most tasks need, in a process that forks them."""
+    for name in _COMMON:
+        try:
+            __import__(name)
+        except Exception:  # the task works without it, or reports that it is missing
+            pass
+
+
+def enter(paths):
+    """Limit this process to what a task with these paths, from BUNDLE on, may use."""
+    confinement.enter(paths)
     if names.PROCESSORS_VARIABLE in os.environ:
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
+
+
+def run(preloaded, card=None):
+    """Run the task after `enter`, and return the exit status for this process.
+
+    Args:
+        preloaded: as in `main`.
+        card: from graphics.find.
+    """
+    bundle_path, arguments_path, slot = sys.argv[1:4]
+    refusal = self_check.run(slot)
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     try:
-        result = _run(bundle_path, arguments_path, slot, preloaded, card)
+        if refusal:
+            result = _unloadable(refusal)
+        else:
+            result = _run(bundle_path, arguments_path, slot, preloaded, card)
         outcome.write(os.path.join(slot, names.OUTCOME), **result)
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
-        leaving.end(outcome.UNWRITABLE)
-    leaving.end(0)
+        return outcome.UNWRITABLE
+    return 0
 
 
 def _run(bundle_path, arguments_path, slot, preloaded, card):
@@ -84,13 +127,25 @@ def _called(slot, folder, called, args, kwargs):
     """Call the function in the task's folder; return keyword arguments for outcome.write."""
     from pymw_worker.task_process import function
 
+    began = _now()
     try:
         value = function.call(called, args, kwargs)
     except MemoryError:
         return _out_of_memory(slot)
     except:  # includes SystemExit and KeyboardInterrupt, which only the function can have raised
         return _raised(slot, folder)
+    _note_time(slot, _now() - began)
     return _returned(value)
+
+
+def _note_time(slot, seconds):
+    """Write how long the call itself has taken: the master learns from it what the rest of a job costs."""
+    if sys.platform == "wasi":  # its clocks are not real
+        return
+    try:
+        durable.write_in_place(os.path.join(slot, names.CALL_TIME), ("%.6f" % seconds).encode("ascii"))
+    except EnvironmentError:
+        pass  # the task may have used up the disk or its descriptors
 
 
 def _returned(value):

@@ -52,6 +52,7 @@ def job(workunit: Workunit) -> str:
         element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
         _platforms(workunit.platforms),
         function_element(workunit.function) + element("calls", workunit.calls) if workunit.function else "",
+        "" if workunit.network is None else element("network", int(workunit.network)),
     )
 
 
@@ -90,6 +91,7 @@ def read_job(text: str) -> Workunit:
         platforms=tuple(job_fields.get("platforms", "").split()),
         function=read_function(job_fields),
         calls=job_fields.integer("calls", 1, 1),
+        network=job_fields.integer("network", 1) != 0 if "network" in job_fields else None,
     )
 
 
@@ -107,7 +109,7 @@ def counts(functions: Mapping[str, FunctionCounts]) -> str:
     """Write a program's numbers of tasks, by function."""
     parts = []
     for name, numbers in functions.items():
-        fields = [element(field, number) for field, number in asdict(numbers).items()]
+        fields = [element(field, int(number)) for field, number in asdict(numbers).items()]
         parts.append(block("counts", function_element(name), *fields))
     return block("functions", *parts)
 
@@ -118,7 +120,8 @@ def read_counts(text: str) -> dict[str, FunctionCounts]:
     for _, content in elements(text):
         fields = Fields(content)
         numbers = {field: fields.integer(field, high=2**53) for field in asdict(FunctionCounts())}
-        functions[read_function(fields)] = FunctionCounts(**numbers)
+        is_open = bool(numbers.pop("is_open"))
+        functions[read_function(fields)] = FunctionCounts(**numbers, is_open=is_open)
     return functions
 
 

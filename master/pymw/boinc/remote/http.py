@@ -14,6 +14,7 @@ from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
 import httpx
+from pymw_packager import quiet_http
 
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote import contents
@@ -85,6 +86,7 @@ class HttpClient:
         """
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
+        quiet_http.hide_own_requests()
         try:
             self._client = httpx.Client(
                 verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE
@@ -113,13 +115,15 @@ class HttpClient:
         with self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))
 
-    def upload(self, path: str, request: str, files: Mapping[str, Content], advance: Advance) -> Reply:
-        """Post a request, and files in their order, without holding large ones in memory.
+    def upload(
+        self, path: str, fields: Mapping[str, str], files: Mapping[str, Content], advance: Advance
+    ) -> Reply:
+        """Post a form's fields, and then files in their order, without holding large ones in memory.
 
         `advance` is called with the size of each part that has been sent. Raises Unreachable, ProjectError.
         """
         with ExitStack() as opened:
-            parts: dict[str, Any] = {"request": (None, request.encode())}
+            parts: dict[str, Any] = {name: (None, text.encode()) for name, text in fields.items()}
             for number, (name, content) in enumerate(files.items()):
                 parts[f"file_{number}"] = name, opened.enter_context(contents.opened(content))
             form = httpx.Request("POST", "", files=parts)

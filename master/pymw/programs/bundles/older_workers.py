@@ -16,7 +16,14 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from types import ModuleType
 
-from pymw_worker.task_process import call_checks, library_settings, program_state, unsent
+from pymw_worker.task_process import (
+    call_checks,
+    contents,
+    library_settings,
+    program_state,
+    task_changes,
+    unsent,
+)
 
 from pymw.programs.own_modules.module_origin import top_of
 
@@ -62,6 +69,7 @@ if getattr(module, "VERSION", None) != {version}:
     for name in {order!r}:
         exec(sources[name], sys.modules[name].__dict__)
 """
+PARCELS = "pymw_parcels"  # the name of pymw_worker.parcels in a bundle
 
 
 def adapted(source: str, python: str) -> str:
@@ -106,7 +114,7 @@ def with_source(function: bytes) -> bytes:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    return providing([call_checks, library_settings, program_state, unsent], function)
+    return providing([call_checks, contents, task_changes, library_settings, program_state, unsent], function)
 
 
 def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:
@@ -148,3 +156,8 @@ def calling_builtin(name: str, text: str) -> bytes:
     load_function = pickle.GLOBAL + f"builtins\n{name}\n".encode()
     load_text = pickle.BINUNICODE + len(encoded).to_bytes(4, "little") + encoded
     return load_function + load_text + pickle.EMPTY_DICT + pickle.TUPLE2 + pickle.REDUCE
+
+
+def parcels_source() -> bytes:
+    """Return the module that a code bundle needs for calls with files."""
+    return worker_source("pymw_worker.parcels").encode()

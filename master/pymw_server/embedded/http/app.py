@@ -21,9 +21,11 @@ from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from pymw_server.embedded.bell import ServerBell
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.new_versions import NewVersions
+from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.request_limits import Rate, RateLimiter, address_of, busy
 from pymw_server.embedded.http.rounds import SystemClock, regularly
 from pymw_server.embedded.http.uploads import Digest
@@ -37,6 +39,7 @@ from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.stays.handler import StayHandler
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.validator import Validator
 from pymw_server.embedded.web.public import Pages
@@ -71,10 +74,15 @@ class Application:
         self._scheduler = Scheduler(
             settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy
         )
-        self._writer = Writer(database.connect(layout.database), self._scheduler.start_again)
+        self._bell = ServerBell(layout, self._look_for_news)
+        news = News(self._bell.ring)
+        self._writer = Writer(database.connect(layout.database), self._scheduler.start_again, news)
         self._pages = Pages(layout, settings, self._writer, browsers)
-        self._remote = RemoteHandler(layout, settings, self._writer, self._uploads, disk, self._pages.read)
+        self._remote = RemoteHandler(
+            layout, settings, self._writer, self._uploads, disk, self._pages.read, news
+        )
         self._validator = Validator(layout, self._writer)
+        self._stays = StayHandler(layout, self._scheduler, self._writer, self._files, news, self._validator)
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
@@ -86,7 +94,8 @@ class Application:
         """Return the application for a web server."""
         path = self.settings.path
         routes = [
-            *self._files.routes(),  # the router tries them in order, so the frequent ones come first
+            self._stays.route(),  # the router tries them in order, so the frequent ones come first
+            *self._files.routes(),
             Route(f"{path}cgi", self._answer, methods=["POST"]),
             *self._pages.routes(),
             *self._remote.routes(),
@@ -108,6 +117,8 @@ class Application:
             regularly("cannot remove unused inputs", lambda: PRUNE_SECONDS, self._remove_unused_inputs),
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             self._validator.run(),
+            self._bell.run(),
+            self._stays.lobby.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
         try:
@@ -115,6 +126,7 @@ class Application:
         finally:
             for task in tasks:
                 task.cancel()
+            await asyncio.wait(tasks)
             self.close()
 
     async def note(self, kind: str, text: str) -> None:
@@ -133,6 +145,11 @@ class Application:
         self._writer.close()
         self._files.close()
         self._pages.close()
+
+    async def _look_for_news(self) -> None:
+        """Let the writer find what a program has changed in the database."""
+        with contextlib.suppress(ProjectError):  # the next transaction finds it, too
+            await self._writer.run(lambda db: None)
 
     async def _give_up_overdue(self) -> None:
         if jump := self._clock.jump():

@@ -1,0 +1,284 @@
+"""The data files of a function: small ones are sent in its code bundle, large ones beside it.
+
+    def count(word):
+        return Path("corpus.txt").read_text().count(word)
+    master.submit(count, "whale", files=["corpus.txt"])
+    Path("corpus.txt").write_text(next_book)
+    master.submit(count, "whale", files=["corpus.txt"])
+
+The second task must get the new text, but reading all files for each task would be slow: see `stamps`.
+"""
+
+from __future__ import annotations
+
+import functools
+import os
+import stat
+import time
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from os import PathLike
+from pathlib import Path
+from typing import NamedTuple
+
+from pymw_packager import hashing, private_files
+from pymw_packager.private_files import own_keys
+from pymw_worker import bundle
+
+from pymw.errors import ArgumentError, FunctionError
+from pymw.files.file_names import name_in_home, relative_name
+
+AnyPath = str | PathLike[str]
+Files = Mapping[str, AnyPath] | Iterable[AnyPath]
+
+# Files of at least this many bytes are not copied for each function and task: tasks read the original.
+LARGE = 100_000_000
+_MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
+
+# The largest files of a library's cache are sent like that too, if they have this many bytes. Then volunteers
+# keep a model when the function changes.
+_LARGE_IN_CACHE, _MAX_LARGE_IN_CACHE = 4_000_000, 8
+
+# A data file with a line for each file that has the contents of another one: both names, with a tab between.
+LINKS = "__pycache__/pymw_links"
+
+PATHS = "paths"  # a fact of bundles that stay on this computer: the paths of the large files, in order
+
+# Nanoseconds between two times that a file system can tell apart. One that has only whole seconds may be FAT.
+_SECOND = 1_000_000_000
+_FINE_RESOLUTION = 50_000_000
+_COARSE_RESOLUTION = 2 * _SECOND
+
+
+@dataclass(frozen=True)
+class LargeFile:
+    """A file that is sent beside the bundle, with its name in the task's folder."""
+
+    name: str
+    path: Path
+    nbytes: int
+    sha256: str
+
+    @property
+    def line(self) -> str:
+        """Its line in a bundle's fact about such files."""
+        return f"{self.sha256} {self.nbytes} {self.name}"
+
+
+class _Entry(NamedTuple):
+    """A file to send.
+
+    Attributes:
+        name: Its name in the task's folder.
+        path: Its path here.
+        same_as: The name of the file that it is a link to, if that is sent too; otherwise "".
+        is_cached: Whether it is one of the largest in a library's cache.
+    """
+
+    name: str
+    path: Path
+    same_as: str
+    is_cached: bool
+
+
+@dataclass
+class DataFiles:
+    """The data files of one bundle.
+
+    Attributes:
+        contents: The bytes of the small files, by name.
+        large: The other files.
+        facts: What the bundle's manifest says about them (bundle.pack).
+    """
+
+    contents: dict[str, bytes] = field(default_factory=dict)
+    large: tuple[LargeFile, ...] = ()
+    facts: dict[str, str] = field(default_factory=dict)
+
+
+def read(files: Files) -> DataFiles:
+    """Read data files, and all files in given folders. Raises FunctionError."""
+    paths_by_name = files if isinstance(files, Mapping) else {Path(path).name: path for path in files}
+    contents = {}
+    large = []
+    executables = []
+    times = []
+    links = []
+    entries = []
+    for given_name, given_path in paths_by_name.items():
+        try:
+            entries += _entries(given_name, Path(given_path))
+        except OSError as error:
+            raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
+    for name, path, same_as, is_cached in entries:
+        if same_as:
+            links.append(f"{same_as}\t{name}")
+            continue
+        try:
+            status = path.stat()
+            if status.st_size >= LARGE or is_cached:
+                large.append(LargeFile(name, path.absolute(), status.st_size, sha256(path)))
+                continue
+            contents[name] = path.read_bytes()
+        except OSError as error:
+            raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
+        times.append(f"{int(status.st_mtime)} {name}")
+        if status.st_mode & stat.S_IXUSR and os.name != "nt":
+            executables.append(name)
+    if links:
+        contents[LINKS] = os.fsencode("\n".join(links))
+    lines_by_fact = {
+        bundle.EXECUTABLE: executables,
+        bundle.TIMES: times,
+        bundle.LARGE: [file.line for file in large],
+    }
+    facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
+    return DataFiles(contents, tuple(large), facts)
+
+
+def _entries(name: str, path: Path) -> list[_Entry]:
+    """Return a file, or those of a folder. Raises OSError."""
+    files = {name: path}
+    if path.is_dir():
+        files = {f"{name}/{file.relative_to(path).as_posix()}": file for file in _walk(path)}
+    # Hugging Face's cache has each file in `blobs`, and a link to it in `snapshots`.
+    real_paths = {each: file.resolve() for each, file in files.items()}
+    first_names: dict[Path, str] = {}
+    for each in sorted(files, key=lambda each: files[each].is_symlink()):
+        first_names.setdefault(real_paths[each], each)
+    cached = _largest(first_names) if _is_cache(path) else []
+    entries = []
+    for each, file in files.items():
+        first_name = first_names[real_paths[each]]
+        entries.append(_Entry(each, file, "" if first_name == each else first_name, each in cached))
+    return entries
+
+
+def _is_cache(path: Path) -> bool:
+    """Return whether a path is where libraries keep data: directly in the home folder, or in a hidden one."""
+    name = name_in_home(path)
+    if name is None or relative_name(str(path)):
+        return False
+    return name.startswith(".") or ("/" not in name and path.is_dir())
+
+
+def _largest(names_by_path: Mapping[Path, str]) -> list[str]:
+    sizes = {name: path.stat().st_size for path, name in names_by_path.items()}
+    names = sorted(sizes, key=sizes.__getitem__, reverse=True)[:_MAX_LARGE_IN_CACHE]
+    return [name for name in names if sizes[name] >= _LARGE_IN_CACHE]
+
+
+def _walk(folder: AnyPath) -> Iterator[Path]:
+    """Yield the files below a folder, also by the names that links to its subfolders give them."""
+    for parent, subfolders, file_names in os.walk(folder, followlinks=True):
+        subfolders[:] = [name for name in sorted(subfolders) if _is_followed(Path(parent, name), folder)]
+        yield from (Path(parent, name) for name in sorted(file_names))
+
+
+def _is_followed(subfolder: Path, listed_folder: AnyPath) -> bool:
+    if not subfolder.is_symlink():
+        return subfolder.name != "__pycache__"
+    target = subfolder.resolve()
+    if not target.is_relative_to(Path(listed_folder).resolve()):  # the user has not agreed to publish that
+        return False
+    is_circle = any(above.resolve().is_relative_to(target) for above in subfolder.absolute().parents)
+    return not is_circle
+
+
+def by_size(files: Mapping[str, Path]) -> tuple[dict[str, Path], dict[str, Path]]:
+    """Return the files that are sent in a parcel or a bundle, and the large ones that are sent beside it.
+
+    Raises ArgumentError if the first ones are too much.
+    """
+    sizes = {name: size_of(path) for name, path in files.items()}
+    small = {name: path for name, path in files.items() if sizes[name] < LARGE}
+    if sum(sizes[name] for name in small) > _MAX_SMALL_FILES:
+        folder = max(small, key=sizes.__getitem__).rpartition("/")[0] or "."
+        raise ArgumentError(
+            f"a task has more than 1 GB of files to send, as in the directory {folder}: give each call the "
+            "paths of its own files as arguments, and keep the directory's name out of the function"
+        )
+    return small, {name: path for name, path in files.items() if name not in small}
+
+
+def size_of(path: Path) -> int:
+    """Return the bytes of a file. Raises ArgumentError."""
+    try:
+        return path.stat().st_size
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+
+
+def all_files(paths_by_name: Mapping[str, AnyPath]) -> Iterator[tuple[str, Path]]:
+    """Yield the name and path of each file, and of each file in the folders."""
+    for name, given_path in paths_by_name.items():
+        path = Path(given_path)
+        if not path.is_dir():
+            yield name, path
+            continue
+        for folder, subfolders, file_names in os.walk(path):
+            subfolders[:] = sorted(set(subfolders) - {"__pycache__"})
+            for file_name in sorted(file_names):
+                file = Path(folder, file_name)
+                yield f"{name}/{file.relative_to(path).as_posix()}", file
+
+
+def stamps(paths: Iterable[AnyPath]) -> object:
+    """Return a value that differs after any change of these files, or of those in these folders.
+
+    If that cannot be promised, the value equals no other. This runs for each task, so it avoids pathlib.
+    """
+    return tuple(map(stamp, _files_in(paths)))
+
+
+def stamp(path: AnyPath) -> object:
+    """Return such a value for one file, or for the names in a folder."""
+    now = time.time_ns()
+    try:
+        status = os.stat(path)  # noqa: PTH116
+    except (OSError, ValueError):
+        return object()
+    if _may_change_unnoticed(status, now):
+        return object()
+    return path, status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+
+
+def _files_in(paths: Iterable[AnyPath]) -> Iterator[AnyPath]:
+    for path in paths:
+        if os.path.isdir(path):  # noqa: PTH112
+            yield from _walk(path)
+        else:
+            yield path
+
+
+def _may_change_unnoticed(status: os.stat_result, now: int) -> bool:
+    """Return whether a file was written so recently that another write would get the same time."""
+    has_whole_seconds = status.st_ctime_ns % _SECOND == 0
+    resolution = _COARSE_RESOLUTION if has_whole_seconds else _FINE_RESOLUTION
+    last_change = max(status.st_mtime_ns, status.st_ctime_ns)
+    return abs(now - last_change) < resolution
+
+
+def sha256(path: Path) -> str:
+    """Return the SHA-256 of a file, which is read only once unless it may have changed. Raises OSError."""
+    return _sha256(path, stamps([path]))
+
+
+@functools.lru_cache(maxsize=1000)
+def _sha256(path: Path, stamp: object) -> str:
+    return hashing.sha256(path)
+
+
+def reason_to_keep(name: str, path: Path, is_listed: bool = False) -> str:
+    """Ask the gate, which reads a file only once unless it may have changed. Raises ArgumentError."""
+    try:
+        reason = private_files.reason_by_place(name, path, is_listed)
+        return reason or _reason_by_content(name, path, is_listed, (stamp(path), own_keys.count()))
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+
+
+@functools.lru_cache(maxsize=1 << 15)
+def _reason_by_content(name: str, path: Path, is_listed: bool, stamp: object) -> str:
+    with path.open("rb") as stream:
+        return private_files.reason_by_content(name, stream, is_listed)

@@ -1,0 +1,452 @@
+"""Gives each task with `files=True` the files that it names.
+
+The function's files go into the code bundle, and those of the call into
+parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
+whose files have changed, and has the same keys on every interface.
+
+A task goes through three steps: `_find` turns named paths into files, `NamedFiles._read` passes them through
+the gate and reads them, and `add_to` gives the readings to the task.
+"""
+
+from __future__ import annotations
+
+import copy
+import os
+import threading
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sized
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any, Protocol
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from pymw_packager import private_files
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import bundle
+from pymw_worker.errors import FormatError
+
+from pymw import terminal
+from pymw.errors import ArgumentError, FunctionError
+from pymw.files import data_files, parcels, strings, used_paths
+from pymw.files.file_names import last_link
+from pymw.files.guesses import Consent
+from pymw.files.originals import Originals
+from pymw.files.parcels import Parcel
+from pymw.files.publishing import Outgoing
+from pymw.files.returning import unasked
+from pymw.files.search import NamedPath, Search, endings_among
+from pymw.files.uses import reading as uses
+from pymw.future import Future
+from pymw.programs.bundles import older_workers
+from pymw.programs.changes import fingerprint
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.command import FileName
+from pymw.programs.large_data import mapped_data
+from pymw.programs.own_modules import named_modules
+from pymw.programs.user_function import UserFunction
+from pymw.tasks.options import Options
+
+Task = Future[Any]
+
+
+class Interface(Protocol):
+    """What this module needs of pymw.interfaces.base.Interface, which documents it."""
+
+    on_volunteers: bool
+    has_runtimes: bool
+    completes_calls: bool
+
+    def will_publish(self, files: Mapping[str, Outgoing]) -> None:
+        """Count files that tasks will get."""
+
+    def room_for_outputs(self, options: Options) -> int:
+        """Return the bytes of files that a task can bring back."""
+
+
+@dataclass
+class _Found:
+    """The files that some paths name.
+
+    Attributes:
+        paths: By their names in the task.
+        astray: The names of those that are never sent, such as those behind a link that is not followed.
+        settings: Those whose contents may name modules: all that no task has written.
+        named_by: For each name, the path that has brought the file.
+    """
+
+    paths: dict[str, Path] = field(default_factory=dict)
+    astray: set[str] = field(default_factory=set)
+    settings: set[str] = field(default_factory=set)
+    named_by: dict[str, NamedPath] = field(default_factory=dict)
+
+    def outgoing(self, names: Iterable[str]) -> dict[str, Outgoing]:
+        """Return some of the files with the reasons for sending them."""
+        files = {}
+        for name in names:
+            named = self.named_by[name]
+            reason = f"it is in {named.name}/, and {named.reason}" if named.is_folder else named.reason
+            files[name] = Outgoing(self.paths[name], reason, named.is_guess)
+        return files
+
+
+@dataclass
+class _Reading:
+    """Some files at one moment.
+
+    Attributes:
+        stamps: Differs after any change of them.
+        key: Depends on their names and contents.
+        parcel: The small ones; None if there are none, or if tasks read the originals.
+        large: The others.
+        modules: The program's modules that they name, as a file of settings may.
+        originals: Their versions, if tasks read the originals.
+    """
+
+    stamps: object
+    key: bytes = b""
+    parcel: Parcel | None = None
+    large: dict[str, Path] = field(default_factory=dict)
+    modules: frozenset[str] = frozenset()
+    originals: Originals | None = None
+
+
+@dataclass
+class _Function:
+    """What is known of one code bundle.
+
+    Attributes:
+        digest: The bundle's.
+        present: The names of its modules, their data, and the files that the user has listed.
+        strings: The strings of its code and variables.
+        endings: Those that may complete an argument.
+        modules: The program's modules that they name.
+        uses: What it does with paths in all of its calls.
+        files: The files that they name, by their names in the task.
+        reading: Their state; None before they are read.
+        with_modules: The bundle with more modules, by their names.
+        bundles: The bundle with these files, by the large arguments and files that calls add.
+    """
+
+    digest: str
+    present: set[str]
+    strings: set[str]
+    endings: set[str]
+    modules: frozenset[str]
+    uses: uses.Uses
+    files: dict[str, Path] = field(default_factory=dict)
+    reading: _Reading | None = None
+    with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
+    bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
+
+
+class NamedFiles:
+    """Finds the files of one master's tasks. Any thread may use it.
+
+    It remembers four things, so that thousands of calls do not repeat the same work:
+
+    _functions         for each function, its strings and its bundles with files; see _Function
+    _recent_readings   the last files that were read, which serve again while their stamps are the same
+    _folders_of_map    in a map, the folders that arguments name, which are not even listed again
+    _waiting_parcels   the parcels of unfinished calls, so that calls with equal files share one
+    """
+
+    def __init__(self, interface: Interface) -> None:
+        self._interface = interface
+        self._lock = threading.RLock()
+        self._warnings = WarnOnce()
+        self._consent = Consent()
+        self._parcel_memory = parcels.Memory()
+        self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
+        self._waiting_parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # by key
+        self._recent_readings: deque[_Reading] = deque(maxlen=4 * parcels.MAX_SEPARATE)
+        self._folders_of_map: dict[NamedPath, _Reading] | None = None
+
+    def for_many_calls(self) -> NamedFiles:
+        """Return the same for a map, which reads folders and the function's files only once."""
+        other = copy.copy(self)
+        other._folders_of_map = {}
+        return other
+
+    def expect(
+        self, iterables: Iterable[Any], written: Iterable[str], is_output: Callable[[str], bool]
+    ) -> None:
+        """Count the files in a map's lists, so that its first job can say how much all will publish."""
+        if not (self._interface.on_volunteers or self._interface.has_runtimes):
+            return
+        search = Search(written, is_output=is_output)
+        lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
+        self._publish(_find(search, search.of_call(strings.in_values(lists), (), set())))
+
+    def add_to(
+        self,
+        task: Task,
+        args: tuple[Any, ...],
+        kwargs: Mapping[str, Any],
+        in_place: bool,
+        is_output: Callable[[str], bool],
+    ) -> bytes:
+        """Give a new task its files; return their key, which is b"" for none. Raises FunctionError.
+
+        With `in_place`, the task runs in the program's folder, and only the key is needed. `is_output`
+        returns whether a task has written the file of some name.
+        """
+        code = task.bundle or task.work.pack(args, dict(kwargs))[0]
+        search = _search_for(task.options, is_output)
+        plain = code.without_arguments or code
+        arguments = [*args, *kwargs.values()]
+        texts = set(strings.in_values(arguments))
+        numbers = [argument for argument in arguments if type(argument) is int]
+        with self._lock:
+            function = self._function(task.work, plain, search, in_place)
+            used = uses.of_call(task.work.function, args, kwargs, function.uses)
+            search = search.with_old_outputs() if used.is_complete else search
+            named = used_paths.inputs(used.found, search, are_of_function=False)
+            if not used.is_complete:
+                named = _joined(named, search.of_call(texts, numbers, function.endings))
+                if function.uses.is_complete:
+                    named = _joined(named, search.of_function(function.strings))
+            of_call = [self._read_argument(each, search, function, in_place) for each in named]
+            assert function.reading is not None
+            keys = [reading.key for reading in (function.reading, *of_call) if reading.key]
+            in_files = [reading.modules for reading in (function.reading, *of_call)]
+            modules = function.modules.union(named_modules.find(texts, (), plain.mentions), *in_files)
+            if modules := modules - code.modules:
+                keys.append(_with_modules(plain, modules, function).key)
+                code = _with_modules(code, modules, function)
+            if in_place:
+                task.originals = tuple(
+                    each.originals for each in (function.reading, *of_call) if each.originals
+                )
+            else:
+                task.bundle = self._bundle(code, function, of_call)
+                self._add_parcels(task, [reading.parcel for reading in of_call if reading.parcel])
+                written = used_paths.outputs(used.found | function.uses.found, search)
+                room = self._interface.room_for_outputs(task.options)
+                task.writes = unasked.expected(task, written.certain, written.possible, written.folders, room)
+        return fingerprint.of_parts(keys) if keys else b""
+
+    def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
+        """Return the arguments of a command, with a FileName for each string that names a file to send."""
+        search = Search()
+        converted = []
+        for argument in arguments:
+            named = search.of_argument(argument) if type(argument) is str else None
+            files = _find(search, [named] if named else [])
+            is_sent = files.paths and self._to_send(files) == files.paths
+            converted.append(FileName(argument) if is_sent else argument)
+        return converted
+
+    def add_to_command(self, task: Task, of_arguments: Iterable[Mapping[str, Path]]) -> None:
+        """Give a command's new task the small files of each argument. Raises ArgumentError."""
+        present = bundle.read(task.bundle.data).inputs() if task.bundle else {}
+        own = []
+        for files in of_arguments:
+            absent = {name: path for name, path in files.items() if name not in present}
+            if missing := self.allowed_for_command(absent):
+                # It keeps their contents: commands such as gzip change or remove their input.
+                own.append(Parcel(missing, None))
+                reason = "an argument of the command names it"
+                self._interface.will_publish({name: Outgoing(path, reason) for name, path in missing.items()})
+        with self._lock:
+            self._add_parcels(task, [self._waiting_parcels.setdefault(each.key, each) for each in own])
+
+    def _function(self, work: UserFunction, code: CodeBundle, search: Search, in_place: bool) -> _Function:
+        """Return the function with its files as they are now."""
+        function = self._functions.get(work)
+        if function is None or function.digest != code.digest:
+            texts = strings.of_function(code)
+            present = set(bundle.read(code.data).inputs())
+            modules = named_modules.find(texts, (), code.mentions)
+            used = uses.of_function(work.function, code)
+            function = _Function(code.digest, present, texts, endings_among(texts), modules, used)
+            self._functions[work] = function
+        elif self._folders_of_map is not None and function.reading is not None:
+            return function
+        search = search.with_old_outputs() if function.uses.is_complete else search
+        named = used_paths.inputs(function.uses.found, search, are_of_function=True)
+        if not function.uses.is_complete:
+            named = _joined(named, search.of_function(function.strings))
+        files = _find(search, named, in_place)
+        reading = self._read(files, function.reading, only_key=True, is_sent=not in_place)
+        if reading is not function.reading:
+            sent = self._to_send(files, warns=False)
+            function.files = {name: path for name, path in sent.items() if name not in function.present}
+            if function.reading is None or reading.key != function.reading.key:
+                function.bundles = {}
+            function.reading = reading
+        return function
+
+    def _read_argument(
+        self, named: NamedPath, search: Search, function: _Function, in_place: bool
+    ) -> _Reading:
+        """Return the files that one argument names, except those that the function has."""
+        of_map = self._folders_of_map
+        if of_map is not None and named in of_map:
+            return of_map[named]
+        files = _find(search, [named], in_place)
+        for name in [name for name in files.paths if name in function.files or name in function.present]:
+            del files.paths[name]
+        reading = self._read(files, None, only_key=in_place, is_sent=not in_place)
+        if of_map is not None and named.is_folder:
+            of_map[named] = reading
+        return reading
+
+    def _read(self, files: _Found, last: _Reading | None, only_key: bool, is_sent: bool) -> _Reading:
+        """Return the present state of files. They are read only if `last` and recent states don't match."""
+        stamps = tuple(files.paths), files.astray, only_key, is_sent, data_files.stamps(files.paths.values())
+        for earlier in (last, *self._recent_readings):
+            if earlier is not None and earlier.stamps == stamps:
+                return earlier
+        if is_sent:
+            self._publish(files)
+        sent = self._to_send(files, warns=is_sent)
+        settings = [path for name, path in sent.items() if name in files.settings]
+        reading = _Reading(stamps, modules=named_modules.find((), settings))
+        if is_sent:
+            small, reading.large = data_files.by_size(sent)
+            if small and not only_key:
+                parcel = Parcel(small, self._parcel_memory)
+                reading.parcel = self._waiting_parcels.setdefault(parcel.key, parcel)
+        elif files.paths:
+            reading.originals = Originals(files.paths)
+        # Files that are not sent count, too: tasks in the program's folder read them.
+        hashed = reading.parcel or reading.originals
+        reading.key = _key_of(files.paths, hashed.digests if hashed else {})
+        self._recent_readings.append(reading)
+        return reading
+
+    def _publish(self, files: _Found) -> None:
+        """Ask the user about guesses, and tell the interface of the files that will leave."""
+        outgoing = files.outgoing(self._to_send(files, warns=False))
+        guesses = {name: file for name, file in outgoing.items() if file.is_guess}
+        if guesses and self._interface.on_volunteers:
+            self._consent.ask(guesses)
+            outgoing = files.outgoing(self._to_send(files, warns=False))  # the answer may have kept some here
+        self._interface.will_publish(outgoing)
+
+    def _to_send(self, files: _Found, warns: bool = True) -> dict[str, Path]:
+        """Return the files except secrets and those that a link leads out to."""
+        inside = {name: path for name, path in files.paths.items() if name not in files.astray}
+        if warns and len(inside) < len(files.paths):
+            self._warn_of_link(files.paths[min(files.paths.keys() - inside.keys())])
+        return self._through_gate(inside, warns)
+
+    def _through_gate(self, files: Mapping[str, Path], warns: bool = True) -> dict[str, Path]:
+        verdicts = {name: data_files.reason_to_keep(name, path) for name, path in files.items()}
+        reasons = {name: reason for name, reason in verdicts.items() if reason}
+        if warns and reasons:
+            self._warnings.warn(private_files.warning(reasons))
+        return {name: path for name, path in files.items() if name not in reasons}
+
+    def allowed_for_command(self, files: Mapping[str, Path]) -> dict[str, Path]:
+        """Return those files of a command's arguments that its task may get. Raises ArgumentError."""
+        return self._through_gate(files) if self._interface.has_runtimes else dict(files)
+
+    def _warn_of_link(self, path: Path) -> None:
+        link = last_link(path, Path(path.anchor)) or path
+        shown = Path(os.path.relpath(link)).as_posix() + "/" * link.is_dir()
+        message = (
+            f"volunteers don't get {shown}, because it is a link to {link.resolve()}, outside of the "
+            f"program's directory. If they may read it, set files=[True, {shown!r}]"
+        )
+        # A folder of links would give a warning for each.
+        self._warnings.warn(terminal.visible(message), topic=link.parent)
+
+    def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Reading]) -> CodeBundle:
+        """Return the code bundle with the function's files, and with the call's large ones."""
+        with_large = [reading for reading in of_call if reading.large]
+        key = code.digest, *(reading.key for reading in with_large)
+        if key not in function.bundles:
+            files = dict(function.files)
+            for reading in with_large:
+                files.update(reading.large)
+            if len(function.bundles) > parcels.MAX_SEPARATE:
+                function.bundles = {}
+            function.bundles[key] = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
+        return function.bundles[key]
+
+    def _add_parcels(self, task: Task, of_call: list[Parcel]) -> None:
+        own = list(dict.fromkeys(of_call))
+        if not own or task.bundle is None:
+            return
+        for parcel in own:
+            parcel.calls += 1
+        task.carried = tuple(parcel.digests for parcel in own)
+        stored = list(getattr(task.call, "stored", ()))
+        task.call = parcels.added(task.call, own, is_for_python_2=task.bundle.python.startswith("2."))
+        if not self._interface.completes_calls:
+            task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
+
+
+def _joined(known: list[NamedPath], others: list[NamedPath]) -> list[NamedPath]:
+    """Return the paths of both lists, each once."""
+    return sorted({named.name: named for named in (*others, *known)}.values())
+
+
+def _search_for(options: Options, is_output: Callable[[str], bool]) -> Search:
+    written = options.outputs if options.in_place else ()
+    return Search(written, listed=[path for _, path in options.listed_files], is_output=is_output)
+
+
+def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) -> _Found:
+    """Return the files of some paths. Raises ArgumentError.
+
+    With `in_place`, nothing is sent, and tasks can also read the folders that settings name.
+    """
+    folders: set[NamedPath] = set()
+    if in_place:
+        folders.update(*map(search.folders_in_settings, named_paths))
+        folders.difference_update(named_paths)
+    files = _Found()
+    allowed: set[str] = set()
+    for named in (*named_paths, *sorted(folders)):
+        try:
+            paths = search.files_of(named)
+        except OSError as error:
+            raise ArgumentError(f"the directory {error.filename} cannot be read: {error.strerror}") from error
+        files.paths.update(paths)
+        if named not in folders:
+            allowed.update(paths.keys() - search.astray(named, paths))
+        for name in paths:
+            if name not in files.named_by or files.named_by[name].is_guess:
+                files.named_by[name] = named
+    files.astray = files.paths.keys() - allowed
+    files.settings = {name for name in allowed if not search.may_be_output(name)}
+    return files
+
+
+def _key_of(files: Mapping[str, Path], known: Mapping[str, str]) -> bytes:
+    """Return the key of files, given the SHA-256 of those that have just been read; b"" for no files."""
+    try:
+        digests = {name: known.get(name) or data_files.sha256(path) for name, path in files.items()}
+    except OSError as error:
+        raise ArgumentError(f"the file {error.filename} cannot be read: {error.strerror}") from error
+    return parcels.key_of(digests) if digests else b""
+
+
+def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:
+    """Return a bundle that also has these modules. Raises FunctionError."""
+    key = code.digest, names
+    if key not in function.with_modules:
+        larger = code.with_modules(names)
+        function.with_modules[key] = replace(larger, without_arguments=code.without_arguments or code)
+    return function.with_modules[key]
+
+
+def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: bool) -> CodeBundle:
+    """Return a bundle that also has these files, and can unpack parcels. Raises FunctionError."""
+    before = bundle.read(code.data)
+    present = before.inputs()
+    added = data_files.read({name: path for name, path in files.items() if name not in present})
+    members = {bundle.FILES + name: content for name, content in added.contents.items()}
+    members[f"{bundle.MODULES}{older_workers.PARCELS}.py"] = older_workers.parcels_source()
+    if not has_own_folder:  # a process pool gives a task a separate folder only if its bundle has a file
+        members[f"{bundle.FILES}__pycache__/pymw_folder"] = b""
+    facts = dict(before.file_facts)
+    for fact, lines in added.facts.items():
+        facts[fact] = "\n".join(filter(None, [facts.get(fact), lines]))
+    try:
+        larger = code.changed(members, facts)
+    except FormatError as error:
+        raise FunctionError(f"the files of {code.entry} cannot be sent: {error}") from error
+    return replace(larger, large=code.large + added.large, without_arguments=code.without_arguments or code)

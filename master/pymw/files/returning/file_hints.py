@@ -1,0 +1,283 @@
+"""Says which option gives a task the files that it has missed, or brings back those that it has left.
+
+The names come from tasks, perhaps on strangers' computers. They are only looked up and shown. Hidden files,
+such as keys, are never suggested.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import sys
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path, PurePath, PurePosixPath
+from typing import Any, NamedTuple
+
+from pymw_worker import outputs, text
+
+from pymw import terminal
+from pymw.errors import CommandFailed, LoadError
+from pymw.files.file_names import last_link, name_in_home, relative_name
+from pymw.files.returning import wanted_files
+from pymw.files.returning.wanted_files import Named
+from pymw.files.task_folder import is_hidden
+from pymw.tasks.options import Options
+
+# Programs and compiled libraries name the file only in their message.
+_NOT_FOUND = re.compile(
+    r"no such file|not found|no files? found|(not|n't) (find|load|read)|bad input file|not exist|non-existent"
+    r"|permission denied|(not|can't|unable to) (open|access)",
+    re.IGNORECASE,
+)
+_WORDS = re.compile(r"""['"\u2018]([^'"\u2019]+)['"\u2019]|([^\s'":,]+)""")
+# An exception does not say whether the file was to be read or written; its traceback does.
+_WRITES = re.compile(
+    r""", in (save\w*|to_\w+|write\w*|mkdir|touch)$|(open|File)\((.*[ ,=])?["'][wax][bt+]*["'][,)]""",
+    re.MULTILINE,
+)
+_MAX_NAMES = 20
+_MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
+_PERSONAL_FOLDERS = ("Desktop", "Documents", "Downloads", "Pictures")
+_NOTHING = Named()
+
+
+class _Failure(NamedTuple):
+    """What is known of a task that has lacked files; `explain` describes the fields."""
+
+    error: BaseException | None
+    trace: str
+    missed: list[str]
+    of_call: Named
+
+
+def explain(
+    error: BaseException | None,
+    trace: str,
+    options: Options,
+    missed: Iterable[str] = (),
+    as_flags: bool = False,
+    of_call: Named = _NOTHING,
+) -> str:
+    """Add the hint for a task in another folder to its exception, and return the hint, which may be "".
+
+    Args:
+        error: The task's exception, if it has one.
+        trace: Its traceback.
+        options: The task's options.
+        missed: Paths that the task has looked for in vain.
+        as_flags: Whether to write the options of `pymw map`.
+        of_call: The paths that the task names.
+    """
+    hint = ""
+    # A name may be no path at all, and an exception's own methods may raise anything.
+    with suppress(Exception, SystemExit):
+        hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
+        if hint and error is not None and sys.version_info >= (3, 11):
+            BaseException.add_note(error, hint)
+    return hint
+
+
+def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
+    """Return the hint for the files that a task has failed to read, or to write; "" if there are none."""
+    in_error = _named_by(failure.error)
+    written = list(filter(None, map(_writable, in_error)))
+    has_failed_to_read = any(name in failure.missed and Path(name).is_file() for name in in_error)
+    has_failed_to_write = bool(written and _WRITES.search(failure.trace) and not has_failed_to_read)
+    for_inputs = ""
+    if not has_failed_to_write:
+        paths = _wanted(failure, in_error, options)
+        for_inputs = _for_inputs(paths, options, as_flags, failure.of_call)
+    # A LoadError has no traceback, so a file that exists may be an old output, too.
+    is_undecided = type(failure.error) is LoadError or (
+        type(failure.error) is CommandFailed and not for_inputs
+    )
+    if not (has_failed_to_write or (written and is_undecided)):
+        return for_inputs
+    start = f"{for_inputs}\n" if for_inputs else "The task runs in another directory than the program. "
+    return f"{start}If it writes there, set {outputs_line(written, options, as_flags)}"
+
+
+def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Path]:
+    """Return the program's paths that a task lacks, by the best available evidence."""
+    outside_of_home = [name for name in failure.missed if not name.startswith("~/")]
+    names = in_error + _named_in(failure.trace) + outside_of_home
+    paths = [path for name in names for path in _here(name)]
+    if failure.error is None or paths:
+        return paths
+    in_home = [name.removeprefix("~/") for name in failure.missed if name.startswith("~/")]
+    listed = [Path(path) for _, path in options.listed_files]
+    paths = wanted_files.in_home(in_home, listed, failure.of_call.words)[:_MAX_IN_HOME]
+    return paths + _suspects(failure.error, failure.of_call, options)
+
+
+def _suspects(error: BaseException, of_call: Named, options: Options) -> list[Path]:
+    """Return the paths that the call itself names, for an exception that names no file."""
+    if type(error) is FileNotFoundError and getattr(error, "filename", None):
+        return []
+    suspects = [] if options.sends_named_files else list(of_call.certain)
+    suspects += of_call.outside
+    if _NOT_FOUND.search(text.message_of(error)):  # as HDF5 says of a file that another one refers to
+        suspects += wanted_files.mentioned_in(of_call.inside)
+    return [path for suspect in suspects for path in _here(str(suspect))]
+
+
+def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
+    """Return the options that bring back these files, and those that other tasks will write."""
+    patterns = list(options.outputs)
+    for name in names:
+        if not outputs.chosen({name: None}, [each.rstrip("/") for each in patterns], {}):
+            patterns.append(_pattern_for(name))
+    return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
+
+
+def _pattern_for(name: str) -> str:
+    """Return a pattern for an output file and for its like."""
+    if "/" in name:
+        return name.partition("/")[0] + "/"
+    if suffix := PurePosixPath(name).suffix:
+        return f"*{suffix}"
+    return re.sub(r"\d+", "*", name)
+
+
+def _line(option: str, values: list[Any], as_flags: bool) -> str:
+    flags = " ".join(f"--{option} {shlex.quote(value)}" for value in values if value is not True)
+    return terminal.visible(flags) if as_flags else f"{option}={values!r}"
+
+
+def _named_by(error: BaseException | None) -> list[str]:
+    """Return the words of an exception that may be paths which could not be opened."""
+    name = getattr(error, "filename", None) if type(error) in (FileNotFoundError, PermissionError) else None
+    if isinstance(name, str | PurePath):
+        return [os.fspath(name)]
+    lines = [] if error is None else text.message_of(error)[-2000:].split("\n")
+    if type(error) is CommandFailed:  # each line begins with the program's name
+        lines = [re.sub(r"^(.* exit status \d+: )?\S+: ", "", line) for line in lines]
+    return _words_of(lines)
+
+
+def _named_in(trace: str) -> list[str]:
+    """Return the same for the exceptions in a traceback that a library has caught, and reworded."""
+    earlier = re.split("\n(?:During handling of|The above exception was)", trace[-20_000:])[:-1]
+    return _words_of([part.strip().rpartition("\n")[2] for part in earlier])
+
+
+def _words_of(lines: list[str]) -> list[str]:
+    lines = [line.rpartition("[Errno ")[2] for line in lines]  # a word before it may be a folder's name, too
+    words = [word for line in lines if _NOT_FOUND.search(line) for word in _WORDS.findall(line)]
+    return [quoted or plain.rstrip(".") for quoted, plain in words if quoted or plain.rstrip(".")][:100]
+
+
+def _candidates(name: str) -> list[Path]:
+    """Return the local paths that a task's path may mean: an absolute one may begin with its folder."""
+    parts = PurePosixPath(name.replace("\\", "/")).parts
+    if not PurePath(name).is_absolute() and not re.match(r"/|\w:", name):
+        return [Path(*parts)]
+    if Path(name).parent.exists():
+        return [Path(name)]
+    return [Path(*parts[start:]) for start in range(1, len(parts))]
+
+
+def _writable(name: str) -> str | None:
+    """Return the name in the program's folder of a file that the program could write."""
+    for path in _candidates(name):
+        relative = relative_name(str(path))
+        if relative and path.is_dir():  # pandas names only the folder
+            relative += "/"
+        if relative and ("/" in relative or path.is_absolute()) and not is_hidden(relative, ()):
+            folder = Path(relative.partition("/")[0]) if "/" in relative else Path()
+            if folder.is_dir() and os.access(folder, os.W_OK):
+                return relative
+    return None
+
+
+def _here(name: str) -> list[Path]:
+    """Return the program's files that a task has looked for under a name."""
+    if name == ".":
+        paths = sorted(path for path in Path().iterdir() if path.is_file() and path.suffix != ".py")
+    else:
+        paths = [path for path in _candidates(name) if os.access(path, os.R_OK)][:1]
+    return [
+        path
+        for path in paths
+        if not is_hidden(relative_name(str(path)) or path.resolve().as_posix(), ())
+        and not {"site-packages", "dist-packages"}.intersection(path.parts)
+        and not Path.cwd().is_relative_to(path.resolve())
+        and (path.is_file() or (path.is_dir() and any(path.iterdir())))
+    ][:_MAX_NAMES]
+
+
+def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
+    """Return the hint for files of the program that a task has not found; "" if there are none."""
+    sent = [Path(path) for _, path in options.listed_files]
+    if options.sends_named_files:
+        sent += of_call.inside
+    lacking = [path for path in paths if not is_among(path, sent)]
+    if not lacking:
+        return _for_compiled_code([path for path in paths if path.is_absolute()], options)
+    line = inputs_line(lacking, options, as_flags, of_call)
+    shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
+    cause = f"The program has {shown}, but the task runs in another directory."
+    return f"{cause} If workers may read it, send it with {line}"
+
+
+def inputs_line(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
+    """Return the option that gives a task these paths."""
+    if not options.files and all(is_among(path, of_call.inside) for path in lacking):
+        return "files=True"
+    return _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
+
+
+def is_among(path: Path, others: Iterable[Path]) -> bool:
+    """Return whether a path is one of the others, or below one."""
+    return any(path.resolve().is_relative_to(other.resolve()) for other in others)
+
+
+def _for_compiled_code(paths: list[Path], options: Options) -> str:
+    """Return the hint for absolute paths of files that the task has, but has not found."""
+    for path in paths:
+        names = [relative_name(str(path))]
+        for name, listed in options.listed_files:
+            if path.is_relative_to(Path(listed).resolve()):
+                names.append(PurePosixPath(name, *path.relative_to(Path(listed).resolve()).parts).as_posix())
+        if relative := next(filter(None, names), None):
+            return (
+                f"The task has this file, but compiled code finds it only by its relative path: {relative!r}"
+            )
+    return ""
+
+
+def _files_line(added: list[str], options: Options, as_flags: bool) -> str:
+    """Return the option that sends these paths as well as those that it sends already."""
+    files = [*options.listed_files, *((Path(path).name, path) for path in added)]
+    paths = [_as_typed(path) for _, path in files]
+    if options.sends_named_files:
+        return _line("files", [True, *paths], as_flags)
+    if as_flags or all(name in (Path(path).name, relative_name(path)) for name, path in files):
+        return _line("files", paths, as_flags)
+    return f"files={dict(files)!r}"
+
+
+def _as_typed(path: str) -> str:
+    """Return an absolute path with ~ for the home folder, so that the program works for other users, too."""
+    name = name_in_home(path) if Path(path).is_absolute() else None
+    return f"~/{name}" + "/" * path.endswith("/") if name else path
+
+
+def _to_send(path: Path) -> str:
+    """Return a file's folder, as the task will need its neighbours too, unless that is home or the like."""
+    is_in_cache = (name_in_home(path) or "").startswith(".")
+    if not is_in_cache and (relative := relative_name(str(path))):
+        # The links in a listed folder are not followed out of it.
+        link = last_link(Path(relative).absolute().parent, Path.cwd())
+        path = link.relative_to(Path.cwd()) if link else Path(relative.partition("/")[0])
+    elif not is_in_cache and path.is_file() and not _holds_much_else(path.parent.resolve()):
+        path = path.parent
+    return path.as_posix() + "/" * path.is_dir()
+
+
+def _holds_much_else(folder: Path) -> bool:
+    if len(folder.parts) <= 2 or name_in_home(folder) in _PERSONAL_FOLDERS:
+        return True
+    return Path.cwd().is_relative_to(folder) or Path.home().is_relative_to(folder)

@@ -1,0 +1,373 @@
+"""Finds the files and folders that a task's paths name. It never leaves the program's folder.
+
+`of_paths` takes the paths that uses/ has found. For code that cannot be read, `of_function` and `of_call`
+take all of its strings:
+
+    "tables/a.csv", "tables"          the file, the folder with all its files
+    "tables/*.csv", "run_{}.npy"      the files that match
+    f"tables/run_{n}.npy"             the files that begin with "tables/run_"
+    f"{name}.json", with_suffix(…)    for each string and whole number of the call, the file with this ending
+
+Only the function's strings count as patterns, beginnings and endings. companions.py adds to what they name.
+
+Links may lead out of the folder. With `data -> /scratch/study`, the string "data/a.csv" asks for that very
+file. A link that only a walk or a pattern finds leads to files that the user may not think of: see `astray`.
+"""
+
+from __future__ import annotations
+
+import copy
+import os
+import re
+import stat
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+from pymw_worker import outputs
+
+from pymw.files import companions, settings
+from pymw.files.file_names import last_link, program_folders
+from pymw.files.strings import looks_like_path
+
+_LONGEST = 1024  # characters of a path
+_FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # of str.format and %
+_BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
+_ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
+# Tools keep these beside the program's data. They change often, and no task reads them.
+_NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__"])
+# Folders with one of these are an environment, a run, or a project with its keys.
+_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
+
+
+class NamedPath(NamedTuple):
+    """A file or folder of the program.
+
+    Attributes:
+        name: Its name in the task's folder.
+        path: Its path here.
+        is_folder: Whether it is a folder.
+        is_astray: Whether it is behind a link that leads out of the program's folder, and that no path of the
+            program spells out.
+        reason: Why it is sent, as a clause for the user.
+        is_guess: Whether no path of the program names it exactly, and no known format needs it.
+        is_part: Whether it comes as a known part of another file.
+    """
+
+    name: str
+    path: Path
+    is_folder: bool
+    is_astray: bool = False
+    reason: str = "the program has its path"
+    is_guess: bool = False
+    is_part: bool = False
+
+    def guessed(self, reason: str) -> NamedPath:
+        """Return the same path as a guess."""
+        return self._replace(reason=reason, is_guess=True)
+
+
+class Search:
+    """Looks for paths from the folder that is the current one when it is created."""
+
+    def __init__(
+        self,
+        written: Iterable[str] = (),
+        listed: Iterable[str] = (),
+        is_output: Callable[[str], bool] = lambda _: False,
+    ) -> None:
+        """Take the patterns of the files that tasks write into the program's folder, and the listed paths.
+
+        `is_output` returns whether a task has written the file of some name.
+        """
+        self._is_output = is_output
+        self._folders = program_folders()
+        self._listed = list(map(Path, listed))
+        self._outputs = list(written)
+        self._are_of_tools: dict[Path, bool] = {}
+        # If "results/" counted as input, a run would repeat every task because the last start has filled it.
+        self._written = [
+            pattern for pattern in self._outputs if not re.search(r"[*?[]", pattern.split("/")[0])
+        ]
+
+    def of_function(self, strings: Iterable[str]) -> list[NamedPath]:
+        """Return what the strings of a function name."""
+        named_paths: set[NamedPath] = set()
+        for string in filter(_may_be_path, strings):
+            if named := self._existing(string):
+                named_paths.add(named)
+            else:
+                named_paths.update(self._with_stem(string), self._matching(string))
+        return self._with_companions(named_paths, are_of_function=True)
+
+    def of_call(self, strings: Iterable[str], numbers: Iterable[int], endings: set[str]) -> list[NamedPath]:
+        """Return what the arguments of a call name, given the `endings_among` its function's strings."""
+        whole = set(filter(_may_be_path, strings))
+        named_paths: set[NamedPath] = set()
+        for string in whole:
+            named = self._existing(string)
+            named_paths.update([named] if named else self._with_stem(string))
+        if endings:
+            stems = whole | {os.path.splitext(string)[0] for string in whole} | set(map(str, numbers))  # noqa: PTH122
+            for completed in {stem + ending for stem in stems for ending in endings}:
+                named = self._existing(completed)
+                if named and not self._is_written(named.name):
+                    named_paths.add(named.guessed("its name is an argument with an ending from the code"))
+        return self._with_companions(named_paths, are_of_function=False)
+
+    def of_paths(self, paths: Iterable[str], are_of_function: bool) -> list[NamedPath]:
+        """Return what some paths and patterns name that the code is known to read."""
+        named_paths: set[NamedPath] = set()
+        for path in filter(_may_be_path, paths):
+            if named := self._existing(path):
+                named_paths.add(named)
+            elif "*" in path or "?" in path:
+                named_paths.update(self._as_folder(list(self._matching(path))))
+            else:
+                named_paths.update(self._with_stem(path))
+        return self._with_companions(named_paths, are_of_function)
+
+    def with_old_outputs(self) -> Search:
+        """Return a search that also finds the files which `outputs` matches, for code that reads them."""
+        other = copy.copy(self)
+        other._written = []
+        return other
+
+    def holds_outputs(self, path: str) -> bool:
+        """Return whether `outputs` matches a path, or what is in it."""
+        name = self.name_for(path)
+        return name is not None and bool(outputs.chosen({f"{name}/*": None}, self._outputs, {}))
+
+    def name_for(self, path: str) -> str | None:
+        """Return the name in the task for a path that need not exist; None if it has none."""
+        if not _may_be_path(path) or not self._folders:
+            return None
+        return self._name_of(Path(os.path.abspath(path)))  # noqa: PTH100  links stay as they are
+
+    def _as_folder(self, matches: list[NamedPath]) -> list[NamedPath]:
+        """Return the folder instead of matches that are all of it, so that they travel together."""
+        if len(matches) > 1 and not any(each.is_astray for each in matches):
+            folder = self._existing(str(matches[0].path.parent))
+            if folder and {each.path for each in matches} == set(folder.path.iterdir()):
+                return [matches[0]._replace(name=folder.name, path=folder.path, is_folder=True)]
+        return matches
+
+    def of_argument(self, string: str) -> NamedPath | None:
+        """Return what an argument of a command names, without companions."""
+        return self._existing(string) if _may_be_path(string) else None
+
+    def files_of(self, named: NamedPath) -> dict[str, Path]:
+        """Return a file, or the files in a folder, by their names in the task."""
+        if not named.is_folder:
+            return {named.name: named.path}
+        files = {}
+        for name, path in _walk(named.name, named.path, above=frozenset()):
+            if not self._is_written(name):
+                files[name] = path
+        return files
+
+    def astray(self, named: NamedPath, files: Mapping[str, Path]) -> set[str]:
+        """Return the names of those `files_of` a path that must not be sent, as a link leads out to them."""
+        if named.is_astray:
+            return set(files)
+        if not named.is_folder:
+            return set()
+        return {name for name, path in files.items() if self._leads_out(path, spelled=named.path)}
+
+    def may_be_output(self, name: str) -> bool:
+        """Return whether a task may have written a file. Its contents must then not decide what is sent."""
+        return bool(self._is_output(name) or outputs.chosen({name: None}, self._outputs, {}))
+
+    def _with_companions(self, named_paths: set[NamedPath], are_of_function: bool) -> list[NamedPath]:
+        """Return these paths, and the files that libraries read together with them."""
+        by_name: dict[str, NamedPath] = {}
+        pending = sorted(named_paths)
+        while pending:
+            named = pending.pop()
+            earlier = by_name.get(named.name)
+            if earlier is not None and _doubt(earlier) <= _doubt(named):
+                continue
+            by_name[named.name] = named
+            if named.is_folder or named.is_astray:
+                continue
+            others = self._rest_of_format(named)
+            # Among arguments, JSON files are mostly data, which may name their sources.
+            if are_of_function or named.path.suffix.lower() != ".json":
+                others += self._files_in_settings(named)
+            pending += [other for other in others if not self.may_be_output(other.name)]
+        return sorted(by_name.values())
+
+    def _rest_of_format(self, named: NamedPath) -> list[NamedPath]:
+        """Return the files that belong to a file's format, or may do so."""
+        folder = named.path.parent
+        others = [] if named.is_part else self._with_same_stem(named.path)
+        for other in self._files_among(companions.linked(named.path), folder):
+            others.append(other.guessed(f"{named.name} may link to it"))
+        for other in self._files_among(companions.known(named.path), folder):
+            reason = f"it is a part of {named.name}"
+            others.append(other._replace(reason=reason, is_guess=named.is_guess, is_part=True))
+        return others
+
+    def _with_same_stem(self, path: Path) -> list[NamedPath]:
+        """Return the other files that have the stem of a file, or that have a path as their stem."""
+        others = self._files_among(companions.with_same_stem(path), path.parent)
+        return [other.guessed(f"its name begins like {path.name}") for other in others]
+
+    def _files_among(self, paths: Iterable[Path], spelled: Path) -> list[NamedPath]:
+        found = [self._existing(str(path), spelled) for path in paths]
+        return [named for named in found if named and not named.is_folder]
+
+    def folders_in_settings(self, file: NamedPath) -> list[NamedPath]:
+        """Return the folders that a file of settings names. They are never sent."""
+        if file.is_folder or self.may_be_output(file.name):
+            return []
+        words = filter(_may_be_path, settings.texts_in(file.path))
+        return [named for named in self._in_settings(file, words) if named.is_folder]
+
+    def _files_in_settings(self, file: NamedPath) -> list[NamedPath]:
+        if self.may_be_output(file.name):
+            return []
+        words = filter(looks_like_path, settings.texts_in(file.path))
+        files = [named for named in self._in_settings(file, words) if not named.is_folder]
+        return [named.guessed(f"{file.name} has its name") for named in files]
+
+    def _in_settings(self, file: NamedPath, words: Iterable[str]) -> list[NamedPath]:
+        found = []
+        for word in words:
+            found += [self._existing(word), self._existing(str(file.path.parent / word))]
+        return [named for named in found if named]
+
+    def _with_stem(self, string: str) -> list[NamedPath]:
+        """Return the files whose names are a path with some ending."""
+        if "/" not in string.replace(os.sep, "/").strip("/"):  # a single word is too little evidence
+            return []
+        files = []
+        for folder in self._folders:
+            stem = Path(os.path.normpath(folder / string))
+            if os.path.isdir(stem.parent) and self._name_of(stem):  # noqa: PTH112  it may be any string
+                files += self._with_same_stem(stem)
+        return [named for named in files if not self._is_written(named.name)]
+
+    def _existing(self, string: str, spelled: Path | None = None) -> NamedPath | None:
+        """Return what a path names. It may be relative to the script, as in `HERE / "data"`.
+
+        Args:
+            string: The path.
+            spelled: The part of it that the program has written, if PyMW has found the rest.
+        """
+        for folder in self._folders:
+            joined = os.path.normpath(os.path.join(folder, string))  # noqa: PTH118  most strings name nothing
+            try:
+                mode = os.stat(joined).st_mode  # noqa: PTH116
+            except (OSError, ValueError):
+                continue
+            path = Path(joined)
+            name = self._name_of(path)
+            if not name or not (stat.S_ISREG(mode) or stat.S_ISDIR(mode)):
+                return None
+            if spelled is None and not looks_like_path(string.replace(os.sep, "/")):
+                spelled = folder  # a word such as "data" may be the name of a link by chance
+            is_astray = spelled is not None and self._leads_out(path, spelled)
+            return NamedPath(name, path, stat.S_ISDIR(mode), is_astray)
+        return None
+
+    def _leads_out(self, path: Path, spelled: Path) -> bool:
+        """Return whether a link below the part of a path that the program spells out leads elsewhere."""
+        if last_link(path, spelled) is None:
+            return False
+        target = path.resolve()
+        return not any(
+            target.is_relative_to(each.resolve()) for each in (spelled, *self._folders, *self._listed)
+        )
+
+    def _name_of(self, path: Path) -> str | None:
+        """Return the name in the task; None unless the path is below the program's folder."""
+        if any(folder.is_relative_to(path) for folder in self._folders):
+            return None
+        for folder, prefix in self._folders.items():
+            if path.is_relative_to(folder):
+                name = PurePosixPath(prefix, *path.relative_to(folder).parts)
+                return str(name) if _NOT_DATA.isdisjoint(name.parts) else None
+        return None
+
+    def _matching(self, string: str) -> Iterator[NamedPath]:
+        """Yield what a pattern, a format or the beginning of a name matches."""
+        pattern = _pattern(string)
+        if not pattern:
+            return
+        for folder in self._folders:
+            whole = Path(os.path.normpath(folder / pattern))
+            inside = next((each for each in self._folders if each in whole.parents), None)
+            if inside is None:
+                continue
+            try:
+                paths = list(inside.glob(str(whole.relative_to(inside))))
+            except (OSError, ValueError):  # such as a regular expression
+                continue
+            spelled = next(parent for parent in whole.parents if not re.search(r"[*?]", str(parent)))
+            for path in paths:
+                named = self._existing(str(path), spelled)
+                if named and self._is_input(named):
+                    yield named.guessed(f"it matches {pattern}")
+
+    def _is_input(self, named: NamedPath) -> bool:
+        """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
+        if "/." in f"/{named.name}" or self._is_written(named.name):
+            return False
+        return not self._is_within_tools(named.path.parent)
+
+    def _is_within_tools(self, folder: Path) -> bool:
+        """Return whether a folder below the program's is, or lies in, an environment, a run or a project."""
+        if folder not in self._are_of_tools:
+            is_below = self._name_of(folder) is not None
+            self._are_of_tools[folder] = is_below and (
+                _is_of_tools(folder) or self._is_within_tools(folder.parent)
+            )
+        return self._are_of_tools[folder]
+
+    def _is_written(self, name: str) -> bool:
+        return bool(self._written and outputs.chosen({name: None}, self._written, {}))
+
+
+def endings_among(strings: Iterable[str]) -> set[str]:
+    """Return the strings that may complete the name of a file, such as ".json" and "_mask.png"."""
+    candidates = (_FIELD.split(string)[-1] for string in strings if _may_be_path(string))
+    return set(filter(_ENDING.fullmatch, candidates))
+
+
+def _doubt(named: NamedPath) -> tuple[bool, bool]:
+    """Order the ways in which one path is named: the least doubtful one counts."""
+    return named.is_astray, named.is_guess
+
+
+def _may_be_path(string: str) -> bool:
+    return 0 < len(string) <= _LONGEST and "\n" not in string
+
+
+def _pattern(string: str) -> str:
+    """Return the shell's pattern for the files that a string stands for; "" if it stands for none."""
+    pattern = _FIELD.sub("*", string)
+    if pattern.startswith("*") and not string.startswith("*"):  # the call decides: "{}.csv" is an ending
+        return ""
+    if "*" in pattern or "?" in pattern:
+        is_specific = re.search(r"[^\W_]", pattern)  # "*" and "*.*" would publish everything
+        return re.sub(r"(?<=[^/])\*\*+|\*\*+(?=[^/])", "*", pattern) if is_specific else ""
+    return f"{pattern}*" if _BEGINNING.fullmatch(pattern) else ""
+
+
+def _is_of_tools(folder: Path) -> bool:
+    return any((folder / mark).exists() for mark in _MARKS_OF_TOOLS)
+
+
+def _walk(name: str, folder: Path, above: frozenset[Path]) -> Iterator[tuple[str, Path]]:
+    """Yield the name and path of each file below a folder. It follows links, unless they form a circle."""
+    real_folder = folder.resolve()
+    if real_folder in above or _is_of_tools(folder):
+        return
+    for path in sorted(folder.iterdir()):
+        if path.name in _NOT_DATA:
+            continue
+        if path.is_dir():
+            yield from _walk(f"{name}/{path.name}", path, above | {real_folder})
+        elif path.is_file():
+            yield f"{name}/{path.name}", path

@@ -1,0 +1,359 @@
+"""Decides where a task finds its program's files and folders; pymw_worker/places.py does it in the task.
+
+    def convert(name):
+        text = Path("data/raw", name).read_text()
+        Path("results", name).write_text(text.upper())
+    master.submit(convert, "a.txt", files=["data/raw/a.txt"], outputs="results/*")
+
+A bundle has the file as a.txt, and a volunteer has no folder `results`. So the function is wrapped in code
+that gives the file its path and creates the folder. Only the function's member of a bundle changes. Keys do
+not cover that, so stored runs keep their results.
+"""
+
+from __future__ import annotations
+
+import fnmatch
+import os
+import re
+import sys
+from contextlib import suppress
+from functools import lru_cache
+from pathlib import Path, PurePosixPath
+from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary, WeakValueDictionary
+
+from pymw_worker import bundle, container, file_watch, outputs, places
+
+from pymw.errors import FunctionError
+from pymw.files import data_files, strings
+from pymw.files.file_names import is_short, name_in_home, program_folders, relative_name, spellings
+from pymw.programs.bundles.older_workers import calling_builtin, worker_source
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.own_modules.module_origin import is_own, top_of
+from pymw.tasks.options import Options
+
+_OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
+_OF_PYMW = ("pymw", "cloudpickle")
+_MAX_FOLDERS = 10_000
+_MAX_CACHED_BUNDLES = 1000
+_MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
+# Code with these names may miss a file without raising an exception, or find one that volunteers lack.
+_LOOKS_FOR_FILES = re.compile(
+    rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
+    rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b"
+)
+# Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
+_SETUP = """
+import sys
+import pymw_worker
+for name, version, source in {modules!a}:
+    try:
+        __import__("pymw_worker." + name)
+    except ImportError:
+        pass
+    if getattr(getattr(pymw_worker, name, None), "VERSION", None) != version:
+        module = sys.modules["pymw_worker." + name] = type(sys)("pymw_worker." + name)
+        setattr(pymw_worker, name, module)
+        exec(source, module.__dict__)
+places = pymw_worker.places
+in_places = places.Places(*{layout!a})
+wrap = in_places.load()
+"""
+# Follows _SETUP, and replaces its `wrap` by one that also moves the paths among the arguments.
+_MOVING = """
+def wrap(function, module=None):
+    if sys.version_info[0] < 3 or not in_places.is_worker:
+        return in_places.wrap(function, module)
+    names = {{"__name__": "pymw_moved_paths"}}
+    exec({source!a}, names)
+    return in_places.wrap(function, module, names["moving"](function, in_places.find, {fixed!a}))
+"""
+# These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
+_REDIRECTED_LIBRARIES = frozenset(["PIL", "matplotlib", "numpy", "pandas", "scipy"])
+# Standard modules that give paths to compiled code.
+_COMPILED = ("ctypes", "sqlite3")
+_AFTER_SOURCE = """
+
+def pymw_in_places(function):
+    names = {{}}
+    exec({setup!a}, names)
+    return names["wrap"](function, __name__)
+
+{entry} = pymw_in_places({entry})
+"""
+
+
+class _Outputs(NamedTuple):
+    """The program's current folder, and the patterns of the files that tasks write back into it."""
+
+    home: Path
+    patterns: tuple[str, ...]
+
+
+class Unasked(NamedTuple):
+    """The outputs of a call that come back because of `files=True`.
+
+    Attributes:
+        patterns: All of them, as the option `outputs` has them.
+        certain: Those that the code is known to write; it hands the others to a library or a program.
+        folders: The program's folders that the task needs, and that its inputs do not bring.
+        room: The bytes that they may have together.
+    """
+
+    patterns: tuple[str, ...] = ()
+    certain: tuple[str, ...] = ()
+    folders: tuple[str, ...] = ()
+    room: int = 0
+
+
+class _Layout(NamedTuple):
+    """The arguments of pymw_worker.places.Places, which documents them."""
+
+    links: list[tuple[str, str]]
+    roots: dict[str, str]
+    homes: list[str]
+    folders: tuple[str, ...]
+    known: list[str]
+    outputs: tuple[str, ...]
+    in_home: list[tuple[str, str]]
+    modules: list[str]
+    room: int | None
+
+
+class TaskFolders:
+    """Prepares the bundles of one master; with `has_worker`, its tasks run in the volunteers' worker."""
+
+    def __init__(self, has_worker: bool = False) -> None:
+        self._has_worker = has_worker
+        self._folders_by_group: WeakKeyDictionary[Any, dict[_Outputs, tuple[str, ...]]] = WeakKeyDictionary()
+        self._looks_by_digest: dict[str, bool] = {}
+        self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
+
+    def placed(
+        self, code: CodeBundle, options: Options, group: object = None, unasked: Unasked | None = None
+    ) -> CodeBundle:
+        """Return a bundle whose function finds the program's files elsewhere. Raises FunctionError.
+
+        The tasks of one group, such as a map, get the same folders, so that they keep sharing their bundle.
+        """
+        patterns = options.outputs if options.in_place else ()
+        # A library may look for its data in the user's home, and raise any exception if it is not there.
+        may_miss_home = self._has_worker and not options.runtime and _libraries(code)
+        if not (options.files or patterns or may_miss_home or self._looks_for_files(code)):
+            return code
+        try:
+            wanted = _Outputs(Path.cwd(), patterns)
+        except FileNotFoundError:  # the current folder was removed
+            return code
+        folders = self._folders_for(wanted, group)
+        room = None
+        if unasked is not None:
+            folders = tuple(sorted({*folders, *self._folders_of_call(wanted.home, unasked, group)}))
+            if unasked.patterns:  # these differ from call to call, and the calls must share their bundle
+                wanted, room = _Outputs(wanted.home, ("**",)), unasked.room
+        key = code.digest, options.files, wanted, folders, room
+        wrapped = self._bundles.get(key)
+        if wrapped is None:
+            layout = _layout(code, options, wanted, folders)._replace(room=room)
+            if options.files or self._looks_for_files(code):
+                layout.modules.extend(["glob", "pathlib"])
+            wrapped = _wrapped(code, layout)
+            self._bundles[key] = wrapped
+        return wrapped
+
+    def _folders_of_call(self, home: Path, unasked: Unasked, group: object) -> tuple[str, ...]:
+        """Return the program's folders in which a call's outputs may be."""
+        # A search for each call of a map would list the folder of all their outputs again and again.
+        wide = [pattern for pattern in unasked.certain if _may_have_folders(home, pattern)]
+        with suppress(FunctionError):  # too many; the task's note then names the option
+            return (*unasked.folders, *self._folders_for(_Outputs(home, tuple(wide)), group))
+        return unasked.folders
+
+    def _folders_for(self, wanted: _Outputs, group: object) -> tuple[str, ...]:
+        if group is None:
+            return _output_folders(wanted)
+        cache = self._folders_by_group.setdefault(group, {})
+        if wanted not in cache:
+            cache[wanted] = _output_folders(wanted)
+        return cache[wanted]
+
+    def _looks_for_files(self, code: CodeBundle) -> bool:
+        looks = self._looks_by_digest.get(code.digest)
+        if looks is None:
+            looks = _mentions_file_search(code)
+            if len(self._looks_by_digest) > _MAX_CACHED_BUNDLES:
+                self._looks_by_digest = {}
+            self._looks_by_digest[code.digest] = looks
+        return looks
+
+
+def _mentions_file_search(code: CodeBundle) -> bool:
+    """Return whether the function's code, or the source of a module that is sent with it, looks for files."""
+    names = {code.entry, *code.speaks_of}
+    if code.program is not None:
+        names |= code.program.snapshot.code.names
+    if _LOOKS_FOR_FILES.search(" ".join(names).encode("utf-8", "replace")):
+        return True
+    box = container.read(code.data, bundle.KIND)
+    for name, member in box.members.items():
+        is_pickle = name == "function" and code.form == bundle.PICKLE
+        if is_pickle or name.startswith(f"{bundle.MODULES}pymw_") or member.size >= _MAX_SEARCHED_BYTES:
+            continue
+        if _LOOKS_FOR_FILES.search(box.read(name)):
+            return True
+    return False
+
+
+def _libraries(code: CodeBundle) -> frozenset[str]:
+    """Return the packages that a function uses and that may open files: installed ones, and _COMPILED."""
+    return _libraries_among(code.speaks_of | code.modules)
+
+
+@lru_cache(maxsize=_MAX_CACHED_BUNDLES)
+def _libraries_among(modules: frozenset[str]) -> frozenset[str]:
+    packages = set(map(top_of, modules)) - sys.stdlib_module_names.difference(_COMPILED)
+    return frozenset(name for name in packages if not is_own(name) and not name.startswith(_OF_PYMW))
+
+
+def _links_in_folders(code: CodeBundle) -> list[tuple[str, str]]:
+    """Return the name of a file that is sent and another name of it, for each link in the listed folders."""
+    box = container.read(code.data, bundle.KIND)
+    member = bundle.FILES + data_files.LINKS
+    lines = os.fsdecode(box.read(member)).split("\n") if member in box.members else []
+    return [(source, link) for source, _, link in (line.partition("\t") for line in lines)]
+
+
+def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
+    links = _links_in_folders(code)
+    in_home = []
+    roots = {}
+    known_folders = set(folders)
+    for name_in_bundle, path in dict(options.listed_files).items():
+        name = name_in_bundle
+        relative_path = relative_name(path)
+        if relative_path and relative_path != name and is_short(name, path):
+            links.append((name, relative_path))
+            name = relative_path
+        # The program's own folder is often in the home folder, but libraries don't look there.
+        if (home_path := name_in_home(path)) and (not relative_path or relative_path == home_path):
+            in_home.append((name, home_path))
+        if name == relative_path:
+            known_folders.update(_parents(name))
+        for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
+            roots[spelling.replace("\\", "/")] = name
+    if options.sends_named_files:
+        roots.update(_roots_of_program(wanted.home))
+    for pattern in wanted.patterns:  # the task may create these folders
+        known_folders.update(_parents(pattern))
+    if options.files or wanted.patterns:
+        known_folders.add(".")
+    homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
+    modules = sorted(_libraries(code).intersection(_COMPILED)) if roots or wanted.patterns else []
+    return _Layout(
+        links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules, None
+    )
+
+
+def _roots_of_program(current: Path) -> dict[str, str]:
+    """Return the names of the program's folders in the task, by their absolute paths and those with `..`."""
+    roots = {}
+    for folder, name in program_folders().items():
+        roots[folder.as_posix()] = name
+        if folder in current.parents:
+            roots[Path(os.path.relpath(folder)).as_posix()] = name
+    return roots
+
+
+def _parents(path: str) -> list[str]:
+    return [str(parent) for parent in PurePosixPath(path).parents]
+
+
+def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
+    """Return the program's folders in which outputs may be; volunteers learn no other names."""
+    home, patterns = wanted
+    if not patterns:
+        return ()
+    folders: list[str] = []
+    prefixes = [""]
+    while prefixes:
+        prefix = prefixes.pop()
+        for name in _subfolders(home / prefix):
+            folder = prefix + name
+            if not any(_may_hold(folder, pattern) for pattern in patterns) or is_hidden(folder, patterns):
+                continue
+            if len(folders) > _MAX_FOLDERS:
+                raise FunctionError(
+                    f"outputs matches more than {_MAX_FOLDERS:,} directories here: name fewer"
+                )
+            if (home / folder / "pyvenv.cfg").exists():
+                continue
+            folders.append(folder)
+            if not (home / folder).is_symlink():
+                prefixes.append(f"{folder}/")
+    return tuple(sorted(folders))
+
+
+def _may_have_folders(home: Path, pattern: str) -> bool:
+    """Return whether a pattern is a folder, or has wildcards in the place of one."""
+    folder = pattern.rpartition("/")[0]
+    return file_watch.escaped(folder) != folder or os.path.isdir(home / pattern)  # noqa: PTH112  any string
+
+
+def _subfolders(folder: Path) -> list[str]:
+    """Return the names of the folders in a folder; none if it cannot be read."""
+    for _, subfolders, _ in os.walk(folder):
+        return subfolders
+    return []
+
+
+def _may_hold(folder: str, pattern: str) -> bool:
+    """Return whether files that match a pattern may be in this folder, or below it."""
+    for part, pattern_part in zip(folder.split("/"), pattern.split("/"), strict=False):
+        if pattern_part == "**":
+            return True
+        if not fnmatch.fnmatchcase(part, pattern_part):
+            return False
+    return True
+
+
+def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
+    """Return whether a path has a part such as .git that no pattern names; as in a shell, * does not."""
+    pattern_parts = [part for pattern in patterns for part in pattern.split("/")]
+    explicit_parts = [part for part in pattern_parts if not part.startswith(("*", "?", "["))]
+    for part in name.split("/"):
+        is_special = part.startswith(".") or part.lower() in _OUR_FOLDERS
+        if is_special and not outputs.chosen({part: None}, explicit_parts, {}):
+            return True
+    return False
+
+
+def _absolute_paths(code: CodeBundle, layout: _Layout) -> list[str]:
+    """Return the absolute paths in a function's code and variables that lead to the files that are sent."""
+    roots = list(map(Path, layout.roots))
+    related = set()
+    for path in map(Path, strings.of_function(code)):
+        if not path.is_absolute() or path == path.parent:
+            continue
+        if any(path.is_relative_to(root) or root.is_relative_to(path) for root in roots):
+            related.add(path.as_posix())
+    return sorted(related)
+
+
+def _opens_files_unseen(code: CodeBundle) -> bool:
+    """Return whether a function may give paths to code that places.py cannot redirect, such as a shell."""
+    return bool(_libraries(code) - _REDIRECTED_LIBRARIES) or strings.starts_programs(code)
+
+
+def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
+    modules = [
+        (module.__name__.rpartition(".")[2], module.VERSION, worker_source(module.__name__))
+        for module in (file_watch, places)
+    ]
+    setup = _SETUP.format(modules=modules, layout=tuple(layout))
+    if layout.roots and _opens_files_unseen(code):
+        setup += _MOVING.format(
+            source=worker_source("pymw_worker.moved_paths"), fixed=_absolute_paths(code, layout)
+        )
+    for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
+    for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
+    return code.wrapped(for_source, for_pickle)

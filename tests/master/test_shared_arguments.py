@@ -58,7 +58,8 @@ def test_only_what_calls_have_in_common_is_in_the_bundle(code):
     calls = [code.pack((common, bytes([number + 1]) * LEAST)).pickle for number in range(4)]
     bundles, shorter = zip(*(shared.moved(code, call) for call in calls), strict=True)
     assert len({one.digest for one in bundles[1:]}) == 1
-    assert all(LEAST < len(data) < LEAST + 100_000 for data in (bundles[1].data, *shorter[1:]))
+    sizes = len(bundles[1].data) - len(code.data), *map(len, shorter[1:])
+    assert all(LEAST < size < LEAST + 100_000 for size in sizes)
 
 
 def test_many_different_arguments_do_not_get_a_bundle_each(code):

@@ -72,9 +72,11 @@ def test_a_suspended_task_makes_no_progress_and_finishes_when_resumed(volunteer_
     with volunteer_64(job_of(jobs.count, 20, 0.2)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         trial.suspend()
-        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 30, "suspend the task")
-        time.sleep(6.5)  # more than the whole task and its last report would take
-        assert trial.status().fraction_done < 1 and not trial.status().over
+        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
+        time.sleep(1.5)  # a report that was on its way arrives: the client reads one a second
+        before = trial.status().fraction_done
+        time.sleep(5)  # more than all that is left of the task would take
+        assert trial.status().fraction_done == before < 1
         trial.resume()
         ended = trial.wait(60)
     assert ended.succeeded, ended.stderr
@@ -86,9 +88,10 @@ def test_an_aborted_task_ends_at_once_as_aborted(volunteer: Volunteer) -> None:
     with volunteer(job_of(jobs.count, 1000, 0.1)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         trial.abort()
-        # A client kills what does not obey only after 60 s.
-        trial.wait_for(lambda: trial.status().over, 45, "abort the task")
-        ended = trial.wait(30)
+        asked = time.monotonic()
+        trial.wait_for(lambda: trial.status().over, 20, "abort the task")
+        assert time.monotonic() - asked < 15  # a client kills what does not obey only after 60 s
+        ended = trial.wait(10)
     assert (ended.state, ended.exit_status) == ("aborted", 203)
 
 

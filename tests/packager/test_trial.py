@@ -125,9 +125,11 @@ def test_a_suspended_task_makes_no_progress_and_a_resumed_one_ends(app_version: 
     with trial_of(app_version, tmp_path, Job({"numbers": b"1 2 3 4"}, ("total",))) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 20, "report progress")
         trial.suspend()
-        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 30, "suspend the task")
-        time.sleep(5)  # more than the rest of the task and its last report would take
-        assert trial.status().fraction_done < 1 and not trial.status().over
+        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
+        time.sleep(1.2)  # what was on its way arrives: the client asks once a second
+        before = trial.status().fraction_done
+        time.sleep(3)
+        assert trial.status().fraction_done == before < 1
         trial.resume()
         assert trial.wait(30).succeeded
 
@@ -181,7 +183,7 @@ with Trial(Path({str(tmp_path / "client")!r}), Path({str(app_version)!r}), Job({
         assert other.stdout.readline() == "on\n"
         assert running_in(tmp_path, "boinc")
         os.kill(other.pid, signal.SIGKILL)
-    wait_for(lambda: not running_in(tmp_path), "the client's end", tell=lambda: str(running_in(tmp_path)))
+    wait_for(lambda: not running_in(tmp_path), "the client's end", 10, lambda: str(running_in(tmp_path)))
 
 
 def running_in(folder: Path, program: str = "") -> list[int]:

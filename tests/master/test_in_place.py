@@ -2,6 +2,7 @@
 
 import itertools
 import logging
+import mmap
 import sqlite3
 import textwrap
 from contextlib import closing
@@ -65,6 +66,7 @@ def test_the_lines_of_all_tasks_are_appended_to_the_old_ones(master, files, capl
         ("Path('logs/a.log').write_text('new')", False),
         ("Path('part').write_text('new'); os.replace('part', 'logs/a.log')", False),
         ("Path('part').write_text('new'); shutil.copy('part', 'logs/a.log'); os.remove('part')", False),
+        ("Path('logs/a.log').resolve().write_text('new')", False),
         ("subprocess.run('printf new > logs/a.log', shell=True)", False),
         ("subprocess.run(['sed', '-i', '-z', 's/old./new/', 'logs/a.log'])", ["logs/"]),
         ("p = Path('logs/a.log'); p.write_text(p.read_text().replace('old\\n', 'new'))", ["logs/"]),
@@ -82,6 +84,8 @@ def test_a_task_replaces_what_it_had_or_wrote_anew(master, body, files, caplog):
     [
         "p = Path('logs/a.log'); p.write_text((p.read_text() if p.exists() else '') + 'new')",
         "if not os.path.exists('logs/a.log'): Path('logs/a.log').open('a').write('new')",
+        "if not os.path.lexists('logs/a.log'): Path('logs/a.log').write_text('new')",
+        "if not os.access('logs/a.log', os.F_OK): Path('logs/a.log').write_text('new')",
         "os.system('printf new >> logs/a.log')",
         "Path('logs/a.log').open('x').write('new')",
     ],
@@ -100,6 +104,32 @@ def test_a_database_that_the_task_lacked_is_not_replaced(master):
     before = Path("logs/all.db").read_bytes()
     future = master.submit(task_of("sqlite3.connect('logs/all.db').execute('CREATE TABLE new (x)')"))
     assert isinstance(future.exception(SOON), pymw.ValueLost) and Path("logs/all.db").read_bytes() == before
+
+
+def test_a_database_is_not_replaced_under_the_log_of_an_open_connection(master):
+    insert = task_of(
+        "c = sqlite3.connect('logs/all.db'); c.executescript('INSERT INTO t VALUES (1)'); c.close()"
+    )
+    with closing(sqlite3.connect("logs/all.db")) as database:
+        database.executescript("PRAGMA journal_mode=WAL; CREATE TABLE t (x); PRAGMA wal_checkpoint(TRUNCATE)")
+        future = master.options(files=["logs/all.db"]).submit(insert)
+        assert "this database is open" in str(future.exception(SOON))
+    with closing(sqlite3.connect(future.files["logs/all.db"])) as kept:
+        assert kept.execute("SELECT x FROM t").fetchall() == [(1,)]
+
+
+def test_a_program_that_has_mapped_a_file_sees_the_task_s_change_and_keeps_its_own(master, caplog):
+    fill = task_of("with open('logs/a.log', 'r+') as file: file.write('T')")
+    with Path("logs/a.log").open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+        master.options(files=["logs/a.log"]).submit(fill).result(SOON)
+        mapped[1:2] = b"P"
+        assert mapped[:] == b"TPd\n"
+    assert (log(), caplog.text) == ("TPd\n", "")
+
+
+def test_a_file_is_kept_if_the_task_may_have_written_it_because_a_listing_lacked_it(master, caplog):
+    master.submit(task_of("if not os.listdir('logs'): Path('logs/a.log').write_text('new')")).result(SOON)
+    assert log() == "new" and (kept_in(caplog.text) / "logs/a.log").read_text() == "old\n"
 
 
 def test_a_task_that_has_failed_replaces_nothing(master, caplog):

@@ -6,8 +6,8 @@
 
 places.py shows it each call of Python's functions for files. What compiled code has written is found by
 comparing the task's folder before and after the call. The report consists of lines of stderr, which
-pymw/files/returning/report.py takes out. A path in it is a name in the task's folder, or begins with "~/",
-"../" or the root.
+pymw/files/returning/file_report.py takes out. A path in it is a name in the task's folder, or begins with
+"~/", "../" or the root.
 
 The master sends this file with the function, so that app versions of any age can run it.
 """
@@ -46,12 +46,14 @@ _MAX_NOTED = 1000
 _NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
 _READ, _ASK, _LIST, _REMOVE = "read", "ask", "list", "remove"
 _USES = {"stat": _ASK, "chdir": _ASK, "exists": _ASK, "isfile": _ASK, "isdir": _ASK}
+_USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})
 _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _REMOVE, "rmdir": _REMOVE})
 # These only pass on their caller's question.
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
 _LINK = (0, "link")  # the state of each symbolic link
 _PLACES = "pymw_worker.places"
 _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
+_RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
 _OF_KERNEL = ("/dev", "/proc", "/sys")
 _OF_SYSTEM = ("/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr", "/var", "/System", "/Library", "C:/Windows")
@@ -142,6 +144,10 @@ class Watch(object):
             if use == _REMOVE:  # a command removes its inputs before the call ends
                 self._before.pop(name, None)
             return
+        if use == _ASK and _is_from_resolving():
+            return
+        if function in ("lstat", "access") and not self._is_from_program():
+            return  # libraries search PATH and walk folders with these
         if use == _LIST and name == "." and is_absolute(path) and not self._is_from_program():
             return  # libraries list the task's folder by this path, because it is in sys.path
         if name.startswith(("~/", "../")) or is_absolute(name):
@@ -405,6 +411,16 @@ def _is_from_glob():
         if module.split(".")[0] not in _HELPERS:
             return False
         if module == "glob" or function in _GLOBBING:
+            return True
+    return False
+
+
+def _is_from_resolving():
+    """Return whether the present call only serves to follow the links in a path."""
+    for module, function in _callers():
+        if module.split(".")[0] not in _HELPERS:
+            return False
+        if function in _RESOLVING:
             return True
     return False
 

@@ -10,6 +10,7 @@ Files from the user's home folder are also at the same place in the task's home,
 The master sends this file with the function, so that app versions of any age can run it.
 """
 
+import errno
 import os
 import posixpath
 import sys
@@ -377,7 +378,8 @@ class _Redirected(object):
         except EnvironmentError:
             self._show(places.watch, args, kwargs, sys.exc_info()[1].errno or 0)
             raise
-        self._show(places.watch, args, kwargs, None)
+        # Some functions answer False instead of raising an error.
+        self._show(places.watch, args, kwargs, result is False and errno.ENOENT or None)
         if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
         return result

@@ -39,7 +39,7 @@ _SIDE_FILES = {
     ".dat": ".hea .hdr",
     "": ".hdr",
 }
-_JOURNALS = ("-wal", "-journal")  # SQLite appends these; it builds "-shm" again
+_JOURNALS = ("-wal", "-journal")  # SQLite appends these
 _HDF5_START = b"\x89HDF\r\n\x1a\n"
 _HDF5_ENDINGS = (".h5", ".hdf5", ".hdf", ".he5", ".nxs", ".nc")
 _HDF5_ENDING = re.compile(rb"\.(?:h5|hdf5?|he5|nxs|nc)(?=\0)")
@@ -61,6 +61,17 @@ def has_journal(path: Path) -> bool:
     """Return whether a file is a database whose latest changes are in another file."""
     journals = [other for other in known(path) if other.name.endswith(_JOURNALS)]
     return any(map(data_files.size_of, journals))
+
+
+def is_in_use(path: Path) -> bool:
+    """Return whether a file is SQLite's log, or has one: that would be applied to any file of its name."""
+    log = path.with_name(path.name.removesuffix("-wal") + "-wal")
+    return log.exists() or has_journal(path)
+
+
+def is_rebuilt(name: str) -> bool:
+    """Return whether a file is the index of such a log, which even a reader creates."""
+    return name.endswith("-shm")
 
 
 def with_same_stem(path: Path) -> list[Path]:

@@ -22,6 +22,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_worker import file_watch, outputs
 
 from pymw.errors import LoadError
+from pymw.files import companions
 from pymw.files.file_names import name_in_home, relative_name
 from pymw.files.returning import file_hints, wanted_files
 from pymw.files.returning.file_report import FileReport, inputs_of
@@ -195,6 +196,7 @@ class Differences:
             wanted = {}
         left = [name for name in report.written if name.endswith("/") or name not in wanted]
         left = [name for name in left if not (name.endswith("/") and _exists(name))]
+        left = [name for name in left if not companions.is_rebuilt(name)]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         self._tell_left(task, left)

@@ -6,7 +6,8 @@
     has written it in a way that cannot be watched        it is replaced, and the old version is kept
     has failed, or depended on contents that it lacked    it stays, and the task's version is kept
 
-Every step is a rename or an append, so a program that is killed leaves no damaged file.
+Every step is a rename or an append, so a program that is killed leaves no damaged file. The exception is a
+file that the program has open for writing: see `_overwrite`.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import filecmp
 import hashlib
 import os
 import shutil
+import sys
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -22,6 +24,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
 from weakref import ref
@@ -29,6 +32,7 @@ from weakref import ref
 from pymw_worker import file_watch, outcome, outputs
 
 from pymw import terminal
+from pymw.files import companions
 from pymw.files.returning import withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.naming import Naming
@@ -41,6 +45,7 @@ from pymw.tasks.ending import Ending
 Task = Future[Any]
 
 _PIECE = 1 << 20  # bytes
+_MAX_LISTINGS = 100  # of one report, which may be a stranger's
 _UNTRUSTED = ".untrusted"  # no tool runs a file with this suffix
 
 
@@ -48,7 +53,7 @@ class _Action(Enum):
     MOVE = auto()
     APPEND = auto()
     MOVE_KEEPING_OLD = auto()
-    SKIP = auto()  # a later task has replaced it, as it would have in the program itself
+    SKIP = auto()  # the program's version is the right one, as when a later task has replaced it
     WITHHOLD = auto()  # the task's other files arrive
     REFUSE = auto()  # none of them does
 
@@ -163,6 +168,8 @@ class ProgramFolder:
             return _Step(_Action.REFUSE if is_asked_for else _Action.WITHHOLD, obstacle)
         if not target.exists():
             return _Step(_Action.MOVE)
+        if companions.is_rebuilt(name):
+            return _Step(_Action.SKIP)
         if not is_asked_for and os.name != "nt" and _is_program(target):
             return _Step(_Action.WITHHOLD, withheld.CODE)
         is_appended = _has_only_appended(delivery, name)
@@ -170,6 +177,8 @@ class ProgramFolder:
             return _Step(_Action.MOVE)
         if delivery.end.status != ending.VALUE:
             return _Step(_Action.REFUSE, "the task has failed")
+        if companions.is_in_use(target):
+            return _Step(_Action.REFUSE, "this database is open; close it before you submit the task")
         step = _Step(_Action.APPEND) if is_appended else self._replacing(delivery, name)
         if step.action is _Action.MOVE and not _is_certain(delivery.task, name):
             return _Step(_Action.MOVE_KEEPING_OLD, "the function only hands that path to other code")
@@ -200,6 +209,9 @@ class ProgramFolder:
             return _Step(_Action.MOVE_KEEPING_OLD, "it has changed since the task got it")
         if kind != file_watch.ANEW:
             return _Step(_Action.MOVE_KEEPING_OLD, "PyMW cannot see whether the task meant to add to it")
+        listings = islice(delivery.report.of_kind(file_watch.LISTED), _MAX_LISTINGS)
+        if any(file_watch.fits(name, pattern) for pattern in listings):
+            return _Step(_Action.MOVE_KEEPING_OLD, "the task has listed its directory without seeing it")
         return _Step(_Action.MOVE)
 
     def _warn(self, delivery: _Delivery) -> None:
@@ -249,9 +261,47 @@ def _carry_out(delivery: _Delivery, name: str, action: _Action) -> None:
             sync(Path(shutil.copy2(target, delivery.place_to_keep(name))))
         if target.exists():
             sync(source)  # or a power failure could leave neither version
+            if _is_open_for_writing(target):
+                _overwrite(delivery, name)
+                return
             shutil.copymode(target, source)
         target.parent.mkdir(parents=True, exist_ok=True)
         outputs.move(str(source), str(target))
+
+
+def _is_open_for_writing(path: Path) -> bool:
+    """Return whether this program can still write to a file, as through a log or a memory map."""
+    if sys.platform == "win32":  # it refuses to replace such a file
+        return False
+    import fcntl  # noqa: PLC0415
+
+    status = path.stat()
+    for entry in Path("/dev/fd").glob("*"):
+        descriptor = int(entry.name)
+        with suppress(OSError):  # another thread has closed it
+            is_same_file = os.path.samestat(os.fstat(descriptor), status)
+            if is_same_file and fcntl.fcntl(descriptor, fcntl.F_GETFL) & (os.O_WRONLY | os.O_RDWR):
+                return True
+    return False
+
+
+def _overwrite(delivery: _Delivery, name: str) -> None:
+    """Write into the program's file, as a direct call would have. Raises OSError.
+
+    After a rename, the program would continue with a file that has no name, and lose all that it writes.
+    If it is killed meanwhile, both versions are among the kept files.
+    """
+    target = delivery.target(name)
+    folder = delivery.new_folder()
+    old, new = folder / f"old_{target.name}", folder / f"new_{target.name}"
+    shutil.copy2(target, old)
+    sync(old)
+    outputs.move(str(delivery.arrived[name]), str(new))
+    with new.open("rb") as contents, target.open("r+b") as file:
+        shutil.copyfileobj(contents, file, _PIECE)
+        file.truncate()
+    sync(target)
+    shutil.rmtree(folder)
 
 
 def _create_folders(delivery: _Delivery) -> None:

@@ -17,7 +17,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.errors import FunctionError, warn
-from pymw.files.named_files import NamedFiles
+from pymw.files.named_files import NamedFiles, calls_of_map
 from pymw.files.returning import unasked
 from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.task_folder import Unasked
@@ -302,7 +302,7 @@ class Master(concurrent.futures.Executor):
             and self._sees_each_call()
         ):
             return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
-        self._expect_files(iterables)
+        self._expect_files(fn, iterables, star=False)
         source = CallSource(iterables, self._interface.store)
         return self._map(fn, source, end, chunksize, buffersize, errors, ordered)
 
@@ -323,14 +323,14 @@ class Master(concurrent.futures.Executor):
 
         `chunksize` and `errors` mean the same as in `map`.
         """
-        self._expect_files([iterable])
+        self._expect_files(fn, (iterable,), star=True)
         source = CallSource((iterable,), self._interface.store, star=True)
         return list(self._map(fn, source, None, chunksize, None, errors, True))
 
-    def _expect_files(self, iterables: Iterable[Any]) -> None:
+    def _expect_files(self, fn: Callable[..., Any], iterables: tuple[Any, ...], star: bool) -> None:
         if self._options.sends_named_files:
             written = self._options.outputs if self._options.in_place else ()
-            self._named_files.expect(iterables, written, self._dispatcher.is_output)
+            self._named_files.expect(fn, calls_of_map(iterables, star), written, self._dispatcher.is_output)
 
     def _map(
         self,

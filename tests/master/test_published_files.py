@@ -103,6 +103,20 @@ def test_generic_lists_every_file_announces_additions_and_holds_secrets_back(cap
     assert reasons["patients.csv"] == "the program has its path"
 
 
+@pytest.mark.parametrize("method", ["map", "starmap"])
+def test_a_map_announces_all_of_its_files_at_once_but_no_labels(method, capsys):
+    create("a.txt b.txt patients.csv private/notes.txt")
+
+    def read(job):
+        return Path(job["input"]).read_text()
+
+    jobs = [{"input": name, "label": "patients.csv", "group": "private"} for name in ("a.txt", "b.txt")]
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        values = master.map(read, jobs) if method == "map" else master.starmap(read, list(zip(jobs)))
+        assert list(values) == ["a.txt", "b.txt"]
+    assert re.findall("files: (.*);", capsys.readouterr().err) == ["a.txt, b.txt"]
+
+
 class Volunteers:
     on_volunteers = has_runtimes = completes_calls = True
 
@@ -112,7 +126,7 @@ class Volunteers:
 
 def published(*arguments):
     interface = Volunteers()
-    NamedFiles(interface).expect([list(arguments)], (), lambda name: False)
+    NamedFiles(interface).expect(open, zip(arguments), (), lambda name: False)
     return interface.published
 
 

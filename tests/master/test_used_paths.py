@@ -13,9 +13,11 @@ FILES += " tables/a.json tables/b.csv"
 RUN, RUNS = ["run_1.npy"], ["run_1.npy", "run_2.npy"]
 TABLES = ["tables/a.csv", "tables/b.csv"]
 PROGRAM = """
-import dataclasses, functools, glob, os, random, shutil, subprocess
+import contextlib, dataclasses, fileinput, functools, glob, logging, os, random, shutil, sqlite3
+import subprocess, sys
 from pathlib import Path
 import numpy as np
+import pandas as pd
 
 HERE = Path.cwd()
 BY_NUMBER = {{1: "run_1.npy", 2: "run_2.npy"}}
@@ -35,7 +37,25 @@ class Store:
 def load(name, folder="tables"):
     return open(os.path.join(folder, name + ".csv")).read()
 
+@contextlib.contextmanager
+def inside(folder):
+    start = os.getcwd()
+    os.chdir(folder)
+    try:
+        yield
+    finally:
+        os.chdir(start)
+
+class Inside:
+    def __init__(self, folder):
+        self.folder = folder
+    def __enter__(self):
+        os.chdir(self.folder)
+
 CONFIG = Config("tables/b.csv")
+ROWS = [{{"run": "run_1.npy", "consent": "patients.csv"}}, {{"run": "run_2.npy", "consent": "patients.csv"}}]
+FRAME = pd.DataFrame(ROWS)
+FIRST = FRAME.iloc[0]
 
 def task(folder, path, row, n):
     {}
@@ -96,6 +116,26 @@ def sent(body, search=None):
         ("return np.loadtxt(CONFIG.table)", ["tables/b.csv"]),
         ("return Store(folder).read('a.csv')", ["tables/a.csv"]),
         ("subprocess.run(f'./sim --in={path} run_1.npy', shell=True)", [*RUN, "tables/a.csv"]),
+        ("return glob.glob('run_[0-9].npy')", RUNS),
+        ("os.chdir('results'); open('patients.csv'); open('../run_1.npy')", ["results/old.txt", *RUN]),
+        ("with inside('results'): open('patients.csv')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
+        ("with Inside('results'): open('patients.csv')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
+        ("p = Path('run_1.npy').resolve(); os.chdir(np.temporary()); open(p); open('patients.csv')", RUN),
+        ("if n: os.chdir('results')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
+        ("return [open(row['run']) for _, row in FRAME.iterrows()]", RUNS),
+        ("return [open(row.run) for row in FRAME.itertuples()], list(map(open, FRAME.run))", RUNS),
+        ("return open(FIRST.run)", RUN),
+        ("copy = dict(ROWS[0]); copy['run'] = 'run_2.npy'; open(copy['run'])", RUNS),
+        ("os.chdir(HERE); open(f'{np.name()}.csv'); open(os.path.abspath(f'{np.name()}.npy'))", []),
+        ("os.chdir('tables/new'); os.chdir('..'); os.chdir('..'); open('run_1.npy')", RUN),
+        ("return open(random.choice(ROWS)['run'])", RUNS),
+        ("logging.getLogger().info('from %s', CONFIG.label); sys.stderr.write(CONFIG.label)", []),
+        ("raise np.linalg.LinAlgError(CONFIG.label)", []),
+        ("shutil.copyfile(dst='patients.csv', src='run_1.npy')", RUN),
+        ("sqlite3.connect('file:run_1.npy?mode=ro', uri=True); np.engine('sqlite:///run_2.npy')", RUNS),
+        ("""sqlite3.connect('').cursor().execute("ATTACH 'run_1.npy' AS other")""", RUN),
+        ("""np.sql("SELECT * FROM 'tables/*.csv' WHERE source = 'patients.csv'")""", TABLES),
+        ("logging.basicConfig(filename='run_1.npy'); logging.FileHandler('run_2.npy')", []),
         ("open('run_1.npy', 'w'); np.save('run_2.npy', 1); Path('results').mkdir(exist_ok=True)", []),
     ],
 )
@@ -118,6 +158,22 @@ def test_files_that_outputs_matches_are_sent_if_the_code_reads_them():
         ("shutil.copy(path, HERE / 'copy.csv')", ["copy.csv"], []),
         ("open(np.name() + '.png', 'wb'); open(np.name() + '/a.txt', 'w')", [], ["*.png"]),
         ("os.system(f'sim 1.5 > out_{n}.dat')", [], ["out_1.dat"]),
+        (
+            "with inside(folder): open('new.txt', 'w')\n    open('last.txt', 'w')",
+            ["last.txt", "tables/new.txt"],
+            [],
+        ),
+        ("open(mode='w', file='new.txt'); logging.FileHandler('run_1.npy')", ["new.txt", *RUN], []),
+        (
+            "os.open('run_1.npy', os.O_WRONLY | os.O_CREAT); os.open('run_2.npy', os.O_RDONLY | os.O_EXCL)",
+            RUN,
+            [],
+        ),
+        ("fileinput.input(path, inplace=True, backup='.bak')", ["tables/a.csv", "tables/a.csv.bak"], []),
+        ("shutil.make_archive(f'all_{n}', 'zip', folder)", ["all_1.*"], []),
+        ("sqlite3.connect('run_1.npy').execute('INSERT INTO t VALUES (1)')", RUN, []),
+        ("FRAME.to_sql('t', sqlite3.connect('run_1.npy'))", RUN, []),
+        ("sqlite3.connect('run_1.npy').execute('SELECT updated FROM t')", [], []),
         (f"open('{os.pardir}/outside.txt', 'w')", [], []),
     ],
 )

@@ -11,10 +11,11 @@ the gate and reads them, and `add_to` gives the readings to the task.
 from __future__ import annotations
 
 import copy
+import itertools
 import os
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Protocol
@@ -36,6 +37,7 @@ from pymw.files.publishing import Outgoing
 from pymw.files.returning import unasked
 from pymw.files.search import NamedPath, Search, endings_among
 from pymw.files.uses import reading as uses
+from pymw.files.uses.values import UNKNOWN
 from pymw.future import Future
 from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
@@ -168,14 +170,23 @@ class NamedFiles:
         return other
 
     def expect(
-        self, iterables: Iterable[Any], written: Iterable[str], is_output: Callable[[str], bool]
+        self,
+        function: Callable[..., Any],
+        calls: Iterable[tuple[Any, ...]],
+        written: Iterable[str],
+        is_output: Callable[[str], bool],
     ) -> None:
-        """Count the files in a map's lists, so that its first job can say how much all will publish."""
+        """Count the files in a map's arguments, so that its first job can say how much all will publish."""
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written, is_output=is_output)
-        lists = [iterable for iterable in iterables if isinstance(iterable, Sized)]
-        self._publish(_find(search, search.of_call(strings.in_values(lists), (), set())))
+        paths: set[str] = set()
+        for args in calls:
+            texts = set(strings.in_values(args))
+            if any(map(search.of_argument, texts)):  # it is much quicker than to read the function
+                used = uses.of_call(function, args, {}, uses.Uses())
+                paths |= texts & used_paths.read(used.found, search) if used.is_complete else texts
+        self._publish(_find(search, search.of_call(paths, (), set())))
 
     def add_to(
         self,
@@ -376,6 +387,16 @@ class NamedFiles:
         task.call = parcels.added(task.call, own, is_for_python_2=task.bundle.python.startswith("2."))
         if not self._interface.completes_calls:
             task.call = mapped_data.pickled(parcels.completed(task.call).call, stored)
+
+
+def calls_of_map(iterables: Sequence[Any], star: bool) -> Iterator[tuple[Any, ...]]:
+    """Return the arguments of a map's calls as far as they can be seen in advance, if any has a string."""
+    if not any(strings.in_values(filter(strings.is_collection, iterables))):
+        return iter(())
+    if star:
+        return (tuple(args) for args in iterables[0] if strings.is_collection(args))
+    columns = [each if strings.is_collection(each) else itertools.repeat(UNKNOWN) for each in iterables]
+    return zip(*columns, strict=False)
 
 
 def _joined(known: list[NamedPath], others: list[NamedPath]) -> list[NamedPath]:

@@ -121,7 +121,7 @@ class Search:
         for path in filter(_may_be_path, paths):
             if named := self._existing(path):
                 named_paths.add(named)
-            elif "*" in path or "?" in path:
+            elif re.search(r"[*?[]", path):
                 named_paths.update(self._as_folder(list(self._matching(path))))
             else:
                 named_paths.update(self._with_stem(path))
@@ -304,7 +304,7 @@ class Search:
                 paths = list(inside.glob(str(whole.relative_to(inside))))
             except (OSError, ValueError):  # such as a regular expression
                 continue
-            spelled = next(parent for parent in whole.parents if not re.search(r"[*?]", str(parent)))
+            spelled = next(parent for parent in whole.parents if not re.search(r"[*?[]", str(parent)))
             for path in paths:
                 named = self._existing(str(path), spelled)
                 if named and self._is_input(named):
@@ -349,7 +349,7 @@ def _pattern(string: str) -> str:
     pattern = _FIELD.sub("*", string)
     if pattern.startswith("*") and not string.startswith("*"):  # the call decides: "{}.csv" is an ending
         return ""
-    if "*" in pattern or "?" in pattern:
+    if re.search(r"[*?]|\[.+\].*\.\w+\Z", pattern):
         is_specific = re.search(r"[^\W_]", pattern)  # "*" and "*.*" would publish everything
         return re.sub(r"(?<=[^/])\*\*+|\*\*+(?=[^/])", "*", pattern) if is_specific else ""
     return f"{pattern}*" if _BEGINNING.fullmatch(pattern) else ""

@@ -183,6 +183,18 @@ def has_key(value: Any, key: Any) -> bool:
     return (isinstance(value, dict) or (is_table and isinstance(key, str))) and key in value
 
 
+def has_column(value: Any, name: str) -> bool:
+    """Return whether an attribute of this name is a column of a table, or a field of one of its rows."""
+    return not isinstance(value, dict) and not hasattr(type(value), name) and has_key(value, name)
+
+
+def is_collection(value: Any) -> bool:
+    """Return whether a loop over a value can be repeated, and runs none of the program's code."""
+    is_array = _is_of(value, "numpy", "ndarray") or _is_of(value, "pandas", "Series")
+    is_plain = isinstance(value, list | tuple | set | frozenset | deque | dict | range)
+    return is_plain or is_array or _is_of(value, "pandas", "Index")
+
+
 def _is_of(value: Any, module: str, class_name: str) -> bool:
     return isinstance(value, getattr(sys.modules.get(module), class_name, ()))
 

@@ -31,6 +31,12 @@ class Written(NamedTuple):
 
 def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[NamedPath]:
     """Return the files and folders that some code reads."""
+    patterns = {_input_pattern(path) for path in read(uses, search)} - {""}
+    return search.of_paths(patterns, are_of_function)
+
+
+def read(uses: Iterable[Use], search: Search) -> set[str]:
+    """Return the paths that some code reads."""
     paths = set()
     for path, kind in uses:
         is_read = kind is Kind.READ or (kind is Kind.TEST and not _is_folder(path))
@@ -38,8 +44,7 @@ def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[N
         may_be_read = kind is Kind.HAND and (_is_file(path) or not search.holds_outputs(path))
         if is_read or may_be_read:
             paths.add(path)
-    patterns = {_input_pattern(path) for path in paths} - {""}
-    return search.of_paths(patterns, are_of_function)
+    return paths
 
 
 def _input_pattern(path: str) -> str:

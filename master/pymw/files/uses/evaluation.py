@@ -9,6 +9,7 @@ from __future__ import annotations
 import ast
 import builtins
 import inspect
+import io
 import operator
 import sys
 from collections.abc import Iterable, Iterator
@@ -64,19 +65,17 @@ class Evaluation:
     """
 
     def __init__(self) -> None:
-        self.uses: set[tuple[str, Kind]] = set()
         self.entered: set[Definition] = set()
         self.is_complete = True
-        self._library = Library(self.use, self._leaves)
+        self._library = Library(self._leaves)
+        self.uses = self._library.uses
         self._added: dict[int, tuple[Any, dict[str, list[Any]]]] = {}
         self._active: list[Definition] = []
         self._steps = 0
 
-    def use(self, value: Any, kind: Kind) -> None:
-        """Note that the texts and paths in a value are used."""
-        for leaf in self._leaves(value):
-            if isinstance(leaf, str | PurePath):
-                self.uses.add((str(leaf), kind))
+    def start_again(self) -> None:
+        """Return to the program's current folder, for code that does not follow what was evaluated last."""
+        self._library.folder = ""
 
     def _leaves(self, value: Any) -> Iterator[Any]:
         return values.leaves(value, self._all_added)
@@ -113,12 +112,27 @@ class Evaluation:
                 self._import(node, scope)
             elif isinstance(node, ast.Global | ast.Nonlocal):
                 scope.shared.update(node.names)
-            elif isinstance(node, ast.withitem) and node.optional_vars is not None:
-                self._assign(node.optional_vars, self._value(node.context_expr, scope), scope)
+            elif isinstance(node, ast.With):
+                self._run_with(node, scope)
             elif isinstance(node, ast.expr):
                 self._value(node, scope)
             else:
                 self._run_compound(node, scope)
+
+    def _run_with(self, node: ast.With, scope: Scope) -> None:
+        before = self._library.folder
+        for item in node.items:
+            value = self._value(item.context_expr, scope)
+            if isinstance(value, Instance) and isinstance(
+                enter := self._attribute(value, "__enter__"), partial
+            ):
+                value = one_of([value, self.call(enter, [], {})])
+            if item.optional_vars is not None:
+                self._assign(item.optional_vars, value, scope)
+        has_moved = self._library.folder is not before  # as in `with chdir(folder):`
+        self.run(node.body, scope)
+        if has_moved:
+            self._library.folder = before
 
     def _run_compound(self, node: ast.AST, scope: Scope) -> None:
         if isinstance(node, ast.If):
@@ -149,12 +163,14 @@ class Evaluation:
             self.run(ast.iter_child_nodes(node), scope)
 
     def _branch(self, blocks: list[list[ast.stmt]], scope: Scope) -> None:
-        before = scope.variables
-        afterwards = []
+        before, folder = scope.variables, self._library.folder
+        afterwards, folders = [], []
         for block in blocks:
-            scope.variables = dict(before)
+            scope.variables, self._library.folder = dict(before), folder
             self.run(block, scope)
             afterwards.append(scope.variables)
+            folders.append(self._library.folder)
+        self._library.folder = folders[0] if folders[0] is folders[1] else one_of(folders)
         first, second = afterwards
         scope.variables = first | second
         for name in first.keys() & second.keys():
@@ -206,7 +222,7 @@ class Evaluation:
         if isinstance(node, ast.Name | ast.Attribute | ast.Subscript):
             value = self._looked_up(node, scope)
             if strings.is_opened(value):  # the task opens it again
-                self.use(list(strings.in_values([value])), Kind.READ)
+                self._library.use(list(strings.in_values([value])), Kind.READ)
             return value
         if isinstance(node, ast.JoinedStr):
             return computed(
@@ -261,6 +277,7 @@ class Evaluation:
             self._assign(node.target, parts[1], scope)
         elif isinstance(node, ast.Yield | ast.YieldFrom):
             scope.returned.append(parts if isinstance(node, ast.Yield) else parts[0])
+            scope.folders_at_yield.append(self._library.folder)
         elif isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.USub) and type(parts[0]) is int:
             return -parts[0]
         if isinstance(node, ast.IfExp | ast.NamedExpr):
@@ -278,6 +295,8 @@ class Evaluation:
         return found
 
     def _operation(self, operation: ast.operator, left: Any, right: Any) -> Any:
+        if isinstance(operation, ast.BitOr) and isinstance(left, int) and isinstance(right, int):
+            return left | right  # the flags of os.open
         operands = [*options(left), *options(right)]
         if not any(isinstance(each, str | PurePath) for each in operands):
             if all(isinstance(each, list | tuple) for each in (left, right)):
@@ -320,6 +339,8 @@ class Evaluation:
         if is_known and (isinstance(owner, list | tuple) or strings.has_key(owner, key)):
             with suppress(LookupError, TypeError):
                 return one_of([owner[key], *self._added_to(owner, _ELEMENT)])
+        if is_known and isinstance(owner, Unknown) and owner.parts and isinstance(key, str):
+            return Unknown(values.field_of(owner, key, self._all_added))
         if isinstance(owner, dict):
             possible = [value for each, value in owner.items() if not is_known or isinstance(each, Unknown)]
             return one_of([*possible, *self._added_to(owner, _ELEMENT)])
@@ -328,8 +349,14 @@ class Evaluation:
         return self._element(owner)
 
     def _attribute(self, owner: Any, name: str) -> Any:
+        if strings.has_column(owner, name):
+            return owner[name]
+        if isinstance(owner, Unknown) and any(strings.has_column(part, name) for part in owner.parts):
+            return Unknown(values.field_of(owner, name, self._all_added), name)
         if isinstance(owner, Unknown):
             return self._something_in(owner, name)
+        if isinstance(owner, io.IOBase) and name == "write":  # as in sys.stderr.write(message)
+            return Method(OpenFile(UNKNOWN), name)
         if isinstance(owner, PurePath) and not callable(getattr(PurePath, name, print)):
             return computed(
                 lambda path: list(path.parents) if name == "parents" else getattr(path, name), owner
@@ -458,6 +485,8 @@ class Evaluation:
         else:
             self.run(definition.body, scope)
         self._active.pop()
+        if scope.folders_at_yield:  # the caller continues from there
+            self._library.folder = one_of(scope.folders_at_yield)
         return one_of(scope.returned)
 
     def _call_method(self, owner: Any, call: Call) -> Any:
@@ -466,9 +495,7 @@ class Evaluation:
             call.args = [owner, *call.args]
             return self._library.apply(call) if value is None else value
         if isinstance(owner, OpenFile):
-            if call.name == "tell":  # it asks how long the file is
-                self.use(owner.path, Kind.READ)
-            return UNKNOWN
+            return self._library.of_open_file(owner, call)
         if call.name in ("append", "add", "insert", "setdefault"):
             self._add(owner, _ELEMENT, call.all[-1] if call.all else UNKNOWN)
         elif call.name in ("extend", "update"):

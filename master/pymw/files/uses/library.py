@@ -6,6 +6,7 @@ program's variables decide: `load("tables")` reads, `fit(out=…)` writes, and `
 
 from __future__ import annotations
 
+import operator
 import os
 import re
 from collections.abc import Callable, Iterable
@@ -14,6 +15,7 @@ from enum import Enum, auto
 from functools import partial
 from pathlib import Path, PurePath
 from typing import Any
+from urllib.parse import unquote
 
 from pymw.files.strings import looks_like_path
 from pymw.files.uses import values
@@ -53,6 +55,12 @@ class Call:
         """All arguments."""
         return [*self.args, *self.keywords.values()]
 
+    def argument(self, position: int, *names: str, default: Any = None) -> Any:
+        """Return the argument that is passed at a position, or by one of these keywords."""
+        if position < len(self.args):
+            return self.args[position]
+        return next((self.keywords[name] for name in names if name in self.keywords), default)
+
 
 _R, _W = (Kind.READ,), (Kind.WRITE,)
 # The uses of the arguments at each position.
@@ -64,14 +72,30 @@ _BY_NAMES: dict[str, list[tuple[Kind, ...]]] = {
     "copy copy2 copyfile copytree move rename renames replace unpack_archive": [_R, _W],
 }
 _STANDARD = {name: kinds for names, kinds in _BY_NAMES.items() for name in names.split()}
+# The keywords for the first and the second path.
+_PATH_KEYWORDS = (
+    ("path", "file", "filename", "files", "name", "src", "old", "top", "pathname", "base_name", "database"),
+    ("dst", "new", "target", "extract_dir", "pattern"),
+)
+_OPENERS = frozenset(["io", "_io", "builtins", "pathlib", "gzip", "bz2", "lzma", "codecs"])
+# The modes in which these open a log; those that rotate it look at its size or its time.
+_LOGS = {"basicConfig": "a", "FileHandler": "a", "WatchedFileHandler": "a"}
+_LOGS |= {"RotatingFileHandler": "a+", "TimedRotatingFileHandler": "a+"}
 _OF_FILES = frozenset(["os", "posix", "nt", "posixpath", "ntpath", "genericpath", "shutil", "pathlib"])
-_PURE = "join basename dirname split splitext abspath realpath normpath relpath expanduser"
+_PURE = "join basename dirname split splitext normpath relpath expanduser"
 _PURE_FUNCTIONS: dict[str, Callable[..., Any]] = {
     **{name: getattr(os.path, name) for name in _PURE.split()},
     **dict.fromkeys(["Path", "PurePath", "PosixPath", "PurePosixPath", "WindowsPath"], Path),
     "fspath": os.fspath,
-    "getcwd": os.getcwd,
-    "cwd": Path.cwd,
+}
+# Their values depend on the current folder.
+_MAKE_ABSOLUTE: dict[str, Callable[[Any], Any]] = {
+    "abspath": os.path.abspath,
+    "realpath": os.path.realpath,
+    "getcwd": os.path.abspath,
+    "cwd": lambda path: Path(path).absolute(),
+    "absolute": lambda path: Path(path).absolute(),
+    "resolve": lambda path: Path(path).resolve(),
 }
 # Their functions open no files, but may return what they have got.
 _PASSES_ON = re.compile(
@@ -90,6 +114,9 @@ _READS = re.compile(r"(?i)read|load|open|from|parse|scan")
 _SAYS_FILE = re.compile(r"(?i)file|path|dir(?!ect(?!or))|folder|fname|dataset|store|root|connect|corpus")
 _SAYS_OUTPUT = re.compile(r"(?i)(\A|_)(out|dest|dst|save)")
 _STARTS_PROGRAM = frozenset(["system", "popen"])
+_DATABASE_URL = re.compile(r"(?:sqlite|duckdb)[+\w]*:///(?:file:)?([^?]*).*|file:(?://)?([^?]*).*")
+_IN_QUERY = re.compile(r"(?i)\b(?:attach(?:\s+database)?\s|from\s|join\s|read_\w+\()\s*'([^']+)'")
+_CHANGES_DATABASE = re.compile(r"(?i)(\A|;)\s*(insert|update|delete|replace|drop|alter|create(?!\s+temp))\s")
 _MODE = re.compile(r"[rwxa][bt+]{0,2}(?:[:|]\w*)?|rb?\+b?")
 _FIELD = re.compile(r"%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgir]")
 
@@ -98,22 +125,45 @@ class Library:
     """Applies calls, and reports each use of a path.
 
     Args:
-        use: Takes a value and what is done with it.
         leaves: Returns values.leaves of a value, with all that the task has put into it.
+
+    Attributes:
+        uses: Each path from the program's current folder, with what is done to it.
+        folder: The task's current folder, as a path from there.
     """
 
-    def __init__(self, use: Callable[[Any, Kind], None], leaves: Callable[[Any], Iterable[Any]]) -> None:
-        self._use = use
+    def __init__(self, leaves: Callable[[Any], Iterable[Any]]) -> None:
+        self.uses: set[tuple[str, Kind]] = set()
+        self.folder: Any = ""
         self._leaves = leaves
+
+    def use(self, value: Any, kind: Kind) -> None:
+        """Note that the texts and paths in a value are used."""
+        for leaf in self._leaves(value):
+            if isinstance(leaf, str | PurePath):
+                paths = options(self._from_start(leaf))
+                self.uses.update((str(path), kind) for path in paths if isinstance(path, str | PurePath))
+
+    def _from_start(self, path: Any) -> Any:
+        """Return the path that leads to the same place from the program's current folder."""
+        if self.folder == "" or (isinstance(path, str | PurePath) and PurePath(path).is_absolute()):
+            return path
+        return computed(_joined, self.folder, path)
 
     def apply(self, call: Call) -> Any:
         """Return the value of a call."""
+        if call.name == "chdir" and call.module in (*_OF_FILES, "contextlib"):
+            folder = call.argument(0, "path", default=UNKNOWN)
+            # Programs and compiled libraries read the files there unseen; ".." only leads back.
+            self.use(computed(_unless_parent, folder), Kind.READ)
+            self.folder = self._from_start(folder)
+            return UNKNOWN
         if call.module in _OF_FILES or call.module == "glob":
             value = self._of_files(call)
             if value is not None:
                 return value
-        if call.name == "open" and call.module in ("io", "_io", "builtins", "pathlib", "gzip", "codecs"):
-            return self._open(call)
+        if opened := self._opened(call):
+            return opened
         if call.module == "subprocess" or call.name in _STARTS_PROGRAM:
             self._start(call)
         elif call.module == "builtins" and call.name == "str":
@@ -121,56 +171,94 @@ class Library:
         elif _PASSES_ON.fullmatch(call.module):
             is_pending = any(map(values.is_pending, call.all))
             return values.ARGUMENT if is_pending else Unknown(call.all)
-        elif not _TAKES_TEXT.fullmatch(call.name) and (call.module, call.name) != ("logging", "info"):
+        elif not _takes_text(call):
             self._hand_over(call)
         return UNKNOWN
 
     def _of_files(self, call: Call) -> Any:
         """Return the value of one of Python's functions for paths; None if it is not known."""
+        first = call.argument(0, *_PATH_KEYWORDS[0], default=".")
+        second = call.argument(1, *_PATH_KEYWORDS[1], default="")
         if call.name in _PURE_FUNCTIONS:
             return computed(_PURE_FUNCTIONS[call.name], *call.args)
+        if call.name in _MAKE_ABSOLUTE:
+            return computed(partial(_made_absolute, call.name), self._from_start(first))
         if call.name in _STANDARD:
-            for argument, kinds in zip(call.all, _STANDARD[call.name], strict=False):
+            for path, kinds in zip((first, second), _STANDARD[call.name], strict=False):
                 for kind in kinds:
-                    self._use(argument, kind)
-            return call.all[-1] if len(_STANDARD[call.name]) > 1 and call.all else UNKNOWN
-        first = call.all[0] if call.all else "."
-        if call.name in ("listdir", "scandir", "iterdir", "walk", "chdir"):
-            self._use(first, Kind.READ)
+                    self.use(path, kind)
+            return second if len(_STANDARD[call.name]) > 1 else UNKNOWN
+        if call.name == "make_archive":
+            self.use(call.argument(2, "root_dir"), Kind.READ)
+            self.use(computed(_with_any_extension, first), Kind.WRITE)
+            return UNKNOWN
+        if call.name in ("listdir", "scandir", "iterdir", "walk"):
+            self.use(first, Kind.READ)
             return UNKNOWN if call.name in ("listdir", "walk") else [computed(Path, first, "*")]
         if call.name not in ("glob", "iglob", "rglob"):
             return None
         if call.module == "glob":
             pattern = computed(os.path.join, call.keywords.get("root_dir", ""), first)
         else:
-            pattern = computed(Path, first, "**" if call.name == "rglob" else "", *call.all[1:2])
-        self._use(pattern, Kind.READ)
+            pattern = computed(Path, first, "**" if call.name == "rglob" else "", second)
+        self.use(pattern, Kind.READ)
         return [pattern]
 
-    def _open(self, call: Call) -> OpenFile:
-        path = call.all[0] if call.all else UNKNOWN
-        for mode in options(call.keywords.get("mode", call.args[1] if len(call.args) > 1 else "r")):
+    def _opened(self, call: Call) -> OpenFile | None:
+        """Return the file of one of Python's functions that open one; None for any other call."""
+        path = call.argument(0, *_PATH_KEYWORDS[0], default=UNKNOWN)
+        if call.name == "open" and call.module in _OPENERS:
+            return self._open(path, call.argument(1, "mode", default="r"))
+        if call.name == "open" and call.module in _OF_FILES:
+            flags = call.argument(1, "flags")
+            is_only_read = isinstance(flags, int) and not flags & (os.O_WRONLY | os.O_RDWR | os.O_CREAT)
+            return self._open(path, "r" if is_only_read else "r+")
+        if call.module == "logging" and call.name in _LOGS:
+            return self._open(path, call.argument(1, "mode", "filemode", default=_LOGS[call.name]))
+        if call.module == "fileinput" and call.argument(1, "inplace"):
+            self.use(computed(operator.add, computed(str, path), call.argument(2, "backup")), Kind.WRITE)
+            return self._open(path, "r+")
+        if call.name == "connect" and call.module in ("sqlite3", "_sqlite3"):
+            path = computed(_without_url, path)
+            self.use(path, Kind.HAND)
+            return OpenFile(path)
+        return None
+
+    def of_open_file(self, file: OpenFile, call: Call) -> Any:
+        """Return the value of a method of an open file, or of a connection to a database."""
+        if call.name == "tell":  # it asks how long the file is
+            self.use(file.path, Kind.READ)
+        queries = self._leaves(call.args[:1]) if call.name.startswith("execute") else ()
+        queries = [query for query in queries if isinstance(query, str)]
+        if any(map(_CHANGES_DATABASE.search, queries)):
+            self.use(file.path, Kind.WRITE)
+        self.use([_IN_QUERY.findall(query) for query in queries], Kind.READ)
+        return file if call.name == "cursor" else UNKNOWN
+
+    def _open(self, path: Any, modes: Any) -> OpenFile:
+        for mode in options(modes):
             letters = mode if isinstance(mode, str) and ANY not in mode else "r+"
             # A task needs no file to append to it: its lines are appended here.
             if "r" in letters or "x" in letters or ("a" in letters and "+" in letters):
-                self._use(path, Kind.READ)
+                self.use(path, Kind.READ)
             if "r" not in letters or "+" in letters:
-                self._use(path, Kind.WRITE)
+                self.use(path, Kind.WRITE)
         return OpenFile(path)
 
     def _start(self, call: Call) -> None:
         """Take each word of a command for a path, as in "./sim -i input.dat"."""
+        # The program may read any file of the folder that it is started in.
         folder = call.keywords.get("cwd")
         if folder is not None:
-            self._use(folder, Kind.READ)
+            self.use(folder, Kind.READ)
         for leaf in self._leaves(call.args[:1] or call.keywords.get("args")):
             words = [leaf]
             if isinstance(leaf, str):
                 words += re.findall(r"""[^\s='"<>|;&]+""", leaf)
             for word in words:
                 path = word if folder is None else computed(os.path.join, folder, word)
-                self._use(path, Kind.HAND)
-                self._use(path, Kind.MAY_WRITE)
+                self.use(path, Kind.HAND)
+                self.use(path, Kind.MAY_WRITE)
 
     def _hand_over(self, call: Call) -> None:
         """Note the paths among the arguments of a function that is known only by its name."""
@@ -185,18 +273,48 @@ class Library:
                 continue
             is_target = is_extracting and (spelling == "path" or position == (call.name == "extract"))
             is_file = is_target or (takes_file and position == 0) or bool(_SAYS_FILE.search(spelling))
+            if call.name == "to_sql" and isinstance(argument, OpenFile):
+                self.use(argument.path, Kind.WRITE)
             direct = set(map(id, options(argument)))
             for leaf in self._leaves(argument):
                 is_direct = id(leaf) in direct
                 may_be_word = is_file and (is_direct or kinds != _W)
                 if isinstance(leaf, str) and not (may_be_word or looks_like_path(leaf)):
                     continue
+                if isinstance(leaf, str):
+                    self.use(_IN_QUERY.findall(leaf), Kind.READ)
                 for kind in _W if is_target else kinds if is_direct or kinds == _R else (Kind.HAND,):
-                    self._use(leaf, kind)
+                    self.use(_without_url(leaf), kind)
                     if kind is Kind.WRITE:  # np.save and savefig add an extension
-                        self._use(computed(_with_any_extension, leaf), kind)
+                        self.use(computed(_with_any_extension, leaf), kind)
                 if kinds == (Kind.HAND,) and _SAYS_OUTPUT.search(spelling):
-                    self._use(leaf, Kind.WRITE)
+                    self.use(leaf, Kind.WRITE)
+
+
+def _joined(folder: str | PurePath, path: str | PurePath) -> str | PurePath:
+    """Return a path in a folder. One whose beginning is unknown may be anywhere, and stays as it is."""
+    return path if str(path).startswith(ANY) else os.path.join(folder, path)  # noqa: PTH118
+
+
+def _unless_parent(folder: str | PurePath) -> str | PurePath | None:
+    return None if PurePath(folder).name == ".." else folder
+
+
+def _made_absolute(function: str, path: str | PurePath) -> Any:
+    return path if str(path).startswith(ANY) else _MAKE_ABSOLUTE[function](path)
+
+
+def _takes_text(call: Call) -> bool:
+    """Return whether a function's strings are messages, labels or keys."""
+    if call.name == "info":  # a logger's method, unlike soundfile.info(path)
+        return call.module in ("", "logging")
+    return bool(_TAKES_TEXT.fullmatch(call.name)) or call.name.endswith(("Error", "Exception", "Warning"))
+
+
+def _without_url(path: Any) -> Any:
+    """Return the path in a URL such as "sqlite:///a.db" or "file:a.db?mode=ro"; anything else as it is."""
+    url = _DATABASE_URL.fullmatch(path) if isinstance(path, str) else None
+    return unquote(url[1] or url[2] or "") if url else path
 
 
 def _kinds_of(name: str, mode: str) -> tuple[Kind, ...]:
@@ -262,8 +380,8 @@ def of_text(owner: str | PurePath, call: Call) -> Any:
             return computed(lambda *parts: owner.join(map(str, parts)), *call.args[0])
         if call.name == "join":
             return Unknown(call.all)
-    elif call.name in ("resolve", "absolute", "expanduser"):
-        return computed(getattr(Path(owner), call.name))
+    elif call.name == "expanduser":
+        return computed(Path(owner).expanduser)
     elif not hasattr(PurePath, call.name):
         return None
     return computed(getattr(owner, call.name), *call.all)

@@ -42,6 +42,7 @@ def of_function(function: Callable[..., Any], code: CodeBundle) -> Uses:
         for reached in code.program.snapshot.reached.codes if code.program else ():
             scope = Scope(getattr(sys.modules.get(reached.module), "__dict__", {}))
             for definition in set(sources.definitions_of(reached.code)) - evaluation.entered:
+                evaluation.start_again()
                 evaluation.enter(definition, scope, Call("", "", [values.ARGUMENT], {"": values.ARGUMENT}))
         _import_modules(evaluation, code)
 
@@ -73,6 +74,7 @@ def _import_modules(evaluation: Evaluation, code: CodeBundle) -> None:
         if name in code.modules and path.endswith(".py"):
             statements = syntax.parse_or_empty(contents.module(path)).body
             scope = Scope(getattr(sys.modules.get(name), "__dict__", {}))
+            evaluation.start_again()
             evaluation.run([each for each in statements if not _is_main_part(each)], scope)
 
 

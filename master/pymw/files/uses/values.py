@@ -48,7 +48,7 @@ class Method:
 
 @dataclass(eq=False)
 class OpenFile:
-    """What `open` returns."""
+    """What `open` returns, or a connection to a database."""
 
     path: Any
 
@@ -63,13 +63,14 @@ class Instance:
 
 @dataclass(eq=False)
 class Scope:
-    """The variables of a call, and what it returns or yields."""
+    """The variables of a call, what it returns or yields, and the current folders when it yields."""
 
     namespace: dict[str, Any]
     variables: dict[str, Any] = field(default_factory=dict)
     outer: Scope | None = None
     shared: set[str] = field(default_factory=set)
     returned: list[Any] = field(default_factory=list)
+    folders_at_yield: list[Any] = field(default_factory=list)
 
 
 @dataclass(eq=False)
@@ -105,6 +106,31 @@ def one_of(values: Iterable[Any]) -> Any:
     if len(found) > _MAX_NUMBERS and all(isinstance(option, int) for option in found):
         return UNKNOWN
     return found[0] if len(found) == 1 else OneOf(found or [UNKNOWN])
+
+
+def field_of(value: Any, key: str, added: Callable[[Any], list[Any]]) -> list[Any]:
+    """Return what is left of a value when a key is looked up in an unknown part of it.
+
+    In `for _, row in table.iterrows(): open(row["scan"])`, that is one column, and not the whole table.
+    `added` is as for `leaves`.
+    """
+    found, pending, seen = [], [value], set()
+    while pending:
+        part = pending.pop()
+        if id(part) in seen:
+            continue
+        seen.add(id(part))
+        found += added(part)
+        if isinstance(part, OneOf):
+            pending += part.options
+        elif isinstance(part, Unknown):
+            pending += part.parts
+            found += [part] * is_pending(part)
+        elif isinstance(part, SEQUENCES) and any(isinstance(each, dict | OneOf) for each in part):
+            pending += part
+        else:
+            found.append(part[key] if strings.has_key(part, key) else part)
+    return found
 
 
 def is_pending(value: Any) -> bool:

@@ -66,15 +66,15 @@ def reason_by_place(name: str, path: Path | None, is_listed: bool = False) -> st
 
 
 def reason_by_content(name: str, stream: IO[bytes], is_listed: bool = False) -> str:
-    """Return the other part. Keys are looked for in the whole file, as in an archive. Raises OSError."""
-    piece = stream.read(secret_rules.HEAD)
-    is_secret = not is_listed and secret_rules.by_content(name, piece)
+    """Return the other part. The whole file is searched, which may be an archive. Raises OSError."""
+    piece = head = stream.read(secret_rules.HEAD)
+    is_secret = not is_listed and secret_rules.by_content(name, head)
     while not own_keys.is_in(piece):
         more = stream.read(secret_rules.HEAD)
         if not more:
-            return SECRET if is_secret and not is_listed else ""
+            return SECRET if is_secret else ""
         piece = piece[-own_keys.LONGEST :] + more
-        is_secret = is_secret or (secret_rules.has_private_key(piece) and not secret_rules.is_code(name))
+        is_secret = is_secret or (not is_listed and secret_rules.by_later_content(name, head, piece))
     return OWN_KEY
 
 

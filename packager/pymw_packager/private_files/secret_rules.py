@@ -8,7 +8,7 @@ import codecs
 import re
 from pathlib import PurePosixPath
 
-HEAD = 1 << 20  # bytes at the start of a file in which tokens are looked for
+HEAD = 1 << 20  # bytes of a file that are searched at once
 
 _NAME = re.compile(
     r"""
@@ -48,11 +48,16 @@ _TOKENS = [
         rb"eyJ[\w-]{10,500}\.eyJ[\w-]{10,2000}\.[\w-]{20}",
     )
 ]
-_LOGIN = re.compile(rb"://[^\s/:@\"']{1,100}:([^\s/@\"']{3,200})@[\w\[]")
+_LOGINS = [
+    re.compile(rb"://[^\s/:@\"']{1,100}:([^\s/@\"']{3,200})@[\w\[]"),
+    re.compile(rb"machine\s+\S{1,200}\s+login\s+\S{1,100}\s+password\s+(\S{3,200})"),  # as in .netrc
+]
 _WORDS = (b"key", b"token", b"secret", b"pass", b"pwd", b"pat", b"authorization")
-# `api_key: VALUE`, `"password": "VALUE"`, `export TOKEN=VALUE`, `token <- "VALUE"`, `<db_passwd>VALUE`
+# `api_key: VALUE`, `"password": "VALUE"`, `export TOKEN=VALUE`, `token <- "VALUE"`, `<db_passwd>VALUE`,
+# `connect(user, password="VALUE")`, `--token=VALUE`, `UID=lab;PWD=VALUE`
 _SETTING = re.compile(
-    rb"""(?: ^[ \t]*(?:-[ ]|export[ ]|set[ ])? | ["'<] )
+    rb"""(?: ^[ \t]*(?:-[ ]|export[ ]|set[ ])? | ["'<]
+      | (?:[;?&]|--)(?=[\w-]{1,60}=) | [(,][ ]?(?=\w{1,60}[ ]?=[ ]?\\?["']) )
     ([\w.-]{1,60}) \\?["']? [ \t]* (?:[:=>]|<-) [ \t]* \\?(["']?) (?:[Bb]earer[ ])? ([^\s"'<,;\\]{4,500})
     ([ ]\w)?""",
     re.MULTILINE | re.VERBOSE,
@@ -62,12 +67,26 @@ _OF_TOKEN = re.compile(
     rb"(?:token|secret|(?:api|access|secret|private|auth|account|license)[_-]?key|_pat|authorization)$",
     re.IGNORECASE,
 )
+# Data has fields such as "token" and "key", so a long file needs a name that leaves no doubt.
+# Each pattern begins with the last word of such names, for speed, and is applied in lower case.
+_SURE_NAMES = {
+    "key": ["api", "api_", "api-", "secret_", "secret_access_"],
+    "token": ["api", "api_", "access_", "auth_"],
+    "secret": ["client_"],
+}
+_VALUE = r"""\\?["']?[ \t]*(?:[:=>]|<-)[ \t]*\\?["']?([^\s"'<,;&)\\]{20,500})"""
+_SURE_SETTINGS = [
+    re.compile(f"{word}(?:{'|'.join(f'(?<={start}{word})' for start in starts)}){_VALUE}".encode())
+    for word, starts in _SURE_NAMES.items()
+]
+_OF_ACCOUNT = re.compile(rb"(?i)url|host|user(?:name)?")
 _PLACEHOLDER = re.compile(
     rb"^[$%{\[(<!*]|^(none|null|true|false|pass(word)?|secret|changeme)$|your|xxx|example|\.\.\.|\(|environ",
     re.IGNORECASE,
 )
 _RANDOM_TEXT = re.compile(rb"(?=.*\d)(?=.*[A-Za-z])[\w+/=.:~-]{12,}")
 _FILE_NAME = re.compile(rb".*\.[a-z]{2,5}")
+_MAX_ACCOUNT = 500  # bytes of a file that has nothing but an account
 _MAX_SETTINGS = 1 << 16  # bytes; the lines of a longer file are data
 
 
@@ -84,24 +103,24 @@ def by_content(name: str, head: bytes) -> bool:
     suffix = PurePosixPath(name).suffix.lower()
     if suffix in _COMPILED:
         return False
-    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+    if _is_utf_16(head):
         head = head[2:].replace(b"\0", b"")
     if suffix == ".pem" and head and not _PUBLIC_PEM.search(head):  # a key in any other form
         return True
-    if has_private_key(head):
+    if _is_in_piece(name, head, is_text=_is_text(head)):
         return True
-    if b"\0" in head[:8000]:  # random bytes look like a token sooner or later
-        return False
-    if any(token.search(head) for token in _TOKENS):
-        return True
-    if suffix in (*_SOURCE, *_PROSE) or ".dist-info/" in name or len(head) > _MAX_SETTINGS:
+    if not _is_text(head) or not _may_have_settings(name) or len(head) > _MAX_SETTINGS:
         return False
     return _has_secret_setting(head.removeprefix(codecs.BOM_UTF8))
 
 
-def has_private_key(content: bytes) -> bool:
-    """Return whether some bytes have a private key in the format of OpenSSL, SSH or PGP."""
-    return bool(_PRIVATE_KEY.search(content))
+def by_later_content(name: str, head: bytes, piece: bytes) -> bool:
+    """Return whether a later piece of a file has a secret, given its first bytes."""
+    if is_code(name):
+        return False
+    if _is_utf_16(head):
+        return _is_in_piece(name, piece.replace(b"\0", b""), is_text=True)
+    return _is_in_piece(name, piece, _is_text(head))
 
 
 def is_code(name: str) -> bool:
@@ -109,19 +128,54 @@ def is_code(name: str) -> bool:
     return name.endswith((*_COMPILED, *_SOURCE))
 
 
+def _is_utf_16(head: bytes) -> bool:
+    return head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+
+
+def _is_text(head: bytes) -> bool:
+    return b"\0" not in head[:8000]
+
+
+def _may_have_settings(name: str) -> bool:
+    return not name.lower().endswith((*_SOURCE, *_PROSE)) and ".dist-info/" not in name
+
+
+def _is_in_piece(name: str, piece: bytes, is_text: bool) -> bool:
+    """Return whether some bytes have a secret that cannot be data, whatever the size of their file."""
+    if _PRIVATE_KEY.search(piece):
+        return True
+    if not is_text:  # random bytes look like a token sooner or later
+        return False
+    if any(token.search(piece) for token in _TOKENS):
+        return True
+    return _may_have_settings(name) and _has_sure_setting(piece)
+
+
+def _has_sure_setting(text: bytes) -> bool:
+    lower = text.lower()
+    values = (value for setting in _SURE_SETTINGS for value in setting.findall(lower))
+    return any(_is_random(value) and not _PLACEHOLDER.search(value) for value in values)
+
+
 def _has_secret_setting(text: bytes) -> bool:
-    if any(not _PLACEHOLDER.search(password) for password in _LOGIN.findall(text)):
+    if any(not _PLACEHOLDER.search(password) for login in _LOGINS for password in login.findall(text)):
         return True
     lower = text.lower()
     if not any(word in lower for word in _WORDS):
         return False
-    for key, quote, value, next_word in _SETTING.findall(text):
+    settings = _SETTING.findall(text)
+    is_account = len(text) <= _MAX_ACCOUNT and any(_OF_ACCOUNT.fullmatch(key) for key, *_ in settings)
+    for key, quote, value, next_word in settings:
         if _PLACEHOLDER.search(value):
             continue
         # A vocabulary has `"password": 2046`, and a book may have a line "password: he said".
         is_plain = not quote and (next_word or value.rstrip(b"}").isdigit())
         if _OF_PASSWORD.search(key) and not is_plain:
             return True
-        if _OF_TOKEN.search(key) and _RANDOM_TEXT.fullmatch(value) and not _FILE_NAME.fullmatch(value):
+        if (_OF_TOKEN.search(key) or (is_account and key.lower() == b"key")) and _is_random(value):
             return True
     return False
+
+
+def _is_random(value: bytes) -> bool:
+    return bool(_RANDOM_TEXT.fullmatch(value)) and not _FILE_NAME.fullmatch(value)

@@ -180,12 +180,7 @@ class NamedFiles:
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written, is_output=is_output)
-        paths: set[str] = set()
-        for args in calls:
-            texts = set(strings.in_values(args))
-            if any(map(search.of_argument, texts)):  # it is much quicker than to read the function
-                used = uses.of_call(function, args, {}, uses.Uses())
-                paths |= texts & used_paths.read(used.found, search) if used.is_complete else texts
+        paths = used_paths.among_arguments(function, calls, search)
         self._publish(_find(search, search.of_call(paths, (), set())))
 
     def add_to(

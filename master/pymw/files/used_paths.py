@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
 
+from pymw.files import strings
 from pymw.files.search import NamedPath, Search
+from pymw.files.uses import reading
 from pymw.files.uses.library import Kind
 from pymw.files.uses.reading import Use
 from pymw.files.uses.values import ANY
@@ -31,11 +33,32 @@ class Written(NamedTuple):
 
 def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[NamedPath]:
     """Return the files and folders that some code reads."""
-    patterns = {_input_pattern(path) for path in read(uses, search)} - {""}
+    patterns = {_input_pattern(path) for path in _read(uses, search)} - {""}
     return search.of_paths(patterns, are_of_function)
 
 
-def read(uses: Iterable[Use], search: Search) -> set[str]:
+def among_arguments(
+    function: Callable[..., Any], calls: Iterable[tuple[Any, ...]], search: Search
+) -> set[str]:
+    """Return the strings in the arguments of many calls that are paths of inputs, to announce them early."""
+    paths: set[str] = set()
+    # To read the function takes a millisecond. If one call has nothing but paths, so have those like it.
+    shapes_of_paths = set()
+    for args in calls:
+        texts = set(strings.in_values(args))
+        shape = len(texts), *map(type, args)
+        if shape in shapes_of_paths:
+            paths |= texts
+        elif any(map(search.of_argument, texts)):
+            used = reading.of_call(function, args, {}, reading.Uses())
+            of_call = texts & _read(used.found, search) if used.is_complete else texts
+            paths |= of_call
+            if of_call == texts:
+                shapes_of_paths.add(shape)
+    return paths
+
+
+def _read(uses: Iterable[Use], search: Search) -> set[str]:
     """Return the paths that some code reads."""
     paths = set()
     for path, kind in uses:

@@ -89,6 +89,16 @@ def test_code_and_what_cannot_be_sent_stay_out_and_fail_nothing(master, monkeypa
     assert "wrote results/12:30.csv, results/large.csv, which did not come back" in caplog.text
 
 
+def test_the_advice_brings_back_the_files_of_all_calls_and_not_only_of_this_one(master, caplog):
+    def fit(number):
+        Path(f"results/fit_{number}.pkl").write_text("")
+        Path(bytes.fromhex("612e6c6f67").decode()).write_text("")  # a.log
+
+    master.submit(fit, 1).result(SOON)
+    assert "workers, set outputs=['results/'], in_place" in caplog.text
+    assert "to get them, set outputs=['*.log', 'results/'], in_place" in caplog.text
+
+
 def test_tasks_that_share_a_scratch_file_succeed_as_before(master):
     assert list(master.map(scratch, range(3))) == ["0", "1", "2"]
     assert Path("scratch.txt").read_text() == "2"
@@ -120,6 +130,10 @@ def test_a_run_keeps_its_keys_and_repeats_only_the_task_whose_output_is_gone():
         ("out/run", b"#!/bin/sh\n", withheld.CODE),
         ("out/tool", b"\x7fELF", withheld.CODE),
         *(("out/a.dat", pickle.dumps(Path(), protocol), withheld.CODE) for protocol in (0, 2, 5)),
+        ("out/fit.pkl.gz", b"\x1f\x8b", withheld.CODE),
+        ("out/table.csv.gz", b"\x1f\x8b", ""),
+        ("out/a.npy", b"\x93NUMPY\x01\x00v\x00{'descr': '|O', 'shape': (1,)}", withheld.CODE),
+        ("out/a.npy", b"\x93NUMPY\x01\x00v\x00{'descr': '<f8', 'shape': (1,)}", ""),
         ("out/.envrc", b"", withheld.HIDDEN),
         ("out/.git/.zarray", b"", withheld.HIDDEN),
     ],

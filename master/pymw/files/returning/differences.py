@@ -27,7 +27,7 @@ from pymw.files.file_names import name_in_home, relative_name
 from pymw.files.returning import file_hints, wanted_files
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.naming import Naming
-from pymw.files.returning.unasked import path_of
+from pymw.files.returning.unasked import given_options, path_of
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future
@@ -144,7 +144,7 @@ class Differences:
         possible = [name for name in names if os.access(path_of(name, Path()).parent, os.W_OK)]
         after = ", because it runs in another directory"
         if inside := [name for name in possible[:_MAX_LACKING] if relative_name(name) == name]:
-            after += f": set {file_hints.outputs_line(inside, task.options, _is_from_shell(task))}"
+            after += f": set {file_hints.outputs_line(inside, given_options(task), _is_from_shell(task))}"
         before = f"{task.work.name} could not write "
         self._naming.warn((task.work.name, file_watch.UNWRITTEN), before, possible, after)
 
@@ -199,7 +199,7 @@ class Differences:
         left = [name for name in left if not companions.is_rebuilt(name)]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
-        self._tell_left(task, left)
+        self._tell_left(task, left, wanted)
         self._naming.warn(
             (function, file_watch.UNSENT),
             f"{function} wrote ",
@@ -214,10 +214,11 @@ class Differences:
             " only in its own directory. Tasks never remove your files: let the program do that",
         )
 
-    def _tell_left(self, task: Task, names: list[str]) -> None:
+    def _tell_left(self, task: Task, names: list[str], others: Iterable[str] = ()) -> None:
         topic = task.work.name, "left"
         if names := self._naming.new(topic, names):
-            remedy = file_hints.outputs_line(names[:_MAX_LACKING], task.options, _is_from_shell(task))
+            wanted = [*names[:_MAX_LACKING], *others]
+            remedy = file_hints.outputs_line(wanted, given_options(task), _is_from_shell(task))
             self._naming.warn(
                 topic,
                 f"{task.work.name} wrote ",

@@ -12,6 +12,7 @@ import shlex
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import islice
 from pathlib import Path, PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
@@ -38,6 +39,7 @@ _WRITES = re.compile(
     re.MULTILINE,
 )
 _MAX_NAMES = 20
+_MAX_OUTPUTS = 200
 _MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
 _PERSONAL_FOLDERS = ("Desktop", "Documents", "Downloads", "Pictures")
 _NOTHING = Named()
@@ -125,11 +127,17 @@ def _suspects(error: BaseException, of_call: Named, options: Options) -> list[Pa
 
 def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
     """Return the options that bring back these files, and those that other tasks will write."""
+    patterns = patterns_for(names, options)
+    return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
+
+
+def patterns_for(names: Iterable[str], options: Options) -> list[str]:
+    """Return the value of the option `outputs` for that line."""
     patterns = list(options.outputs)
-    for name in names:
+    for name in islice(names, _MAX_OUTPUTS):
         if not outputs.chosen({name: None}, [each.rstrip("/") for each in patterns], {}):
             patterns.append(_pattern_for(name))
-    return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
+    return patterns
 
 
 def _pattern_for(name: str) -> str:

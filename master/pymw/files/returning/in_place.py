@@ -33,10 +33,10 @@ from pymw_worker import file_watch, outcome, outputs
 
 from pymw import terminal
 from pymw.files import companions
-from pymw.files.returning import withheld
+from pymw.files.returning import file_hints, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.naming import Naming
-from pymw.files.returning.unasked import path_of, unasked_of
+from pymw.files.returning.unasked import given_options, path_of, unasked_of
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future
 from pymw.tasks import ending
@@ -221,7 +221,8 @@ class ProgramFolder:
             if step.action is _Action.WITHHOLD:
                 after = f", which is kept in {delivery.kept} instead, because {step.reason}"
                 if step.reason in (withheld.CODE, withheld.HIDDEN):
-                    patterns = [*delivery.task.options.outputs, *filter(_is_hidden, names[:3])]
+                    patterns = file_hints.patterns_for(delivery.steps, given_options(delivery.task))
+                    patterns += filter(_is_hidden, names[:3])
                     after += f". If you trust the workers, set outputs={patterns!r}, in_place=True"
             elif step.action is _Action.MOVE_KEEPING_OLD:
                 after = f". The old version is kept in {delivery.kept}, because {step.reason}"

@@ -18,6 +18,7 @@ from typing import Any
 from pymw.files.file_names import SCRIPT_FOLDER, program_folders
 from pymw.files.task_folder import Unasked, is_hidden
 from pymw.future import Future
+from pymw.tasks.options import Options
 
 _NOT_A_PATTERN = re.compile(r"\A/|[:\\]|(\A|/)\.\.(/|\Z)")
 
@@ -50,6 +51,11 @@ def ask_for(task: Future[Any]) -> None:
     """Give a task the options for its outputs, after it has got its key."""
     if unasked_of(task) is not None:
         task.options = task.options.changed(outputs=task.writes.patterns, in_place=True)
+
+
+def given_options(task: Future[Any]) -> Options:
+    """Return a task's options as the user has given them. Advice must not have the outputs of one call."""
+    return task.options if unasked_of(task) is None else task.options.changed(outputs=(), in_place=False)
 
 
 def unasked_of(task: Future[Any]) -> Unasked | None:

@@ -21,7 +21,7 @@ _SUFFIXES = """
     sh bash zsh csh fish ksh command bat cmd ps1 psm1 vbs vbe wsf hta scr com exe msi dll so dylib o a lib jar
     class js mjs cjs ts rb pl pm php lua tcl el vim gdb c cc cpp cxx h hpp cu f f90 for rs go java mk cmake
     smk nf wdl cwl sbatch slurm pbs desktop lnk url scf reg service app docm xlsm pptm xlam code-workspace
-    sas sty cls pkl pickle pck dill joblib pt ckpt rdata
+    gp gnuplot sas sty cls pkl pickle pck dill joblib pt ckpt rdata
 """
 _OF_CODE = frozenset(_SUFFIXES.split())
 # Tools run these, or the commands in them.
@@ -36,6 +36,8 @@ _OF_PACKAGES = re.compile(r"(\A|/)(site-packages|node_modules|[^/]*\.(dist-info|
 _STARTS = re.compile(
     rb"#! ?/|\x7fELF|MZ[\x00-\x1f\x7f-\xff]|[\xce\xcf]\xfa\xed\xfe|\xca\xfe\xba\xbe|\x80[\x02-\x05]"
 )
+_ARRAY_OF_OBJECTS = re.compile(rb"\x93NUMPY.*?'\|O8?'", re.DOTALL)  # a pickle follows this header
+_COMPRESSED = re.compile(r"\.(gz|bz2|xz|lzma|lz4|zst|z)\Z")  # pandas and joblib unpack these by themselves
 _OLD_PICKLE = re.compile(rb"\A[(\]}0-9dlpq\n\x00-\x08]*c[\w.]+\n[\w.]+\n(p\d|q.|\()")
 # The hidden files of formats that are folders: Zarr, and Hadoop's checksums beside Parquet.
 _HIDDEN_DATA = re.compile(r"\.(zarray|zattrs|zgroup|zmetadata|[^/]+\.crc)")
@@ -61,11 +63,11 @@ def reason(name: str, path: Path, patterns: tuple[str, ...], is_asked_for: bool)
 
 
 def _is_code(name: str, path: Path) -> bool:
-    last = name.rpartition("/")[2]
+    last = _COMPRESSED.sub("", name.rpartition("/")[2])
     if "." in last and last.rpartition(".")[2] in _OF_CODE:
         return True
     if _OF_PACKAGES.search(name) or any(fnmatch.fnmatchcase(last, pattern) for pattern in _NAMES):
         return True
     with path.open("rb") as file:
         head = file.read(_HEAD)
-    return bool(_STARTS.match(head) or _OLD_PICKLE.match(head))
+    return bool(_STARTS.match(head) or _OLD_PICKLE.match(head) or _ARRAY_OF_OBJECTS.match(head))

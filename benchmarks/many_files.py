@@ -4,7 +4,7 @@ python -m benchmarks.many_files [FILES] [BYTES OF EACH]      (10,000 of 10 kB; i
 
 It prints the program's processor time and memory, and what the volunteer downloads beside what its calls
 read. For comparison, it builds the code bundle of files=["photos/"], which every volunteer would download
-whole, unless that has more than 1 GB.
+whole.
 """
 
 import os
@@ -36,7 +36,7 @@ if sys.argv[2] == "named":
 else:
     with pymw.Master("boinc", project=sys.argv[1], files=["photos/"], environment=False) as master:
         future = master.submit(measure, paths[0], None)
-        nbytes = len(future.bundle.data)
+        nbytes = future.bundle.unpacked_size
         future.cancel()
 usage = resource.getrusage(resource.RUSAGE_SELF)
 print(nbytes, usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024)
@@ -106,8 +106,6 @@ def main(folder: Path, files: int = 10_000, size: int = 10_000) -> None:
         print(f"  the volunteer downloads {downloads.total() / 1e6:.1f} MB")
         print(f"  and holds at most {downloads.most / 1e6:.1f} MB at once")
         client.stop(10)
-        if files * size > 1e9:  # the bundle takes three times its size in memory
-            return
         bundle, cost = run(lab.project.folder, "listed")
         print(f'files=["photos/"], until its first task is submitted: {cost}')
         print(f"  every volunteer downloads and holds {bundle / 1e6:.1f} MB, however few calls it makes")

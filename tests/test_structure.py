@@ -37,6 +37,7 @@ future
 results
 programs
 files.data_files
+files.spool
 tasks
 files.file_names
 system

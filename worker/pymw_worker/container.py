@@ -194,13 +194,14 @@ def _check_size(head, size, limit, label):
 def _encode(name, data, compress):
     """Return (Member, stored bytes)."""
     body, encoding = data, "none"
-    packed = compress and _compressed(data) or data
+    packed = compress and deflated(data) or data
     if len(packed) < len(data):
         body, encoding = packed, "zlib"
     return manifest.Member(digests.sha256_of(data), len(data), len(body), encoding, name), body
 
 
-def _compressed(data):
+def deflated(data):
+    """Return the bytes of a member in the encoding zlib; None if that is impossible or pointless."""
     try:
         import zlib
     except ImportError:  # some builds of Python lack zlib

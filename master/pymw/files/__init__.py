@@ -36,6 +36,7 @@ guesses.py        rule 2: the question at a terminal
 originals.py      notices changes of the files that tasks read in place
 parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it
+spool.py          keeps them out of memory if they are many
 file_names.py     the names that files have in a task; tasks/ builds on it
 task_folder.py    lets a task find its files by the program's paths
 

@@ -7,6 +7,9 @@
     master.submit(count, "whale", files=["corpus.txt"])
 
 The second task must get the new text, but reading all files for each task would be slow: see `stamps`.
+
+If the small files are too much for memory, they are *spooled*: copied into a temporary file. In this process,
+a bundle then lists them among its large files. They become members when it is written: CodeBundle.streamed.
 """
 
 from __future__ import annotations
@@ -14,12 +17,15 @@ from __future__ import annotations
 import functools
 import os
 import stat
+import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from os import PathLike
 from pathlib import Path
 from typing import NamedTuple
+from weakref import WeakValueDictionary
 
 from pymw_packager import hashing, private_files
 from pymw_packager.private_files import own_keys
@@ -27,13 +33,15 @@ from pymw_worker import bundle
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files.file_names import name_in_home, relative_name
+from pymw.files.spool import Content, Spool
 
 AnyPath = str | PathLike[str]
 Files = Mapping[str, AnyPath] | Iterable[AnyPath]
 
 # Files of at least this many bytes are not copied for each function and task: tasks read the original.
 LARGE = 100_000_000
-_MAX_SMALL_FILES = 1_000_000_000  # bytes of a function or an argument, which are in memory at once
+_MAX_SMALL_FILES = 1_000_000_000  # bytes that `files=True` sends for a function or an argument
+_MAX_IN_MEMORY = 64 << 20  # bytes of a bundle's small files; a run saves bundles up to this size
 
 # The largest files of a library's cache are sent like that too, if they have this many bytes. Then volunteers
 # keep a model when the function changes.
@@ -49,15 +57,22 @@ _SECOND = 1_000_000_000
 _FINE_RESOLUTION = 50_000_000
 _COARSE_RESOLUTION = 2 * _SECOND
 
+# By the stamps of their files: a function gets a new bundle whenever one of its variables changes.
+_copies: WeakValueDictionary[object, Content] = WeakValueDictionary()
+
 
 @dataclass(frozen=True)
 class LargeFile:
-    """A file that is sent beside the bundle, with its name in the task's folder."""
+    """A file whose contents are not in the bundle's bytes, with its name in the task's folder.
+
+    It is sent beside the bundle, unless it has a `copy`: then it is a small file that has been spooled.
+    """
 
     name: str
     path: Path
     nbytes: int
     sha256: str
+    copy: Content | None = None
 
     @property
     def line(self) -> str:
@@ -86,7 +101,7 @@ class DataFiles:
     """The data files of one bundle.
 
     Attributes:
-        contents: The bytes of the small files, by name.
+        contents: The bytes of the small files, by name, unless they are spooled.
         large: The other files.
         facts: What the bundle's manifest says about them (bundle.pack).
     """
@@ -94,6 +109,12 @@ class DataFiles:
     contents: dict[str, bytes] = field(default_factory=dict)
     large: tuple[LargeFile, ...] = ()
     facts: dict[str, str] = field(default_factory=dict)
+
+    def small(self) -> Iterator[tuple[str, bytes]]:
+        """Yield the name and the bytes of each small file, spooled or not, in the order of their names."""
+        copies = {file.name: file.copy for file in self.large if file.copy}
+        for name in sorted([*self.contents, *copies]):
+            yield name, copies[name].read() if name in copies else self.contents[name]
 
 
 def read(files: Files) -> DataFiles:
@@ -110,6 +131,7 @@ def read(files: Files) -> DataFiles:
             entries += _entries(given_name, Path(given_path))
         except OSError as error:
             raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
+    spool = _spool_for(entries)
     for name, path, same_as, is_cached in entries:
         if same_as:
             links.append(f"{same_as}\t{name}")
@@ -119,7 +141,11 @@ def read(files: Files) -> DataFiles:
             if status.st_size >= LARGE or is_cached:
                 large.append(LargeFile(name, path.absolute(), status.st_size, sha256(path)))
                 continue
-            contents[name] = path.read_bytes()
+            if spool is None:
+                contents[name] = path.read_bytes()
+            else:
+                copy = _copy(path, spool)
+                large.append(LargeFile(name, path.absolute(), copy.nbytes, copy.sha256, copy))
         except OSError as error:
             raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
         times.append(f"{int(status.st_mtime)} {name}")
@@ -134,6 +160,40 @@ def read(files: Files) -> DataFiles:
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
+
+
+def _spool_for(entries: list[_Entry]) -> Spool | None:
+    """Return a spool if the small ones of these files are too much for memory. Raises FunctionError."""
+    nbytes = 0
+    for entry in entries:
+        if not (entry.same_as or entry.is_cached):
+            with suppress(OSError):  # reading it reports that
+                size = entry.path.stat().st_size
+                nbytes += size if size < LARGE else 0
+    try:
+        return Spool() if nbytes > _MAX_IN_MEMORY else None
+    except OSError as error:
+        raise _cannot_spool(error) from error
+
+
+def _copy(path: Path, spool: Spool) -> Content:
+    """Return a copy of a file as it is now. Raises OSError if it cannot be read, and FunctionError."""
+    key = stamp(path), os.getpid()  # a fork would share the position in the spool with its parent
+    copy = _copies.get(key)
+    if copy is None:
+        data = path.read_bytes()
+        try:
+            copy = _copies[key] = spool.add(data)
+        except OSError as error:
+            raise _cannot_spool(error) from error
+    return copy
+
+
+def _cannot_spool(error: OSError) -> FunctionError:
+    return FunctionError(
+        f"the data files cannot be copied to {tempfile.gettempdir()}: {error.strerror}. "
+        "Set the variable TMPDIR to a directory with enough space"
+    )
 
 
 def _entries(name: str, path: Path) -> list[_Entry]:

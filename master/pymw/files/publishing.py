@@ -57,7 +57,7 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
         ):
             reasons[member] = reason
     for file in code.large:
-        if reason := data_files.reason_to_keep(file.name, file.path, _is_among(file.path, listed)):
+        if reason := _reason_to_keep(file, _is_among(file.path, listed)):
             reasons[bundle.FILES + file.name] = reason
     _warn_of_partial_formats(code, options, warnings)
     if not reasons:
@@ -72,6 +72,13 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     return replace(code, data=data, digest=bundle.read(data).digest, large=large)
 
 
+def _reason_to_keep(file: data_files.LargeFile, is_listed: bool) -> str:
+    """Ask the gate about the bytes that would be sent: a spooled file may have changed since."""
+    if file.copy:
+        return private_files.reason_to_keep_bytes(file.name, file.copy.read(), file.path, is_listed)
+    return data_files.reason_to_keep(file.name, file.path, is_listed)
+
+
 def _warn_of_partial_formats(code: CodeBundle, options: Options, warnings: WarnOnce) -> None:
     """Warn of the files that libraries read together with a listed or a large one, and will not find."""
     listed = [Path(os.path.abspath(path)) for _, path in options.listed_files]  # noqa: PTH100
@@ -80,7 +87,7 @@ def _warn_of_partial_formats(code: CodeBundle, options: Options, warnings: WarnO
             if not any(other.is_relative_to(each) for each in listed):
                 message = f"tasks get {path.name} without {other.name}, and may read only a part of its data"
                 warnings.warn(terminal.visible(f"{message}: add {str(other)!r} to files="), topic=path)
-    for file in code.large:  # the task has a link to it, and SQLite looks for a journal beside the target
+    for file in code.beside:  # the task has a link to it, and SQLite looks for a journal beside the target
         if companions.has_journal(file.path):
             message = (
                 f"tasks may miss the latest changes of {file.name}: close that database before you submit"

@@ -5,12 +5,14 @@ from __future__ import annotations
 import dataclasses
 import logging
 import os
+import tempfile
 import threading
 from collections.abc import Sequence
 from pathlib import Path
 
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
+from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker import manifest, signatures
 from pymw_worker.arguments import Live
@@ -25,6 +27,7 @@ from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
 from pymw.files import parcels, publishing
+from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
@@ -33,6 +36,7 @@ from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
+from pymw.system import files
 from pymw.tasks import agreement as agreements
 from pymw.tasks import task_keys
 from pymw.tasks.agreement import Agreement, Function
@@ -355,15 +359,27 @@ class JobMaker:
         public = publishing.filtered(environments.completed(bundle, plan), options, warnings)
         self.announcer.announce(public, plan)
         self._stage_layers(plan, batch)
-        packed = public.compressed()
-        if packed.head_size > manifest.MAX_HEAD:
+        with files.error_context(Path(tempfile.gettempdir()), "written"):
+            packed = public.streamed(compress=True)
+        if len(packed.head) > manifest.MAX_HEAD:
             log.warning(
                 "%s has more files than app versions from an older pymw-package can read: build a new one",
                 bundle.entry,
             )
-        staged = self._backend.stage(self._signed(packed.data), batch)
-        data = tuple(self._backend.stage_files([file.path for file in public.large], batch))
-        return dataclasses.replace(packed, data=b""), staged, data
+        if self.key is not None:
+            packed.head = task_keys.sign_head(packed.head, packed.kind, self.key)
+        if public.spooled_size:
+            staged = self._stage_through_file(packed, batch)
+        else:
+            staged = self._backend.stage(b"".join(packed.pieces()), batch)
+        data = tuple(self._backend.stage_files([file.path for file in public.beside], batch))
+        return dataclasses.replace(public, data=b"", digest=packed.digest, large=public.beside), staged, data
+
+    def _stage_through_file(self, streamed: StreamedContainer, batch: str) -> str:
+        """Stage a container that is too large for memory."""
+        with files.error_context(Path(tempfile.gettempdir()), "written"), work_folder() as folder:
+            files.write(folder / "bundle", streamed.pieces(), sync=False)
+            return self._backend.stage_temporary(folder / "bundle", batch)
 
     def _signed(self, data: bytes) -> bytes:
         return data if self.key is None else task_keys.sign(data, self.key)

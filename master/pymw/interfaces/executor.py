@@ -211,7 +211,7 @@ class ExecutorInterface(Interface):
         code = task.bundle
         assert code is not None
         data: bytes | None = code.local
-        if len(code.data) > _LARGE and not whole:
+        if len(code.local) > _LARGE and not whole:
             # Each process caches it. One that lacks it raises Missing, and `_done` submits the task again.
             times = self._sent[code.digest] = self._sent.get(code.digest, 0) + 1
             data = code.local if times <= self.width else None

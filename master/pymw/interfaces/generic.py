@@ -28,7 +28,7 @@ from pymw_worker import names
 from pymw_worker.arguments import Live
 
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import ArgumentError, InterfaceError, ModuleMissing
+from pymw.errors import ArgumentError, FunctionError, InterfaceError, ModuleMissing
 from pymw.files import parcels, publishing
 from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
@@ -209,7 +209,7 @@ class GenericInterface(Interface):
                 continue
             try:
                 self._hand_over(task, number)
-            except (InterfaceError, ModuleMissing, ArgumentError) as error:
+            except (InterfaceError, ModuleMissing, ArgumentError, FunctionError) as error:
                 self._ended(number, Ending(ending.REFUSED, error=error))
             except OSError as error:
                 reason = f"the worker cannot be started with {self._python}: {error.strerror or error}"
@@ -364,8 +364,8 @@ class GenericInterface(Interface):
         if options.files:
             code = publishing.filtered(code, options, self._environments.warnings)
             self._announcer.announce(code, plan)
-        files.write(path, [code.data], sync=False)
-        self._written[path.name] = _Written(code.digest, {file.name for file in code.large})
+        digest = code.write(path)
+        self._written[path.name] = _Written(digest, {file.name for file in code.beside})
 
     def _replace_shared(self, new: Path) -> None:
         """Remove unused bundles with large arguments: a program may have new arrays in each round."""

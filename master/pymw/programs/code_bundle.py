@@ -9,8 +9,9 @@ from __future__ import annotations
 import codecs
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from os import PathLike
+from pathlib import Path
 from pickle import REDUCE, STOP, TUPLE1
 from types import ModuleType
 from typing import Any
@@ -20,7 +21,7 @@ from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
 
 from pymw.errors import ArgumentError, FunctionError
-from pymw.files import data_files
+from pymw.files import data_files, spool
 from pymw.files.data_files import PATHS, DataFiles, Files, LargeFile
 from pymw.programs.bundles import older_workers, partials
 from pymw.programs.bundles.source_text import source_of
@@ -40,6 +41,7 @@ from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.settings import values
 from pymw.programs.settings.packing import PackedSettings, imports_for_filters
 from pymw.programs.settings.values import Settings
+from pymw.system.files import write as write_file
 from pymw.tasks import task_keys
 from pymw.tasks.options import HERE
 
@@ -60,12 +62,12 @@ class CodeBundle:
         entry: The function's name.
         form: `bundle.PICKLE` or `bundle.SOURCE`.
         python: The versions of Python that can run it, in the format of the launcher's `--python`.
-        data: The file.
+        data: The file, except for the data files that are spooled; workers get `streamed` or `whole`.
         digest: SHA-256 of the file's manifest, in hexadecimal.
         identity: The key of the function with its variables and settings, but without modules and files.
         modules: The names of the user's modules in the file, and of the modules that it requires.
         asked: The versions that the program asked for; "" if the source determines them.
-        large: The data files that are sent beside the file.
+        large: The data files that are sent beside the file, and those that are spooled.
         sends_installed: See Modules.
         stored: The large data that the function refers to.
         speaks_of: The packages that its pickle names, or that it imports when it is called.
@@ -96,7 +98,7 @@ class CodeBundle:
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
-        return {**vars(self), "function": None, "program": None, "settings": ()}
+        return {**vars(self.whole), "function": None, "program": None, "settings": ()}
 
     @cached_property
     def key(self) -> bytes:
@@ -173,8 +175,57 @@ class CodeBundle:
     @cached_property
     def local(self) -> bytes:
         """Return the bundle for processes on this computer, with the paths of large data files."""
-        paths = "\n".join(str(file.path) for file in self.large)
-        return self.changed({}, {PATHS: paths}).data if paths else self.data
+        whole = self.whole
+        paths = "\n".join(str(file.path) for file in whole.large)
+        return whole.changed({}, {PATHS: paths}).data if paths else whole.data
+
+    @property
+    def beside(self) -> tuple[LargeFile, ...]:
+        """Return the data files that are sent beside the bundle."""
+        return tuple(file for file in self.large if not file.copy)
+
+    @cached_property
+    def spooled_size(self) -> int:
+        """Return the bytes of its data files that are spooled."""
+        return sum(file.nbytes for file in self.large if file.copy)
+
+    def streamed(self, compress: bool = False) -> spool.StreamedContainer:
+        """Return the file for workers, with the spooled files as members. Raises FunctionError, OSError."""
+        archive = container.read(self.data, bundle.KIND)
+        members = {
+            name: spool.Content(member.size, member.digest, partial(archive.read, name))
+            for name, member in archive.members.items()
+        }
+        members.update((_FILES + file.name, file.copy) for file in self.large if file.copy)
+        facts = {fact: text for fact, text in archive.facts.items() if fact != bundle.LARGE}
+        if self.beside:
+            facts[bundle.LARGE] = "\n".join(file.line for file in self.beside)
+        keep = None
+        if compress:
+            keep = spool.Spool().add if self.spooled_size else spool.in_memory
+        try:
+            return spool.StreamedContainer(bundle.KIND, facts, members, keep)
+        except FormatError as error:
+            raise FunctionError(f"the function {self.entry} cannot be bundled: {error}") from error
+
+    def write(self, path: Path) -> str:
+        """Write the file for workers on this computer; return its digest. Raises FunctionError, OSError."""
+        if not self.spooled_size:
+            write_file(path, [self.data], sync=False)
+            return self.digest
+        streamed = self.streamed()
+        write_file(path, streamed.pieces(), sync=False)
+        return streamed.digest
+
+    @property
+    def whole(self) -> CodeBundle:
+        """Return the bundle with its spooled files in memory, for interfaces that send it as bytes."""
+        return self._unspooled if self.spooled_size else self
+
+    @cached_property
+    def _unspooled(self) -> CodeBundle:
+        streamed = self.streamed()
+        return replace(self, data=b"".join(streamed.pieces()), digest=streamed.digest, large=self.beside)
 
     def changed(self, members: Mapping[str, bytes], facts: Mapping[str, str] | None = None) -> CodeBundle:
         """Return the bundle with these members and facts of its file added or replaced."""
@@ -214,15 +265,10 @@ class CodeBundle:
         return replace(self, data=data, digest=container.read(data, bundle.KIND).digest)
 
     @property
-    def head_size(self) -> int:
-        """Return the number of bytes before the contents of its files, such as their list."""
-        members = container.read(self.data, bundle.KIND).members.values()
-        return len(self.data) - sum(int(member.stored) for member in members)
-
-    @property
     def unpacked_size(self) -> int:
         """Return the number of bytes in its files, before any compression."""
-        return sum(int(member.size) for member in container.read(self.data, bundle.KIND).members.values())
+        members = container.read(self.data, bundle.KIND).members.values()
+        return self.spooled_size + sum(int(member.size) for member in members)
 
     def signed(self, key: task_keys.TaskKey) -> CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""

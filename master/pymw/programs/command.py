@@ -19,6 +19,7 @@ import shutil
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import chain
 from os import PathLike
 from pathlib import Path, PurePath
 from types import SimpleNamespace
@@ -311,9 +312,9 @@ def _is_installed_program(word: str, path: Path) -> bool:
 
 
 def _check_line_endings(runnable: list[str], files: DataFiles) -> None:
-    for name in runnable:
-        first_line = files.contents.get(name, b"")[:1000].partition(b"\n")[0]
-        if first_line.startswith(b"#!") and first_line.endswith(b"\r"):
+    for name, content in files.small():
+        first_line = content[:1000].partition(b"\n")[0]
+        if name in runnable and first_line.startswith(b"#!") and first_line.endswith(b"\r"):
             raise FunctionError(
                 f"{name} has Windows line endings, so its interpreter can't be found: save it with Unix ones"
             )
@@ -323,12 +324,9 @@ def _identity(definition: _Definition, files: DataFiles) -> bytes:
     """Return the key of a command with its files."""
     # Stored runs of `pymw map` have True in the place of EXACT.
     as_stored = definition._replace(is_text=bool(definition.is_text))
-    parts: list[str | bytes] = [ascii(tuple(as_stored))]
-    for name, content in sorted(files.contents.items()):
-        parts += name, content
-    for file in files.large:
-        parts += file.name, file.sha256
-    return fingerprint.of_parts(parts)
+    large = [(file.name, file.sha256) for file in files.large if not file.copy]
+    parts_of_files = chain.from_iterable(chain(files.small(), large))
+    return fingerprint.of_parts(chain([ascii(tuple(as_stored))], parts_of_files))
 
 
 def _plain_value(value: Any) -> Any:

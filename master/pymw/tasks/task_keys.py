@@ -189,8 +189,17 @@ def sign(data: bytes, key: TaskKey) -> bytes:
     else:
         raise KeyFileError("only code bundles and arguments files can be signed, and this is neither")
     try:
-        box = container.read(data, kind)
-        seal = signatures.line(key.public, key.sign(signatures.message(kind, box.digest)))
-        return data if seal in box.signatures else bytes(manifest.sealed(data, seal))
+        container.read(data, kind)
+    except FormatError as error:
+        raise KeyFileError(f"it cannot be signed: {error}") from error
+    return sign_head(data, kind, key)
+
+
+def sign_head(data: bytes, kind: str, key: TaskKey) -> bytes:
+    """Do the same for the beginning of a container. Its head has the hashes of all that follows."""
+    try:
+        head = manifest.parse(data, kind, "the data")
+        seal = signatures.line(key.public, key.sign(signatures.message(kind, head.digest)))
+        return data if seal in head.signatures else bytes(manifest.sealed(data, seal))
     except FormatError as error:
         raise KeyFileError(f"it cannot be signed: {error}") from error

@@ -212,6 +212,10 @@ class Backend(
     def stage(self, data: bytes | Path, batch: str) -> str:
         """Make a code bundle or a large file available to volunteers until `forget`; return its name."""
 
+    def stage_temporary(self, path: Path, batch: str) -> str:
+        """Stage a code bundle that is in a temporary file, which this may move. Raises OSError, too."""
+        return self.stage(path, batch)
+
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
         """Stage several large files with one progress bar, and return their names."""
         sizes = []

@@ -9,6 +9,7 @@ import logging
 import re
 import threading
 import time
+import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -133,6 +134,13 @@ class RemoteBackend(DescribedBackend):
     def stage(self, data: bytes | Path, batch: str) -> str:
         if isinstance(data, Path):
             return self.stage_files([data], batch)[0]
+        return self._upload_bundle(data)
+
+    def stage_temporary(self, path: Path, batch: str) -> str:
+        # It is uploaded again if the project removes it.
+        return self._upload_bundle(path.replace(self._folder.path / f"bundle_{uuid.uuid4().hex}"))
+
+    def _upload_bundle(self, data: bytes | Path) -> str:
         name = job_names.remote_file("bundle", data)
         self._submission.upload({name: data}, self.progress)
         self._bundles[name] = data

@@ -270,10 +270,9 @@ class PyMW_Task(Future[Any]):
                     raise packed
                 if self.bundle is None:
                     raise TaskError(f"the task {self} has no files: its interface calls the function itself")
-                arguments = self.bundle.arguments_file(
-                    self._task_name, packed or b"", network=self.options.network
-                )
-                self._files = write(self.bundle, arguments, self._task_name)
+                code = self.bundle.whole
+                arguments = code.arguments_file(self._task_name, packed or b"", network=self.options.network)
+                self._files = write(code, arguments, self._task_name)
             return self._files
 
     def cleanup(self, delete_files: bool) -> None:

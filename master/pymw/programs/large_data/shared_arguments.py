@@ -88,7 +88,8 @@ class SharedArguments:
         if not parts:
             return code, call
         with self._lock:
-            shared = self._worth_sharing({part.digest: part.data for part in parts}, len(code.data))
+            bundle_size = len(code.data) + code.spooled_size
+            shared = self._worth_sharing({part.digest: part.data for part in parts}, bundle_size)
             key = code.digest, tuple(sorted(shared))
             with_data = self._bundles.get(key)
             if with_data is None:

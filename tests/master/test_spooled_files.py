@@ -1,0 +1,127 @@
+"""Files that are too many for memory reach their tasks as others do, without being in memory together."""
+
+import os
+import random
+import tracemalloc
+from contextlib import contextmanager
+from pathlib import Path
+
+import pymw
+import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from pymw.files import data_files, publishing, spool
+from pymw.programs import code_bundle
+from pymw.tasks import task_keys
+from pymw.tasks.options import Options
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker import bundle
+
+PHOTO, PHOTOS = 200_000, 200
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    (tmp_path / "study" / "photos").mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "study")
+    monkeypatch.setattr(data_files, "_MAX_IN_MEMORY", 0)
+
+
+def write_photos():
+    chance = random.Random(1)
+    for number in range(PHOTOS):
+        Path(f"photos/{number}.jpg").write_bytes(chance.randbytes(PHOTO))
+
+
+@contextmanager
+def little_memory():
+    """Fail if the block has ever held a third of the photos."""
+    tracemalloc.start()
+    try:
+        yield
+        assert tracemalloc.get_traced_memory()[1] < PHOTO * PHOTOS / 3
+    finally:
+        tracemalloc.stop()
+
+
+def bytes_in(folder):
+    return sum(len(path.read_bytes()) for path in Path(folder).iterdir())
+
+
+def change(name):
+    """Return a file's text, time and kind, and change it, which a task may do to its copy."""
+    path = Path(name)
+    before = path.read_text(), path.stat().st_mtime, path.is_symlink()
+    path.write_text("changed")
+    return before
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_workers_and_runs_get_the_same_bytes_and_keys_as_from_memory(seed, monkeypatch):
+    chance = random.Random(seed)
+    monkeypatch.setattr(data_files, "LARGE", 3000)
+    for name in [".env", "é.txt", "Z.txt", *(f"{number}.dat" for number in range(chance.randrange(9)))]:
+        path = Path("photos", name)
+        path.write_bytes(chance.randbytes(chance.choice([1, 40])) * chance.choice([0, 1, 50, 100]))
+        path.chmod(chance.choice([0o600, 0o700]))
+    Path("photos/a.txt").write_text("never empty")
+    Path("photos/notes.txt").write_text("-----BEGIN RSA PRIVATE KEY-----\n" + "Zx81kQp0" * 8)
+    files = {"photos": "photos"}
+    spooled, spooled_command = code_bundle.pickled(abs, files=files), pymw.command("ls").bundle(files)
+    monkeypatch.setattr(data_files, "_MAX_IN_MEMORY", 1 << 30)
+    plain, plain_command = code_bundle.pickled(abs, files=files), pymw.command("ls").bundle(files)
+    assert spooled.spooled_size and spooled_command.spooled_size and not plain.spooled_size
+    assert (spooled.key, spooled.local) == (plain.key, plain.local)
+    assert (spooled_command.key, spooled_command.local) == (plain_command.key, plain_command.local)
+
+    spooled, plain = (
+        publishing.filtered(code, Options(files=files), WarnOnce()) for code in (spooled, plain)
+    )
+    assert {"photos/.env", "photos/notes.txt"}.isdisjoint(bundle.read(spooled.data).inputs())
+    key = task_keys.TaskKey(Ed25519PrivateKey.generate())
+    streamed = spooled.streamed(compress=True)
+    streamed.head = task_keys.sign_head(streamed.head, bundle.KIND, key)
+    expected = plain.compressed().signed(key)
+    assert (b"".join(streamed.pieces()), streamed.digest) == (expected.data, expected.digest)
+
+
+def test_the_gate_reads_the_copy_that_is_sent():
+    Path("photos/a.txt").write_text("harmless")
+    Path("photos/notes.txt").write_text("-----BEGIN RSA PRIVATE KEY-----\n" + "Zx81kQp0" * 8)
+    code = code_bundle.pickled(abs, files=["photos"])
+    Path("photos/notes.txt").write_text("harmless now")
+    public = publishing.filtered(code, Options(files=["photos"]), WarnOnce())
+    assert list(bundle.read(public.whole.data).inputs()) == ["photos/a.txt"]
+
+
+def test_a_full_disk_is_named(monkeypatch):
+    def full(self, data):
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(spool.Spool, "add", full)
+    Path("photos/a.txt").write_text("a")
+    with pytest.raises(pymw.FunctionError, match=r"cannot be copied to .*No space left.*TMPDIR"):
+        code_bundle.pickled(abs, files=["photos"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_each_task_gets_its_own_copy_of_the_files_as_they_were_at_submit(interface):
+    futures = []
+    with pymw.Master(interface, max_workers=1, files=["photos/"]) as master:
+        for text, seconds in [("one", 1000), ("two", 2000)]:
+            Path("photos/a.txt").write_text(text)
+            os.utime("photos/a.txt", (seconds, seconds))
+            futures += [master.submit(change, "photos/a.txt") for _ in range(2)]
+        Path("photos/a.txt").unlink()
+        values = [future.result(120) for future in futures]
+    assert values == 2 * [("one", 1000, False)] + 2 * [("two", 2000, False)]
+
+
+@pytest.mark.slow
+def test_a_listed_directory_is_never_in_the_programs_memory():
+    with pymw.Master("generic", max_workers=1, files=["photos/"]) as master:
+        Path("photos/0.jpg").write_bytes(b"1")
+        assert master.submit(bytes_in, "photos").result(120) == 1  # the imports take memory, too
+        write_photos()
+        with little_memory():
+            assert master.submit(bytes_in, "photos").result(120) == PHOTO * PHOTOS

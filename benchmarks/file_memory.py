@@ -1,10 +1,11 @@
 """Measures the memory that a directory of files takes on its way to a task.
 
-python -m benchmarks.file_memory [FILES] [BYTES OF EACH] [WAY...]     (200 of 5 MB; Linux)
+python -m benchmarks.file_memory [FILES] [BYTES OF EACH] [CHOICE...]     (199 of 5 MB; Linux)
 
 One task reads all files. The directory is listed with files=["photos/"], is the argument of a call with
 files=True, or its files are the items of such an argument. The ways are `generic`, `multicore`, and an
 embedded project by its `directory` or its `url`, where the program ends when the project has the job.
+Choices such as `generic listed` select ways and namings; by default all are measured.
 """
 
 import os
@@ -78,16 +79,16 @@ def on_project(lab: Lab, naming: str, way: str) -> str:
     return f"{figures}, the server {int(kilobytes) // 1000} MB"
 
 
-def main(folder: Path, files: int, size: int, ways: list[str]) -> None:
+def main(folder: Path, files: int, size: int, choices: list[str]) -> None:
     """Print each line when it is known."""
-    chance = random.Random(1)
+    content = random.Random(1).randbytes(size)
     Path("program.py").write_text(PROGRAM, encoding="utf-8")
     Path("photos").mkdir()
     for number in range(files):
-        Path(f"photos/{number}.jpg").write_bytes(chance.randbytes(size))
+        Path(f"photos/{number}.jpg").write_bytes((b"%d " % number + content)[:size])
     packages = Packages(folder)
-    for way in ways:
-        for naming in NAMINGS:
+    for way in [way for way in WAYS if way in choices] or WAYS:
+        for naming in [naming for naming in NAMINGS if naming in choices] or NAMINGS:
             if way in ("generic", "multicore"):
                 figures = run(naming, way)
             else:
@@ -97,8 +98,8 @@ def main(folder: Path, files: int, size: int, ways: list[str]) -> None:
 
 
 if __name__ == "__main__":
-    files, size = map(int, sys.argv[1:3] or (200, 5_000_000))
+    files, size = map(int, sys.argv[1:3] or (199, 5_000_000))
     with tempfile.TemporaryDirectory() as temporary:
         Path(temporary, "study").mkdir()
         os.chdir(Path(temporary, "study"))
-        main(Path(temporary), files, size, sys.argv[3:] or list(WAYS))
+        main(Path(temporary), files, size, sys.argv[3:])

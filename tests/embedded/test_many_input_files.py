@@ -6,8 +6,10 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import Job
 from pymw.boinc.remote import account_key
-from pymw.files import data_files
+from pymw.files import data_files, parcels
+from pymw.interfaces.boinc_jobs import JobMaker
 from pymw_server.embedded.layout import Layout
 
 from tests.bench.packages import Packages
@@ -26,7 +28,7 @@ def signed(boinc_client: None, packages: Packages, tmp_path_factory: pytest.Temp
 def write_files(folder: Path, seed: str) -> dict[str, bytes]:
     """Write files, some of which can be compressed; return their contents."""
     chance = random.Random(seed)
-    contents = {f"{number}.dat": chance.randbytes(20_000 // number) * number for number in range(1, 6)}
+    contents = {f"{number}.dat": chance.randbytes(100_000 // number) * number for number in range(1, 6)}
     folder.mkdir()
     for name, content in contents.items():
         (folder / name).write_bytes(content)
@@ -35,15 +37,23 @@ def write_files(folder: Path, seed: str) -> dict[str, bytes]:
 
 @pytest.mark.parametrize("way", ["folder", "URL"])
 def test_the_task_gets_them(signed: Lab, way: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def read(folder: str) -> dict[str, bytes]:
-        return {path.name: path.read_bytes() for path in Path(folder).iterdir()}
+    def read(*folders: str) -> list[dict[str, bytes]]:
+        return [{path.name: path.read_bytes() for path in Path(folder).iterdir()} for folder in folders]
 
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv(account_key.VARIABLE, signed.project.owner_key())
     monkeypatch.setattr(data_files, "_MAX_IN_MEMORY", 0)
-    listed = write_files(Path("listed"), way)
+    monkeypatch.setattr(parcels, "MAX_IN_ARGUMENTS", 0)
+    listed, own, shared = (write_files(Path(name), way + name) for name in ("listed", "own", "shared"))
+    submitted: list[Job] = []
+    make = JobMaker.make
+    monkeypatch.setattr(JobMaker, "make", lambda *args: submitted.append(make(*args)) or submitted[-1])
     address = str(signed.project.folder) if way == "folder" else signed.project.settings.url
     interface = pymw.BOINCInterface(address, key=Layout(signed.project.folder).task_key)
-    with signed.explaining(), pymw.Master(interface, environment=False) as master:
-        assert master.options(files=["listed/"]).submit(read, "listed/").result(200) == listed
+    with signed.explaining(), pymw.Master(interface, environment=False, files=[True, "listed/"]) as master:
+        first = master.submit(read, "listed/", "own/", "shared/")
+        second = master.submit(read, "listed/", "shared/")
+        assert (first.result(200), second.result(200)) == ([listed, own, shared], [listed, shared])
+    sticky = {file.sticky for job in submitted for file in job.workunit("arguments", "").inputs[2:]}
+    assert sticky == {False, True}, "a volunteer keeps only the shared parcel"
     assert signed.project.large_files().files == 0, "the project would keep them for weeks"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pymw
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.files import data_files, publishing, spool
+from pymw.files import data_files, parcels, publishing, spool
 from pymw.programs import code_bundle
 from pymw.tasks import task_keys
 from pymw.tasks.options import Options
@@ -24,6 +24,8 @@ def folder(tmp_path, monkeypatch):
     (tmp_path / "study" / "photos").mkdir(parents=True)
     monkeypatch.chdir(tmp_path / "study")
     monkeypatch.setattr(data_files, "_MAX_IN_MEMORY", 0)
+    monkeypatch.setattr(parcels, "_MAX_IN_MEMORY", 0)
+    monkeypatch.setattr(parcels, "MAX_IN_ARGUMENTS", 0)
 
 
 def write_photos():
@@ -43,16 +45,25 @@ def little_memory():
         tracemalloc.stop()
 
 
-def bytes_in(folder):
-    return sum(len(path.read_bytes()) for path in Path(folder).iterdir())
+def function_of(text):
+    """Return a function that is sent by value, without this module and its imports."""
+    namespace = {"__name__": "__main__"}
+    exec(f"from pathlib import Path\n{text}", namespace)
+    return namespace["task"]
 
 
-def change(name):
-    """Return a file's text, time and kind, and change it, which a task may do to its copy."""
+bytes_in = function_of("""
+def task(paths):
+    paths = Path(paths).iterdir() if isinstance(paths, str) else map(Path, paths)
+    return sum(len(path.read_bytes()) for path in paths)
+""")
+change = function_of("""
+def task(name):
     path = Path(name)
     before = path.read_text(), path.stat().st_mtime, path.is_symlink()
     path.write_text("changed")
     return before
+""")
 
 
 @pytest.mark.parametrize("seed", range(10))
@@ -118,10 +129,25 @@ def test_each_task_gets_its_own_copy_of_the_files_as_they_were_at_submit(interfa
 
 
 @pytest.mark.slow
-def test_a_listed_directory_is_never_in_the_programs_memory():
-    with pymw.Master("generic", max_workers=1, files=["photos/"]) as master:
+@pytest.mark.parametrize("naming", ["listed", "directory in the call", "files in the call"])
+def test_many_files_are_never_in_the_programs_memory_together(naming, caplog):
+    def argument():
+        return sorted(map(str, Path("photos").iterdir())) if naming == "files in the call" else "photos/"
+
+    files = ["photos/"] if naming == "listed" else True
+    with pymw.Master("generic", max_workers=1, files=files) as master:
         Path("photos/0.jpg").write_bytes(b"1")
-        assert master.submit(bytes_in, "photos").result(120) == 1  # the imports take memory, too
+        assert master.submit(bytes_in, argument()).result(120) == 1  # the imports take memory, too
         write_photos()
         with little_memory():
-            assert master.submit(bytes_in, "photos").result(120) == PHOTO * PHOTOS
+            assert master.submit(bytes_in, argument()).result(120) == PHOTO * PHOTOS
+    assert not [record for record in caplog.records if record.levelname == "WARNING"]
+
+
+def test_a_separate_parcel_whose_file_has_changed_is_not_sent():
+    Path("a.txt").write_bytes(bytes(100_000))
+    call = parcels.added(b"\x80\x05N.", [parcels.Parcel({"a.txt": Path("a.txt")}, parcels.Memory())])
+    Path("a.txt").write_bytes(b"x" * 100_000)
+    (separate,) = parcels.completed(call, may_stream=True).separate.values()
+    with pytest.raises(pymw.ArgumentError, match=r"a\.txt has changed"):
+        list(separate.file.pieces())

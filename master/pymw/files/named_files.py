@@ -225,7 +225,7 @@ class NamedFiles:
                 )
             else:
                 task.bundle = self._bundle(code, function, of_call)
-                self._add_parcels(task, [reading.parcel for reading in of_call if reading.parcel])
+                self._add_parcels(task, self._parcels_of(of_call))
                 written = used_paths.outputs(used.found | function.uses.found, search)
                 room = self._interface.room_for_outputs(task.options)
                 task.writes = unasked.expected(task, written.certain, written.possible, written.folders, room)
@@ -370,6 +370,14 @@ class NamedFiles:
                 function.bundles = {}
             function.bundles[key] = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
         return function.bundles[key]
+
+    def _parcels_of(self, of_call: list[_Reading]) -> list[Parcel]:
+        own = [reading.parcel for reading in of_call if reading.parcel]
+        if not self._interface.completes_calls:
+            return own
+        return [
+            self._waiting_parcels.setdefault(each.key, each) for each in parcels.few(own, self._parcel_memory)
+        ]
 
     def _add_parcels(self, task: Task, of_call: list[Parcel]) -> None:
         own = list(dict.fromkeys(of_call))

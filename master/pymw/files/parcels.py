@@ -4,7 +4,8 @@
 
 A *parcel* is one file or folder that an argument of a function or a command names. A waiting call only
 refers to its parcels, or this map would need 50 GB of memory. A parcel that many calls have is a separate
-file of their jobs, which a volunteer downloads once. pymw_worker/parcels.py unpacks them.
+file of their jobs, which a volunteer downloads once. So are parcels that are too much for the job's
+arguments, which the program and the worker have in memory. pymw_worker/parcels.py unpacks them.
 """
 
 from __future__ import annotations
@@ -16,18 +17,22 @@ import stat
 import threading
 import weakref
 from collections.abc import Iterable, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pymw_packager import hashing
 from pymw_packager.files import PROGRAM_STARTS
-from pymw_worker import container
 from pymw_worker import parcels as worker
 
 from pymw.errors import ArgumentError
+from pymw.files import data_files
+from pymw.files.spool import Content, Spool, StreamedContainer, in_memory
 from pymw.programs.bundles.older_workers import PARCELS
 from pymw.programs.changes import fingerprint
 
 MAX_SEPARATE = 8  # parcels of one job that are separate files: each takes room in its command line
+MAX_IN_ARGUMENTS = 32 << 20  # bytes of parcels
 
 _END_OF_CALL = pickle.TUPLE + pickle.REDUCE + pickle.POP
 _LEAST_SEPARATE = 1 << 16  # bytes; a smaller parcel costs less in each job than one more request does
@@ -59,6 +64,7 @@ class Parcel:
     """A file, or the files of a folder, as they were when a call was submitted.
 
     Attributes:
+        files: Their paths here, by their names in the task.
         digests: The SHA-256 of each file, by its name.
         key: Depends on the names and contents of its files, but not on their times.
         size: Its bytes.
@@ -70,13 +76,15 @@ class Parcel:
 
         Raises ArgumentError.
         """
-        self._files = files
-        data, self.digests = self._read()
-        self.key = key_of(self.digests).hex()
-        self.size = len(data)
-        self.calls = 0
+        self.files = files
+        self.size = sum(map(data_files.size_of, files.values()))
         # Many programs write the same small file again for each call.
-        self._data = data if memory is None or memory.reserve(self) else None
+        self._members = _members(files, keeps_bytes=memory is None or memory.reserve(self))
+        self._container = StreamedContainer(worker.KIND, {}, self._members)
+        self.size = self._container.nbytes
+        self.digests = {name: self._members[str(number)].sha256 for number, name in enumerate(files)}
+        self.key = key_of(self.digests).hex()
+        self.calls = 0
 
     @property
     def is_shared(self) -> bool:
@@ -85,33 +93,68 @@ class Parcel:
 
     def data(self) -> bytes:
         """Return its bytes. Raises ArgumentError if its files have changed."""
-        if self._data is not None:
-            return self._data
-        data, digests = self._read()
-        if digests != self.digests:
-            raise ArgumentError(
-                f"{next(iter(self._files))}, or a file beside it, has changed while its task was waiting "
-                "to be sent: give each version of a file its own name"
-            )
-        return data
+        return b"".join(self._container.pieces())
 
-    def _read(self) -> tuple[bytes, dict[str, str]]:
-        """Return the container, and the digests of its files."""
-        members = {}
-        entries = []
-        for number, (name, path) in enumerate(self._files.items()):
-            try:
-                status = path.stat()
-                content = members[str(number)] = path.read_bytes()
-            except OSError as error:
-                raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
-            has_permission = status.st_mode & stat.S_IXUSR and os.name != "nt"
-            is_executable = bool(has_permission or content.startswith(PROGRAM_STARTS))
-            entry = f"{int(status.st_mtime)} {is_executable:d} {name}"
-            entries.append(entry.encode("utf-8", "surrogateescape"))
-        data = bytes(container.pack(worker.KIND, {}, {worker.LIST: b"\0".join(entries), **members}))
-        packed = container.read(data, worker.KIND).members
-        return data, {name: packed[str(number)].digest for number, name in enumerate(self._files)}
+    def streamed(self, compress: bool = False) -> StreamedContainer:
+        """Return it as a separate file. Raises OSError; reading it raises ArgumentError as `data` does."""
+        return StreamedContainer(worker.KIND, {}, self._members, Spool().add) if compress else self._container
+
+
+def _members(files: Mapping[str, Path], keeps_bytes: bool) -> dict[str, Content]:
+    """Read files one at a time, and return the members of their parcel. Raises ArgumentError."""
+    members = {}
+    entries = []
+    for number, (name, path) in enumerate(files.items()):
+        status, data = _read(path)
+        digest = hashing.sha256(data)
+        read = partial(bytes, data) if keeps_bytes else partial(_read_again, name, path, digest)
+        members[str(number)] = Content(len(data), digest, read)
+        has_permission = status.st_mode & stat.S_IXUSR and os.name != "nt"
+        is_executable = bool(has_permission or data.startswith(PROGRAM_STARTS))
+        entry = f"{int(status.st_mtime)} {is_executable:d} {name}"
+        entries.append(entry.encode("utf-8", "surrogateescape"))
+    return {worker.LIST: in_memory(b"\0".join(entries)), **members}
+
+
+def _read(path: Path) -> tuple[os.stat_result, bytes]:
+    try:
+        return path.stat(), path.read_bytes()
+    except OSError as error:
+        raise ArgumentError(f"the file {path} cannot be sent: {error.strerror}") from error
+
+
+def _read_again(name: str, path: Path, digest: str) -> bytes:
+    _, data = _read(path)
+    if hashing.sha256(data) != digest:
+        raise _changed(name)
+    return data
+
+
+def _changed(name: str) -> ArgumentError:
+    return ArgumentError(
+        f"{name} has changed while its task was waiting to be sent: give each version of a file its own name"
+    )
+
+
+def few(parcels: list[Parcel], memory: Memory) -> list[Parcel]:
+    """Return the parcels of a call; merge the smaller ones if they are too much for its arguments.
+
+    All can then be separate files of its job. Raises ArgumentError.
+    """
+    by_size = sorted(dict.fromkeys(parcels), key=_size, reverse=True)
+    if sum(map(_size, by_size[MAX_SEPARATE:])) <= MAX_IN_ARGUMENTS:
+        return parcels
+    larger, smaller = by_size[: MAX_SEPARATE - 1], by_size[MAX_SEPARATE - 1 :]
+    merged = Parcel({name: path for parcel in smaller for name, path in parcel.files.items()}, memory)
+    for parcel in smaller:  # the call's key has these digests
+        for name, digest in parcel.digests.items():
+            if merged.digests[name] != digest:
+                raise _changed(name)
+    return [*larger, merged]
+
+
+def _size(parcel: Parcel) -> int:
+    return parcel.size
 
 
 class _CallWithParcels(bytes):
@@ -121,11 +164,18 @@ class _CallWithParcels(bytes):
     is_for_python_2: bool  # whose pickle has no bytes
 
 
+class Separate(NamedTuple):
+    """A parcel as a separate file of a job, and whether other jobs have it, too."""
+
+    file: StreamedContainer
+    is_shared: bool
+
+
 class Completed(NamedTuple):
     """The arguments that a worker gets, and the parcels beside them by their names in the task's folder."""
 
     call: bytes
-    separate: dict[str, bytes]
+    separate: dict[str, Separate]
 
 
 class Load:
@@ -175,24 +225,32 @@ def joined(job: bytes, calls: Iterable[bytes]) -> bytes:
     return _needing(job, parcels, with_parcels[0].is_for_python_2)
 
 
-def completed(call: bytes, may_separate: bool = False) -> Completed:
-    """Return arguments with the contents of their parcels. Raises ArgumentError if a file has changed."""
+def completed(call: bytes, may_share: bool = False, may_stream: bool = False) -> Completed:
+    """Return arguments with the contents of their parcels. Raises OSError; ArgumentError for a changed file.
+
+    Args:
+        call: The pickled arguments.
+        may_share: Whether the job goes to volunteers, who keep the parcels that many calls have.
+        may_stream: Whether the job can have other separate files, for parcels that are too much for memory.
+    """
     if not isinstance(call, _CallWithParcels):
         return Completed(call, {})
-    shared = [parcel for parcel in call.parcels if may_separate and parcel.is_shared]
-    separate = shared[:MAX_SEPARATE]
-    files: dict[str, bytes] = {}
+    separate = [parcel for parcel in call.parcels if may_share and parcel.is_shared][:MAX_SEPARATE]
+    if may_stream and sum(map(_size, set(call.parcels) - set(separate))) > MAX_IN_ARGUMENTS:
+        separate = sorted(call.parcels, key=_size, reverse=True)[:MAX_SEPARATE]
+    files: dict[str, Separate] = {}
     arguments: list[str | bytes] = []
     for parcel in call.parcels:
-        data = parcel.data()
         if parcel in separate:
             name = f"{worker.FOLDER}/pymw_{len(files)}"
-            files[name] = data
-            arguments += parcel.key, worker.BESIDE, f"{name} {container.read(data, worker.KIND).digest}"
+            is_shared = parcel.is_shared
+            # Arguments for volunteers are compressed, too. For a shared parcel, each job would repeat that.
+            files[name] = Separate(parcel.streamed(compress=may_share and not is_shared), is_shared)
+            arguments += parcel.key, worker.BESIDE, f"{name} {files[name].file.digest}"
         elif call.is_for_python_2:
-            arguments += parcel.key, worker.BASE64, base64.b64encode(data).decode()
+            arguments += parcel.key, worker.BASE64, base64.b64encode(parcel.data()).decode()
         else:
-            arguments += parcel.key, worker.BYTES, data
+            arguments += parcel.key, worker.BYTES, parcel.data()
     return Completed(_calling_first("receive", arguments, call), files)
 
 

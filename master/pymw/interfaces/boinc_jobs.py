@@ -8,6 +8,7 @@ import os
 import tempfile
 import threading
 from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 from pymw_packager.layers.plan import Plan
@@ -223,6 +224,7 @@ class JobMaker:
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
         self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
+        self._parcels: dict[str, str] = {}  # the same for large shared parcels
 
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
@@ -278,9 +280,8 @@ class JobMaker:
         if task.options.runtime:
             line += f" --memory {demand.memory}"
         publishing.refuse_own_keys(call, f"the arguments of {bundle.entry}")
-        call, shared_parcels = parcels.completed(call, may_separate=True)
-        data += tuple(self._backend.stage(parcel, batch_of(name)) for parcel in shared_parcels.values())
-        for number, file_name in enumerate([*(file.name for file in packed.large), *shared_parcels]):
+        call, separate, own_data = self._stage_parcels(call, batch_of(name))
+        for number, file_name in enumerate([*(file.name for file in packed.large), *separate]):
             line += f' "--data={file_name}={data_name(number)}"'
         arguments = packed.arguments_file(
             name,
@@ -295,7 +296,8 @@ class JobMaker:
             name=name,
             bundle=staged,
             arguments=self._signed(arguments),
-            data=data,
+            data=(*data, *separate.values()),
+            own_data=own_data,
             layers=tuple(
                 Input(self._layers[layer.sha256], layer.name, True, users, layer.disk)
                 for layer, users in plan.users.items()
@@ -322,6 +324,7 @@ class JobMaker:
         """Stage all code bundles again on their next use, because the project may have removed them."""
         self._staged.clear()
         self._layers.clear()
+        self._parcels.clear()
 
     def limit(self, options: Options) -> int:
         """Return the maximum size of a task's result file in bytes."""
@@ -359,7 +362,7 @@ class JobMaker:
         public = publishing.filtered(environments.completed(bundle, plan), options, warnings)
         self.announcer.announce(public, plan)
         self._stage_layers(plan, batch)
-        with files.error_context(Path(tempfile.gettempdir()), "written"):
+        with _temporary_space():
             packed = public.streamed(compress=True)
         if len(packed.head) > manifest.MAX_HEAD:
             log.warning(
@@ -375,14 +378,38 @@ class JobMaker:
         data = tuple(self._backend.stage_files([file.path for file in public.beside], batch))
         return dataclasses.replace(public, data=b"", digest=packed.digest, large=public.beside), staged, data
 
-    def _stage_through_file(self, streamed: StreamedContainer, batch: str) -> str:
+    def _stage_parcels(self, call: bytes, batch: str) -> tuple[bytes, dict[str, str], frozenset[str]]:
+        """Return whole arguments, the staged parcels by their names in the task, and the unshared ones."""
+        with _temporary_space():
+            # A stock server deletes a job's own files when that job ends, although a copy of it needs them.
+            call, separate = parcels.completed(call, may_share=True, may_stream=self._backend.learns)
+        staged = {name: self._stage_parcel(parcel, batch) for name, parcel in separate.items()}
+        own = frozenset(staged[name] for name, parcel in separate.items() if not parcel.is_shared)
+        return call, staged, own
+
+    def _stage_parcel(self, parcel: parcels.Separate, batch: str) -> str:
+        file = parcel.file
+        if not parcel.is_shared:
+            return self._stage_through_file(file, batch, is_shared=False)
+        if file.nbytes <= parcels.MAX_IN_ARGUMENTS:
+            return self._backend.stage(b"".join(file.pieces()), batch)
+        if file.digest not in self._parcels:
+            self._parcels[file.digest] = self._stage_through_file(file, batch)
+        return self._parcels[file.digest]
+
+    def _stage_through_file(self, streamed: StreamedContainer, batch: str, is_shared: bool = True) -> str:
         """Stage a container that is too large for memory."""
-        with files.error_context(Path(tempfile.gettempdir()), "written"), work_folder() as folder:
+        with _temporary_space(), work_folder() as folder:
             files.write(folder / "bundle", streamed.pieces(), sync=False)
-            return self._backend.stage_temporary(folder / "bundle", batch)
+            return self._backend.stage_temporary(folder / "bundle", batch, is_shared)
 
     def _signed(self, data: bytes) -> bytes:
         return data if self.key is None else task_keys.sign(data, self.key)
+
+
+def _temporary_space() -> AbstractContextManager[None]:
+    """Return a context that explains a failure to write temporary files."""
+    return files.error_context(Path(tempfile.gettempdir()), "written")
 
 
 def _alike(agreement: Agreement) -> bool | str:

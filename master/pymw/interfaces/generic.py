@@ -341,9 +341,14 @@ class GenericInterface(Interface):
         resident = self._residents.get(number) or self._started(folder, number)
         call = task.call
         if call is not None:
+            call, separate = parcels.completed(call, may_stream=True)
+            for position, (name, parcel) in enumerate(separate.items()):
+                path = folder / f"parcel{number}_{position}"  # it replaces that of the worker's last task
+                files.write(path, parcel.file.pieces(), sync=False)
+                options.append(f"--data={name}={path}")
             arguments = replace(task.bundle, digest=written.digest).arguments_file(
                 f"{task.work.name} {number}",
-                parcels.completed(call).call,
+                call,
                 live=Live(output=task.options.live_output),
                 **task.options.for_worker(),
             )

@@ -74,7 +74,7 @@ class EmbeddedBackend(Backend):
     def stage(self, data: bytes | Path, batch: str) -> str:
         return self._project.stage(data, "large" if isinstance(data, Path) else "bundle")
 
-    def stage_temporary(self, path: Path, batch: str) -> str:
+    def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
         return self._project.stage(path, "bundle")  # unlike a large file, it is not kept for other programs
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:

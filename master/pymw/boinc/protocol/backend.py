@@ -74,6 +74,7 @@ class Job:
         command_line: for the launcher and the worker.
         demand: the job's requirements for volunteers' computers.
         data: names of staged data files. The application opens them as data_name(0) and so on.
+        own_data: those of them that volunteers delete after this job.
         layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
         layers_disk: bytes that its layers take on a computer.
         function, calls, network: as in Workunit.
@@ -91,6 +92,7 @@ class Job:
     function: str = ""
     calls: int = 1
     network: bool | None = None
+    own_data: frozenset[str] = frozenset()
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
@@ -109,7 +111,10 @@ class Job:
             inputs=(
                 Input(self.bundle, names.BUNDLE, sticky=True),
                 Input(arguments, names.ARGUMENTS),
-                *(Input(file, data_name(number), sticky=True) for number, file in enumerate(self.data)),
+                *(
+                    Input(file, data_name(number), file not in self.own_data)
+                    for number, file in enumerate(self.data)
+                ),
                 *self.layers,
             ),
             command_line=self.command_line,
@@ -212,8 +217,11 @@ class Backend(
     def stage(self, data: bytes | Path, batch: str) -> str:
         """Make a code bundle or a large file available to volunteers until `forget`; return its name."""
 
-    def stage_temporary(self, path: Path, batch: str) -> str:
-        """Stage a code bundle that is in a temporary file, which this may move. Raises OSError, too."""
+    def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
+        """Stage a code bundle or a parcel from a temporary file, which this may move. Raises OSError, too.
+
+        Without `is_shared`, only the next submission needs it.
+        """
         return self.stage(path, batch)
 
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:

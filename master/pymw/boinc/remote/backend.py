@@ -9,7 +9,6 @@ import logging
 import re
 import threading
 import time
-import uuid
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -134,16 +133,19 @@ class RemoteBackend(DescribedBackend):
     def stage(self, data: bytes | Path, batch: str) -> str:
         if isinstance(data, Path):
             return self.stage_files([data], batch)[0]
-        return self._upload_bundle(data)
+        name = self._upload_bundle(data)
+        self._bundles[name] = data
+        return name
 
-    def stage_temporary(self, path: Path, batch: str) -> str:
-        # It is uploaded again if the project removes it.
-        return self._upload_bundle(path.replace(self._folder.path / f"bundle_{uuid.uuid4().hex}"))
+    def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
+        name = self._upload_bundle(path)
+        if is_shared:  # it is uploaded again if the project removes it
+            self._bundles[name] = path.replace(self._folder.path / name)
+        return name
 
     def _upload_bundle(self, data: bytes | Path) -> str:
         name = job_names.remote_file("bundle", data)
         self._submission.upload({name: data}, self.progress)
-        self._bundles[name] = data
         return name
 
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:

@@ -325,7 +325,8 @@ def _identity(definition: _Definition, files: DataFiles) -> bytes:
     # Stored runs of `pymw map` have True in the place of EXACT.
     as_stored = definition._replace(is_text=bool(definition.is_text))
     large = [(file.name, file.sha256) for file in files.large if not file.copy]
-    parts_of_files = chain.from_iterable(chain(files.small(), large))
+    pairs: Iterable[tuple[str, str | bytes]] = chain(files.small(), large)
+    parts_of_files = (part for pair in pairs for part in pair)  # only one file is in memory at a time
     return fingerprint.of_parts(chain([ascii(tuple(as_stored))], parts_of_files))
 
 

@@ -1,9 +1,12 @@
 """A guest's result is the one that a new process under a client gives, whatever has run before it."""
 
 import random
+import sys
 
+import cloudpickle
 import pytest
 from pymw_worker import bundle, names
+from pymw_worker.stay import messages
 
 from tests.bench.soak import rounds
 from tests.stay.bench import RETURN, value_in
@@ -106,6 +109,30 @@ def test_numpy_is_imported_once_and_each_task_draws_other_numbers(carrier):
 def test_a_task_that_prepares_numpy_s_import_always_imports_it_itself(carrier):
     carrier.begin()
     assert [carrier.call(DRAWING, "3")[0] for _ in range(2)] == [False, False]
+
+
+def test_a_task_that_prepares_an_import_too_late_is_given_back(carrier, project):
+    carrier.begin()
+    carrier.call(DRAWING)
+    assert carrier.ending_of(project.job(DRAWING, "3")).state == messages.DROPPED
+
+
+def test_numpy_stays_imported_when_variables_or_the_number_of_calls_change(carrier):
+    def call(rate, modules, entry="task"):
+        def task():
+            was_loaded = "numpy" in sys.modules
+            __import__("numpy")
+            return was_loaded, rate
+
+        python = "{}.{}".format(*sys.version_info)
+        return carrier.call("", code=bundle.pack("pickle", entry, python, cloudpickle.dumps(task), modules))
+
+    carrier.begin()
+    assert call(1, {}) == (False, 1)
+    assert call(2, {}) == (True, 2)
+    assert call(3, {"pymw_calls.py": b""}) == (True, 3)
+    assert call(3, {"model.py": b""}) == (False, 3)
+    assert call(3, {"model.py": b""}, "other") == (False, 3)
 
 
 def test_shared_memory_that_a_task_has_left_does_not_reach_the_next(carrier):

@@ -9,7 +9,7 @@ import os
 import signal
 import sys
 
-from pymw_worker import arguments, container, names
+from pymw_worker import arguments, bundle, names
 from pymw_worker.clock import Clock
 from pymw_worker.errors import FormatError
 from pymw_worker.supervisor import environment
@@ -21,6 +21,7 @@ if sys.platform.startswith("linux"):
 
 OLDEST = (3, 8)  # the oldest Python whose tasks are forks
 _TIMEOUT = 120.0  # seconds for a warm process's imports
+_CALLS = "pymw_calls.py"  # only the bundles of jobs with several calls have it
 _GO = "g".encode("ascii")
 
 
@@ -57,7 +58,7 @@ class WarmStarter(object):
     def start(self, paths, folder, variables, python=None):
         """Start the process of a task and return its Tree, as environment.Starter does."""
         key = self._key_of(paths, python)
-        if key != self._key:
+        if key != self._key or not self._may_read(paths[0]):
             self.close()
             self._key = key
             if key is not None:
@@ -83,17 +84,21 @@ class WarmStarter(object):
 
     def _key_of(self, paths, python):
         """Return a value that is equal for tasks that may share a warm process; None if there can be none."""
-        bundle, arguments_path, slot = paths[:3]
+        bundle_path, arguments_path, slot = paths[:3]
         try:
-            digest = container.read(bundle, "bundle").digest
+            code = _code_of(bundle.read(bundle_path))
         except FormatError:
             return None
-        outside = [path for path in paths if os.path.dirname(os.path.realpath(path)) != self._inputs()]
+        outside = [path for path in paths[1:] if not self._is_in_room(path)]
         scratch = os.lstat(os.path.join(slot, names.SCRATCH)).st_ino
-        return digest, python, outside, scratch, arguments.ask_for_network(arguments_path)
+        return code, python, outside, scratch, arguments.ask_for_network(arguments_path)
 
-    def _inputs(self):
-        return os.path.realpath(self._room.inputs)
+    def _may_read(self, bundle_path):
+        """Return False if the warm process's sandbox hides this bundle, which the client has downloaded."""
+        return self._warm is None or bundle_path == self._warm.bundle_path or self._is_in_room(bundle_path)
+
+    def _is_in_room(self, path):
+        return os.path.dirname(os.path.realpath(path)) == os.path.realpath(self._room.inputs)
 
     def _wait(self, descriptor):
         """Wait until a descriptor is readable, and obey the client meanwhile; return False to give up."""
@@ -126,6 +131,7 @@ class WarmProcess(object):
         import subprocess
 
         process.adopt_orphans()
+        self.bundle_path = paths[0]
         self._variables = variables
         self._cpu = 0.0
         self._guard, self._task_guard = Guard(), Guard()
@@ -213,6 +219,18 @@ class WarmProcess(object):
         except EnvironmentError:
             return False
         return True
+
+
+def _code_of(code):
+    """Return a value that is equal for the Bundles of one function.
+
+    Its pickle is left out, because that also has the program's variables, which change from round to round.
+    Each fork loads them anew, like its arguments.
+    """
+    if code.form != bundle.PICKLE:
+        return code.digest
+    modules = [(path, member.digest) for path, member in code.modules().items() if path != _CALLS]
+    return code.entry, sorted(modules), code.has_files()
 
 
 def _new_child(report, wait):

@@ -135,11 +135,22 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         status = task.run(preloaded)
         if _library_variables() == settings and not _has_redirected_files():
             _list_modules(imported)
+        elif set(LIBRARIES) & set(preloaded):
+            _give_back(paths[2])
         leaving.end(status)
     except:
         sys.excepthook(*sys.exc_info())
     finally:
         os._exit(_FAILED)
+
+
+def _give_back(slot):
+    """End as if stopped from outside: the task has prepared an import that had already happened."""
+    import signal
+
+    os.remove(os.path.join(slot, names.OUTCOME))
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    os.kill(os.getpid(), signal.SIGTERM)
 
 
 def _start_afresh(folder, streams):

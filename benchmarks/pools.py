@@ -78,7 +78,7 @@ class Volunteers(Pool):
         platform = pymw_platforms.this_host()
         assert platform is not None
         trust = (task_keys.read_public(self.lab / "keys" / "task.pub"),)
-        recipe = Recipe(platform=platform, version="1.00", interpreter="none", trust=trust)
+        recipe = Recipe(platform=platform, version="1.00", trust=trust)
         app_version.build(recipe, self.lab / "apps", Progress())
         serve = ["-m", "pymw.project", "serve", str(self.lab), "--host", "127.0.0.1", "--port", str(port)]
         _start([sys.executable, *serve], folder / "server.log", running)

@@ -34,6 +34,14 @@ _MAX_PATH = 260
 _HOST_INFO = "<host_info>\n    <p_fpops>1e9</p_fpops>\n    <client_pid>1</client_pid>\n</host_info>\n"
 
 
+def is_all_read(slot: "os.PathLike[str]") -> bool:
+    """Linux: return whether an application has read its client's request, and the client its last report."""
+    with open(os.path.join(slot, "boinc_mmap_file"), "rb") as file:
+        memory = file.read()
+    channels = ("process_control_request", "app_status")
+    return not any(memory[CHANNELS.index(channel) * CHANNEL_SIZE] for channel in channels)
+
+
 class FakeClient:
     """One slot of a client, with one job.
 

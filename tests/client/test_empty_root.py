@@ -2,7 +2,6 @@
 
 import shutil
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -121,7 +120,6 @@ def test_suspend_during_unpacking_takes_effect_afterwards(empty_chroot: Chroot, 
         client = slot.client
         wait_for(lambda: bool(list(slot.project.glob("*.tmp"))), "the runtime to be unpacked", 30)
         assert client.send("<suspend/>", seconds=60) < 60, "a client kills after 180 s"
-        time.sleep(1)
         client.receive()
         with pytest.raises(AssertionError, match="in vain for a report"):
             client.status(seconds=2)

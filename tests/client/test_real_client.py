@@ -10,6 +10,7 @@ from pymw_packager.trial import Trial
 from pymw_worker import log, outcome
 
 from tests.bench.chroot import Chroot
+from tests.bench.fake_client import is_all_read
 from tests.bench.packages import Packages, job_of, log_facts, value_in
 from tests.client import jobs
 
@@ -73,7 +74,7 @@ def test_a_suspended_task_makes_no_progress_and_finishes_when_resumed(volunteer_
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         trial.suspend()
         trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
-        time.sleep(1.5)  # a report that was on its way arrives: the client reads one a second
+        trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), 30, "read the last report")
         before = trial.status().fraction_done
         time.sleep(5)  # more than all that is left of the task would take
         assert trial.status().fraction_done == before < 1

@@ -164,7 +164,7 @@ def test_the_oldest_request_is_dropped_when_too_many_bytes_arrive_at_once(
     half = b"POST /pymw/cgi HTTP/1.1\r\nHost: x\r\nContent-Length: 900000\r\n\r\n" + b"x" * 600_000
     with raw(http) as oldest, raw(http) as newer:
         oldest.sendall(half)
-        time.sleep(0.3)
+        assert http.get("/pymw/").is_success, "so the server has begun to read the earlier request"
         newer.sendall(half)
         assert closed(oldest)
         assert new_client().ask(0).value("hostid") == "1"

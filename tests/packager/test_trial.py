@@ -14,6 +14,7 @@ from pymw_packager.names import VERSION_XML
 from pymw_packager.trial import Trial, TrialError
 from pymw_packager.version_xml import VersionXml
 
+from tests.bench.fake_client import is_all_read
 from tests.bench.waiting import wait_for
 
 # Sums its input, one number a second, and speaks just enough of BOINC's protocol: no part of PyMW.
@@ -126,7 +127,7 @@ def test_a_suspended_task_makes_no_progress_and_a_resumed_one_ends(app_version: 
         trial.wait_for(lambda: trial.status().fraction_done > 0, 20, "report progress")
         trial.suspend()
         trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
-        time.sleep(1.2)  # what was on its way arrives: the client asks once a second
+        trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), 30, "read the last report")
         before = trial.status().fraction_done
         time.sleep(3)
         assert trial.status().fraction_done == before < 1

@@ -92,7 +92,8 @@ def test_a_task_that_stays_suspended_says_so_and_when_it_continues(jobs: Jobs) -
 def test_a_program_that_did_not_ask_hears_nothing(jobs: Jobs) -> None:
     job = jobs(TALKS)
     job.start()
-    time.sleep(3)
+    job.until("start")
+    time.sleep(3)  # in which nothing may be sent
     assert job.client and job.client.receive("trickle_up") == ""
     (job.slot / "enough").touch()
     assert job.wait() == 0 and job.succeeded()

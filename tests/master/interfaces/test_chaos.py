@@ -88,8 +88,10 @@ def test_processes_that_are_killed_from_outside_cost_one_task_each():
 def test_a_death_that_is_noticed_late(monkeypatch):
     """This once took all memory: tasks were sent again and again to a process that was dead."""
     died = WorkerPool.take_death
+    has_died = threading.Event()
 
     def late(self, *arguments):
+        has_died.set()
         time.sleep(0.3)
         return died(self, *arguments)
 
@@ -98,7 +100,7 @@ def test_a_death_that_is_noticed_late(monkeypatch):
         for number in range(300):
             master.submit(die_if, False, number).result(SOON)
         guilty = master.submit(die_if, True, 0)
-        time.sleep(0.1)
+        assert has_died.wait(SOON)
         others = [master.submit(die_if, False, number) for number in range(50)]
         assert [future.result(SOON) for future in others] == list(range(50))
         assert isinstance(guilty.exception(SOON), errors.WorkerDied)

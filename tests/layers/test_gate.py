@@ -68,6 +68,15 @@ def test_own_keys_stay_however_they_are_named(project):
         publishing.refuse_own_keys(f"...{OWNER_KEY}...".encode(), "the arguments")
 
 
+def test_copies_of_an_unknown_project_s_keys_stay(project):
+    Path("lab/keys").rename("backup")
+    assert reason("backup/owner_key", is_listed=True) == OWN_KEY
+    assert reason(str(write("data/note.txt", f"{OWNER_KEY}\n"))) == SECRET
+    assert reason(str(write("a.yaml", f"owner_key: {OWNER_KEY}"))) == SECRET
+    assert reason(str(write("a.xml", f"<authenticator>{OWNER_KEY}</authenticator>"))) == SECRET
+    assert reason(str(write("data/a.nc.md5", OWNER_KEY))) == ""
+
+
 def test_a_directory_is_not_a_project_s_by_its_name():
     assert reason(str(write("piano/keys/owner_key", "C major"))) == ""
 

@@ -19,6 +19,7 @@ LONGEST = 2000  # bytes of a key's file
 _BOINC_PRIVATE_KEY = re.compile(rb"1024(?:\r?\n[0-9a-f]{64}){22}")
 _LONG_WORD = re.compile(rb"[A-Za-z0-9+/_]{32,}")
 _PUBLIC = ("code_sign_public", "task.pub")
+_WITHOUT_FORMAT = ("owner_key", "upload_secret")
 _FEWEST_CHARACTERS = 8  # different ones in a random text; data may well have a key such as "000…0"
 
 _texts: set[bytes] = set()
@@ -48,6 +49,8 @@ def is_key_file(path: Path) -> bool:
         return _exists(folder / PROJECT_MARK)
     if real.suffix == ".pem" and _start_of(real.with_suffix(".pub")).startswith(b"ed25519 "):
         return True
+    if real.name in _WITHOUT_FORMAT and _BOINC_PRIVATE_KEY.match(_start_of(folder / "code_sign_private")):
+        return True  # a copy of some project's whole folder of keys
     return folder.name == "keys" and real.name not in _PUBLIC and _exists(folder.parent / PROJECT_MARK)
 
 

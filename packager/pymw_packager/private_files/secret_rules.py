@@ -52,7 +52,7 @@ _LOGINS = [
     re.compile(rb"://[^\s/:@\"']{1,100}:([^\s/@\"']{3,200})@[\w\[]"),
     re.compile(rb"machine\s+\S{1,200}\s+login\s+\S{1,100}\s+password\s+(\S{3,200})"),  # as in .netrc
 ]
-_WORDS = (b"key", b"token", b"secret", b"pass", b"pwd", b"pat", b"authorization")
+_WORDS = (b"key", b"token", b"secret", b"pass", b"pwd", b"pat", b"auth")
 # `api_key: VALUE`, `"password": "VALUE"`, `export TOKEN=VALUE`, `token <- "VALUE"`, `<db_passwd>VALUE`,
 # `connect(user, password="VALUE")`, `--token=VALUE`, `UID=lab;PWD=VALUE`
 _SETTING = re.compile(
@@ -64,7 +64,8 @@ _SETTING = re.compile(
 )
 _OF_PASSWORD = re.compile(rb"(?:password|passwd|passphrase|(?:\b|_)pwd|_pass)$", re.IGNORECASE)
 _OF_TOKEN = re.compile(
-    rb"(?:token|secret|(?:api|access|secret|private|auth|account|license)[_-]?key|_pat|authorization)$",
+    rb"(?:token|secret|(?:api|access|secret|private|auth|account|owner|license)[_-]?key|_pat"
+    rb"|authorization|authenticator)$",
     re.IGNORECASE,
 )
 # Data has fields such as "token" and "key", so a long file needs a name that leaves no doubt.
@@ -86,6 +87,9 @@ _PLACEHOLDER = re.compile(
 )
 _RANDOM_TEXT = re.compile(rb"(?=.*\d)(?=.*[A-Za-z])[\w+/=.:~-]{12,}")
 _FILE_NAME = re.compile(rb".*\.[a-z]{2,5}")
+# Account keys of BOINC, and many other keys, have no prefix. Only its name tells a checksum from one.
+_BARE_KEY = re.compile(rb"(?=.*[0-9])(?=.*[a-f])(?:[0-9a-f]{32}){1,2}")
+_OF_CHECKSUM = re.compile(r"(?i)md5|sha\d|sums?\b|hash|digest|etag|uuid|version")
 _MAX_ACCOUNT = 500  # bytes of a file that has nothing but an account
 _MAX_SETTINGS = 1 << 16  # bytes; the lines of a longer file are data
 
@@ -111,7 +115,10 @@ def by_content(name: str, head: bytes) -> bool:
         return True
     if not _is_text(head) or not _may_have_settings(name) or len(head) > _MAX_SETTINGS:
         return False
-    return _has_secret_setting(head.removeprefix(codecs.BOM_UTF8))
+    text = head.removeprefix(codecs.BOM_UTF8)
+    if _BARE_KEY.fullmatch(text.strip()):
+        return not _OF_CHECKSUM.search(PurePosixPath(name).name)
+    return _has_secret_setting(text)
 
 
 def by_later_content(name: str, head: bytes, piece: bytes) -> bool:

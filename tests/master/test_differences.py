@@ -119,6 +119,13 @@ def test_a_volunteer_cannot_have_a_secret_suggested(caplog):
     assert "~/.netrc" in warnings and "files=" not in warnings
 
 
+def test_no_line_to_paste_names_a_file_with_a_secret_in_it(tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    Path("config.yaml").write_text("password: hunter2")
+    warnings = told(f"{file_watch.MISSED}config.yaml\n", caplog).warnings
+    assert "config.yaml" in warnings and "secret" in warnings and "files=" not in warnings
+
+
 def test_any_report_gives_only_printable_warnings_and_changes_nothing(root, caplog):
     chance = random.Random(73)
     kinds = ["anew", "appended", "changed", "removed", "unsent", "listed", "read-outside", "written-outside"]

@@ -158,8 +158,8 @@ class Differences:
         harmless = [path for name in names for path in _to_suggest(by_name[name], named)]
         after = f", {clause}"
         if harmless:
-            line = file_hints.inputs_line(harmless, task.options, _is_from_shell(task), named)
-            after += f". If workers may read it, send it with {line}"
+            advice = file_hints.advice_for_inputs(harmless, task.options, _is_from_shell(task), named)
+            after += f". {advice}"
         self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
 
     def _tell_outside(self, task: Task, report: FileReport) -> None:

@@ -1,7 +1,7 @@
 """Says which option gives a task the files that it has missed, or brings back those that it has left.
 
-The names come from tasks, perhaps on strangers' computers. They are only looked up and shown. Hidden files,
-such as keys, are never suggested.
+The names come from tasks, perhaps on strangers' computers. They are only looked up and shown. Hidden files
+and secrets are never suggested.
 """
 
 from __future__ import annotations
@@ -16,6 +16,8 @@ from itertools import islice
 from pathlib import Path, PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
+from pymw_packager import private_files
+from pymw_packager.private_files import secret_rules
 from pymw_worker import outputs, text
 
 from pymw import terminal
@@ -224,17 +226,31 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Na
     lacking = [path for path in paths if not is_among(path, sent)]
     if not lacking:
         return _for_compiled_code([path for path in paths if path.is_absolute()], options)
-    line = inputs_line(lacking, options, as_flags, of_call)
     shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
     cause = f"The program has {shown}, but the task runs in another directory."
-    return f"{cause} If workers may read it, send it with {line}"
+    return f"{cause} {advice_for_inputs(lacking, options, as_flags, of_call)}"
 
 
-def inputs_line(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
-    """Return the option that gives a task these paths."""
-    if not options.files and all(is_among(path, of_call.inside) for path in lacking):
-        return "files=True"
-    return _files_line(list(dict.fromkeys(map(_to_send, lacking))), options, as_flags)
+def advice_for_inputs(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
+    """Return the sentence with the option that gives a task these paths."""
+    # To name a secret in the option would take it through the gate.
+    harmless = [path for path in lacking if not _holds_secret(path)]
+    if not harmless:
+        return "It may hold a secret, so pass the task only the values that it needs"
+    if not options.files and all(is_among(path, of_call.inside) for path in harmless):
+        line = "files=True"
+    else:
+        line = _files_line(list(dict.fromkeys(map(_to_send, harmless))), options, as_flags)
+    return f"If workers may read it, send it with {line}"
+
+
+def _holds_secret(path: Path) -> bool:
+    """Return whether a file's name or its beginning shows a secret."""
+    head = b""
+    if path.is_file():
+        with suppress(OSError), path.open("rb") as file:
+            head = file.read(secret_rules.HEAD)
+    return private_files.is_secret(path.as_posix(), head)
 
 
 def is_among(path: Path, others: Iterable[Path]) -> bool:

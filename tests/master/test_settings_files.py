@@ -4,9 +4,11 @@ import json
 import random
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from pymw.files import settings
+from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search
 
 NAMED = ["data/dark #2.fits", "data/ü.csv"]
@@ -45,9 +47,16 @@ def test_a_value_of_an_ini_file_may_be_a_list_or_a_command():
 
 
 def test_without_a_parser_the_words_count(monkeypatch):
-    assert found("a.json", '// not JSON\n{"table": "data/ü.csv",}') == ["data/ü.csv"]
+    assert found("a.json", '// data/old.csv\n/*\nresults/a.csv */{"table": "data/ü.csv",}') == ["data/ü.csv"]
     monkeypatch.setitem(sys.modules, "yaml", None)
     assert found("a.yml", "table: data/ü.csv  # data/old.csv") == ["data/ü.csv"]
+
+
+@pytest.mark.parametrize(("end", "warnings"), [("]", 0), (",]", 1)])
+def test_a_warning_says_that_words_have_brought_files(end, warnings, caplog):
+    Path("a.toml").write_text(f'all = ["data/old.csv", "results/a.csv",{end}')
+    NamedFiles(Mock(on_volunteers=False)).expect(open, [("a.toml",)], (), lambda name: False)
+    assert caplog.text.count("a.toml for a possible path, because the parser") == warnings
 
 
 @pytest.mark.parametrize("suffix", [".json", ".toml", ".yaml", ".ini", ".gin"])
@@ -58,7 +67,7 @@ def test_no_text_is_an_error(suffix):
     for _ in range(200):
         weights = [30] * (len(pieces) - 1) + [1]
         file.write_text("".join(chance.choices(pieces, weights, k=chance.randint(1, 12))))
-        assert all(isinstance(text, str) for text in settings.texts_in(file))
+        assert all(isinstance(text, str) for text in settings.read(file).texts)
 
 
 def test_a_run_is_known_by_its_database_and_not_by_a_name():

@@ -13,6 +13,7 @@ from __future__ import annotations
 import copy
 import itertools
 import os
+import re
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -325,6 +326,10 @@ class NamedFiles:
         """Ask the user about guesses, and tell the interface of the files that will leave."""
         outgoing = files.outgoing(self._to_send(files, warns=False))
         guesses = {name: file for name, file in outgoing.items() if file.is_guess}
+        for name in guesses:
+            if warning := files.named_by[name].warning:
+                # Each call of a map may have its own file of settings.
+                self._warnings.warn(terminal.visible(warning), topic=re.sub(r"\d+", "", warning))
         if guesses and self._interface.on_volunteers:
             self._consent.ask(guesses)
             outgoing = files.outgoing(self._to_send(files, warns=False))  # the answer may have kept some here

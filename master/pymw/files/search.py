@@ -52,6 +52,7 @@ class NamedPath(NamedTuple):
         reason: Why it is sent, as a clause for the user.
         is_guess: Whether no path of the program names it exactly, and no known format needs it.
         is_part: Whether it comes as a known part of another file.
+        warning: What the user must be told if it is sent.
     """
 
     name: str
@@ -61,6 +62,7 @@ class NamedPath(NamedTuple):
     reason: str = "the program has its path"
     is_guess: bool = False
     is_part: bool = False
+    warning: str = ""
 
     def guessed(self, reason: str) -> NamedPath:
         """Return the same path as a guess."""
@@ -221,14 +223,21 @@ class Search:
         """Return the folders that a file of settings names. They are never sent."""
         if file.is_folder or self.may_be_output(file.name):
             return []
-        words = filter(_may_be_path, settings.texts_in(file.path))
+        words = filter(_may_be_path, settings.read(file.path).texts)
         return [named for named in self._in_settings(file, words) if named.is_folder]
 
     def _files_in_settings(self, file: NamedPath) -> list[NamedPath]:
         if self.may_be_output(file.name):
             return []
-        words = filter(looks_like_path, settings.texts_in(file.path))
+        texts, problem = settings.read(file.path)
+        words = filter(looks_like_path, texts)
         files = [named for named in self._in_settings(file, words) if not named.is_folder]
+        if problem:
+            warning = (
+                f"PyMW takes each word in {file.name} for a possible path, because {problem}. "
+                "Check the files that it has guessed, and list private ones in .pymwignore"
+            )
+            files = [named._replace(warning=warning) for named in files]
         return [named.guessed(f"{file.name} has its name") for named in files]
 
     def _in_settings(self, file: NamedPath, words: Iterable[str]) -> list[NamedPath]:

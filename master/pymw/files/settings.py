@@ -5,7 +5,7 @@
 
 Each format is read with its parser, so that escapes, comments and values of several lines mean what they mean
 to the program. For YAML that is the program's own PyYAML. Without a parser that accepts the file, all words
-outside of comments count.
+outside of comments count, and the user is warned of the files that they bring.
 """
 
 from __future__ import annotations
@@ -16,30 +16,43 @@ import re
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.files.strings import looks_like_path
 from pymw.programs import config_files
 from pymw.system import interrupts
 
 _MAX_SIZE = 1 << 16  # bytes; a larger file holds data
-_COMMENT = re.compile(r"(?:^|\s)[#;]")
+_COMMENT = re.compile(r"(?:^|\s)(?:[#;]|//)")
+_BLOCK_COMMENT = re.compile(r"(?<!\S)/\*.*?(?:\*/|\Z)", re.DOTALL)
 _QUOTED_OR_WORD = re.compile(r""""([^"\n]+)"|'([^'\n]+)'|([^\s"'=,\[\]{}]+)""")
 
 
-def texts_in(path: Path) -> list[str]:
-    """Return the values in a file of settings, and the paths among their words; none for other files."""
+class Settings(NamedTuple):
+    """The values in a file with the paths among their words, and why no parser has read it, if none has."""
+
+    texts: list[str]
+    problem: str = ""
+
+
+def read(path: Path) -> Settings:
+    """Read a file of settings. Any other file has no texts."""
     text = config_files.text_of(path, _MAX_SIZE)
     if not text:
-        return []
-    parse = _PARSERS.get(path.suffix.lower(), _unparsed)
+        return Settings([])
+    problem = ""
     try:
+        parse = _PARSERS[path.suffix.lower()]
         values = list(parse(text))
-    except (ValueError, ImportError, RecursionError, configparser.Error):
+    except (KeyError, ImportError):
+        problem = f"there is no parser for {path.suffix} files here"
+    except (ValueError, RecursionError, configparser.Error):
+        problem = f"the parser for {path.suffix} files rejects it"
+    if problem:
         values = list(_unparsed(text))
     # A value may be a command, or a list that the program splits.
     words = [word for value in values for word in _words(value) if looks_like_path(word)]
-    return values + words
+    return Settings(values + words, problem)
 
 
 def _json(text: str) -> Iterator[str]:
@@ -98,7 +111,7 @@ def _yaml(text: str) -> Iterator[str]:
 
 
 def _unparsed(text: str) -> Iterator[str]:
-    for line in text.splitlines():
+    for line in _BLOCK_COMMENT.sub("", text).splitlines():
         setting = _COMMENT.split(line)[0]
         yield from _words(setting)
         value = re.split(r"[=:]", setting, maxsplit=1)[-1]  # it may have spaces, but no quotes

@@ -177,10 +177,14 @@ def is_opened(value: Any) -> bool:
     return is_library or bool(handles.reduced(value))
 
 
+def is_table(value: Any) -> bool:
+    """Return whether a value is a DataFrame or a Series."""
+    return _is_of(value, "pandas", "Series") or _is_of(value, "pandas", "DataFrame")
+
+
 def has_key(value: Any, key: Any) -> bool:
     """Return whether a value is a dictionary or a table that has a key or a column of this name."""
-    is_table = _is_of(value, "pandas", "Series") or _is_of(value, "pandas", "DataFrame")
-    return (isinstance(value, dict) or (is_table and isinstance(key, str))) and key in value
+    return (isinstance(value, dict) or (is_table(value) and isinstance(key, str))) and key in value
 
 
 def has_column(value: Any, name: str) -> bool:

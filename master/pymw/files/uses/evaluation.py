@@ -82,7 +82,8 @@ class Evaluation:
 
     def _add(self, owner: Any, name: str, value: Any) -> None:
         for option in options(owner):
-            if not (option is UNKNOWN or is_pending(option) or isinstance(option, str | int | None)):
+            stands_for_many = option is UNKNOWN or option is values.TABLE or is_pending(option)
+            if not (stands_for_many or isinstance(option, str | int | None)):
                 self._added.setdefault(id(option), (option, {}))[1].setdefault(name, []).append(value)
 
     def _added_to(self, owner: Any, name: str) -> list[Any]:
@@ -328,7 +329,8 @@ class Evaluation:
     def _something_in(value: Any, name: str = "") -> Unknown:
         if isinstance(value, Unknown) and (is_pending(value) or not name):
             return value
-        return Unknown(value.parts if isinstance(value, Unknown) else [value], name)
+        has_parts = isinstance(value, Unknown) and value is not values.TABLE
+        return Unknown(value.parts if has_parts else [value], name)
 
     def _item(self, owner: Any, key: Any) -> Any:
         is_known = isinstance(key, int | slice | PurePath) or (isinstance(key, str) and ANY not in key)
@@ -514,7 +516,8 @@ class Evaluation:
         if is_pending(function):
             return function
         if isinstance(function, Unknown):
-            call = Call("", function.name, call.args, call.keywords, call.spellings)
+            module = "pandas" if any(map(values.is_table, function.parts)) else ""
+            call = Call(module, function.name, call.args, call.keywords, call.spellings)
         else:
             module = top_of(str(getattr(function, "__module__", None) or ""))
             call = Call(
@@ -535,6 +538,10 @@ class Evaluation:
             return partial(call.args[0], *call.args[1:], **call.keywords)
         owner = function.parts if isinstance(function, Unknown) else []
         results = self._call_back(call, owner)
+        if call.module == "pandas":
+            if call.name in ("apply", "map") and callable(call.argument(0)) and not results:
+                self.call(call.args[0], [Unknown(owner)], {})
+            return self._library.of_table(call, [*owner, *results])
         value = self._library.apply(call)
         if value is UNKNOWN and (owner or results or call.name == "get"):
             return Unknown([*owner, *results, *(call.args[1:] if call.name == "get" else [])])

@@ -112,6 +112,8 @@ _WRITES = re.compile(r"(?i)save|write|dump|export|\Ato_?(csv|excel|parquet|json|
 _WRITES_TOO = frozenset(["to_feather", "to_html", "to_latex", "to_stata", "to_filename", "to_raster"])
 _READS = re.compile(r"(?i)read|load|open|from|parse|scan")
 _SAYS_FILE = re.compile(r"(?i)file|path|dir(?!ect(?!or))|folder|fname|dataset|store|root|connect|corpus")
+_TABLE_OPENS = re.compile(r"(?i)\Ato_|read|load|open|save|write|dump|export|file|store")
+_TABLE_CALLS = frozenset(["apply", "map", "pipe"])
 _SAYS_OUTPUT = re.compile(r"(?i)(\A|_)(out|dest|dst|save)")
 _STARTS_PROGRAM = frozenset(["system", "popen"])
 _DATABASE_URL = re.compile(r"(?:sqlite|duckdb)[+\w]*:///(?:file:)?([^?]*).*|file:(?://)?([^?]*).*")
@@ -174,6 +176,16 @@ class Library:
         elif not _takes_text(call):
             self._hand_over(call)
         return UNKNOWN
+
+    def of_table(self, call: Call, sources: list[Any]) -> Any:
+        """Return the value of a call of pandas, which may hold parts of these sources."""
+        # In `table.pipe(library.merge, "a.csv")`, that function gets the path.
+        if _TABLE_OPENS.search(call.name) or call.name in _TABLE_CALLS:
+            self._hand_over(call)
+        elif call.name == "get" or not _takes_text(call):  # a cell counts when other code uses it as a path
+            sources = [*sources, *call.all]
+        with_texts = [source for source in sources if any(True for _ in self._leaves(source))]
+        return Unknown([values.TABLE, *with_texts]) if with_texts else values.TABLE
 
     def _of_files(self, call: Call) -> Any:
         """Return the value of one of Python's functions for paths; None if it is not known."""

@@ -84,6 +84,8 @@ class Closure:
 UNKNOWN = Unknown()
 # While a function is read for all of its calls: an argument, or what depends on one.
 ARGUMENT = Unknown()
+# Something that pandas has returned. The strings that its methods get are cells and labels.
+TABLE = Unknown()
 
 
 def options(value: Any) -> list[Any]:
@@ -131,6 +133,11 @@ def field_of(value: Any, key: str, added: Callable[[Any], list[Any]]) -> list[An
         else:
             found.append(part[key] if strings.has_key(part, key) else part)
     return found
+
+
+def is_table(value: Any) -> bool:
+    """Return whether a value is a table of pandas, or a part of one."""
+    return value is TABLE or strings.is_table(value)
 
 
 def is_pending(value: Any) -> bool:

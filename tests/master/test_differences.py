@@ -109,6 +109,16 @@ def test_generic_names_a_file_of_the_home_without_any_option_and_none_that_is_li
     assert "has read ~/.config/lab/settings.ini" in caplog.text
 
 
+def test_generic_names_the_programs_and_packages_that_volunteers_would_not_get(generic, caplog):
+    body = """
+        import importlib.metadata, iniconfig
+        return [*map(importlib.metadata.version, ['iniconfig', 'pluggy']), shutil.which('sort')]
+    """
+    assert all(generic.submit(task_of(body)).result(SOON))
+    (message,) = caplog.messages
+    assert "for pluggy and sort" in message and "packages=['pluggy'], files=" in message
+
+
 @pytest.mark.parametrize("missed", ["~/.config/lab/settings.ini", "~/lab/settings.ini"])
 def test_an_optional_file_that_a_volunteer_s_home_lacks_is_named(missed, caplog):
     assert "in vain for ~/.config/lab/settings.ini" in told(f"{file_watch.MISSED}{missed}\n", caplog).warnings

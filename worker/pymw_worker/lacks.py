@@ -13,6 +13,8 @@ from pymw_worker import durable, text
 
 MODULE, PROGRAM = "module", "program"
 PACKAGE = "package"  # whose metadata the task has asked for
+# The program's own code has asked for these with success. On generic, that proves nothing for volunteers.
+FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
 MAX_ENTRIES = 50
@@ -26,6 +28,7 @@ _NAMES = {
     PACKAGE: re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*\Z"),
     PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
 }
+_NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM]})
 
 
 def is_valid(kind, name):

@@ -65,6 +65,13 @@ class Catalogue:
                 plug_ins.setdefault(entry.name.lower(), []).append((package, entry.group))
         return plug_ins
 
+    def sent_with(self, modules: Set[str], packages: Iterable[str]) -> set[str]:
+        """Return the packages whose metadata volunteers get with these imports and these named packages."""
+        roots = [*needs.providers(self._installed, modules), *packages]
+        # An editable project's metadata travels with its modules.
+        editable = {name for name, package in self._installed.items() if package.is_editable}
+        return needs.closure(self._installed, map(Requirement, roots)) | editable
+
     def worth_naming(self, packages: Iterable[str], present: Set[str]) -> list[str]:
         """Return those of the packages that may matter to a task which has succeeded without them."""
         incidental = needs.incidental(self._installed, present)

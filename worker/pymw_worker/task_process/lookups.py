@@ -59,6 +59,18 @@ def _note(kind, name):
         pass
 
 
+def _note_found(kind, name):
+    """Note a successful lookup, unless a library has made it: these ask for much that changes no result."""
+    frame = sys._getframe(1)
+    while frame is not None and frame.f_globals.get("__name__") in (__name__, "importlib.metadata"):
+        frame = frame.f_back
+    variables = frame and frame.f_globals or {}
+    package = str(variables.get("__name__")).split(".")[0]
+    is_installed = "-packages" in str(variables.get("__file__"))
+    if not (is_installed or package in _OF_PYTHON or package.startswith("pymw_")):
+        _note(kind, str(name))
+
+
 def _found_after(finder, name, path, target):
     """Return the spec of a module from the finders after this one; None if they have none."""
     finders = list(sys.meta_path)
@@ -109,7 +121,7 @@ def _whole_name(name, frame):
 
 
 class _FirstFinder(object):
-    """A finder on sys.meta_path that waits for the modules which start programs: most tasks need neither."""
+    """A finder on sys.meta_path that waits for the modules with lookups: most tasks need none of them."""
 
     def find_spec(self, name, path=None, target=None):
         """Return the spec of such a module, with a loader that watches it."""
@@ -146,9 +158,22 @@ def _watch_which(shutil):
         path = original(cmd, *args, **kwargs)
         if path is None:
             _note(lacks.PROGRAM, str(cmd))
+        else:
+            _note_found(lacks.FOUND_PROGRAM, cmd)
         return path
 
     shutil.which = _in_place_of(original, which)  # novm
+
+
+def _watch_metadata(metadata):
+    original = metadata.Distribution.from_name.__func__
+
+    def from_name(cls, name):
+        distribution = original(cls, name)
+        _note_found(lacks.FOUND_PACKAGE, name)
+        return distribution
+
+    metadata.Distribution.from_name = classmethod(_in_place_of(original, from_name))
 
 
 def _watch_popen(subprocess):
@@ -203,4 +228,4 @@ def _in_place_of(original, ours):
     return ours
 
 
-_WATCHED = {"shutil": _watch_which, "subprocess": _watch_popen}
+_WATCHED = {"shutil": _watch_which, "subprocess": _watch_popen, "importlib.metadata": _watch_metadata}

@@ -35,6 +35,17 @@ def of_success(task: Task, modules: list[str], packages: list[str], programs: li
     )
 
 
+def of_rehearsal(task: Task, packages: list[str], programs: list[str]) -> str:
+    """Return the note for a task that has found packages or programs which volunteers would not get."""
+    options = [_packages_option(task, packages)] if packages else []
+    options += [_files_option(task, programs)] if programs else []
+    names = [*packages, *(Path(path).name for path in programs)]
+    return (
+        f"{task.work.name} has looked for {_listed(names)}, which this computer has and volunteers may "
+        f"lack. If that changes its result, set {', '.join(options)}"
+    )
+
+
 def of_addition(task: Task, added: Mapping[str, int]) -> str:
     """Return the message that a function gets more packages."""
     megabytes = max(0.1, sum(added.values()) / 1e6)

@@ -13,6 +13,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import NamedTuple
 from weakref import WeakSet
 
@@ -25,6 +26,7 @@ from pymw.dispatching.repairs.additions import Additions, Refusal, Verdict
 from pymw.dispatching.repairs.causes import Causes, ThisComputer
 from pymw.dispatching.repairs.reports import Lack
 from pymw.errors import PyMWError
+from pymw.interfaces import task_imports
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.environments import NotReadyError
 from pymw.tasks.ending import Ending
@@ -123,9 +125,12 @@ class Repairer:
     def _takes(self, task: Task, end: Ending) -> bool:
         """Hold an attempt that a package may mend; for any other, write the notes and return False."""
         reported = [] if task.done() or end.error is not None else reports.of(end)
-        if not reported:
-            return False
+        found = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
         try:
+            if found:
+                self._note_found(task, end, found)
+            if not reported:
+                return False
             if not reports.has_failed(end):
                 self._note_success(task, end, reported)
                 return False
@@ -146,11 +151,33 @@ class Repairer:
                 self._thread.start()
         return True
 
-    def _note_success(self, task: Task, end: Ending, reported: list[Lack]) -> None:
-        function = task.work.name
-        if len(self._seen) > _MAX_SEEN or all((function, lack) in self._seen for lack in reported):
+    def _is_news(self, task: Task, reported: list[Lack]) -> bool:
+        """Return whether a function reports some of these things for the first time, and remember them."""
+        entries = {(task.work.name, lack) for lack in reported}
+        if len(self._seen) > _MAX_SEEN or entries <= self._seen:
+            return False
+        self._seen.update(entries)
+        return True
+
+    def _note_found(self, task: Task, end: Ending, found: list[Lack]) -> None:
+        """Name what a task has found only because it runs on the program's computer."""
+        if task.bundle is None or not self._is_news(task, found):
             return
-        self._seen.update((function, lack) for lack in reported)
+        causes = self._computer.causes(found, reports.packages_of(end))
+        packages = causes.packages
+        if packages:
+            imports = task_imports.of(task.bundle)
+            modules = imports.certain | imports.optional
+            sent = self._computer.catalogue.sent_with(modules, task.options.packages)
+            packages = [name for name in packages if name not in sent]
+        listed = dict(task.options.listed_files)
+        programs = [path for path in causes.programs if Path(path).name not in listed]
+        if packages or programs:
+            self._warnings.warn(notes.of_rehearsal(task, packages, programs))
+
+    def _note_success(self, task: Task, end: Ending, reported: list[Lack]) -> None:
+        if not self._is_news(task, reported):
+            return
         causes = self._computer.causes(reported, reports.packages_of(end))
         packages = causes.packages
         if packages:

@@ -13,6 +13,7 @@ from pymw.tasks.ending import Ending
 
 PLUG_IN = "plug-in"  # a kind of Lack that the worker does not know
 
+_FOUND = {lacks.FOUND_PACKAGE: lacks.PACKAGE, lacks.FOUND_PROGRAM: lacks.PROGRAM}
 _SEARCHED = 20_000  # characters at the end of each text
 _WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
 _IN_STDERR = re.compile(rf"^{re.escape(lacks.LINE)}(.*)", re.MULTILINE)
@@ -39,8 +40,14 @@ def of(end: Ending) -> list[Lack]:
     entries = [end.facts.get(lacks.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    noted = [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries)))]
+    noted = [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries))) if entry[0] not in _FOUND]
     return [*noted, *_possible_plug_ins(end)]
+
+
+def found_by(end: Ending) -> list[Lack]:
+    """Return the programs and packages that an attempt has asked for and found."""
+    entries = lacks.parse(end.facts.get(lacks.FACT, ""))
+    return [Lack(_FOUND[kind], name) for kind, name in entries if kind in _FOUND]
 
 
 def named_by_error(end: Ending, reported: Iterable[Lack]) -> list[Lack]:

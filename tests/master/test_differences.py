@@ -1,6 +1,7 @@
 """What a task was told about files is compared with the program's computer."""
 
 import logging
+import os
 import random
 from pathlib import Path
 from types import SimpleNamespace
@@ -77,6 +78,13 @@ def test_a_search_that_finds_less_than_the_program_would_is_named(generic, searc
         assert f"in vain for {lacking} which" in caplog.text and "files=['tables/a.csv', '" in caplog.text
     else:
         assert caplog.text == ""
+
+
+def test_a_function_that_the_program_has_imported_from_os_is_watched_too(generic, caplog):
+    task = task_of("return listdir('tables'), access('notes.txt', 0)")
+    task.__globals__.update(listdir=os.listdir, access=os.access)
+    assert generic.submit(task).result(SOON) == (["a.csv"], False)
+    assert "in vain for notes.txt, tables/b.csv, tables/deep/, which" in caplog.text
 
 
 def test_a_write_that_has_failed_is_named_although_the_task_has_caught_the_error(generic, caplog):

@@ -35,11 +35,13 @@ _HOLDERS = (
     ("bz2", "", ("_builtin_open",)),
     ("tarfile", "", ("bltn_open",)),
     ("os", "", _OF_OS),
+    (os.name, "", _OF_OS),  # after `from os import listdir`, the function's pickle has posix.listdir
     ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
     ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
     ("glob", "", ("iglob",)),
     ("ctypes", "", ("_dlopen",)),
     ("sqlite3", "", ("connect",)),
+    ("_sqlite3", "", ("connect",)),
     ("ntpath", "", ("exists", "lexists", "isdir", "isfile")),  # on Windows they don't call os.stat
 )
 
@@ -368,6 +370,8 @@ class _Redirected(object):
     def __call__(self, *args, **kwargs):
         if not _active or kwargs.get("dir_fd") is not None:
             return self._function(*args, **kwargs)
+        if self._module == os.name and sys._getframe(1).f_code.co_filename.startswith("<frozen"):
+            return self._function(*args, **kwargs)  # the import system looks for modules, and not for data
         places = _active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)

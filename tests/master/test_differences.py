@@ -3,8 +3,9 @@
 import logging
 import os
 import random
+import sys
 from pathlib import Path
-from types import SimpleNamespace
+from types import FunctionType, SimpleNamespace
 
 import pymw
 import pytest
@@ -85,6 +86,28 @@ def test_a_function_that_the_program_has_imported_from_os_is_watched_too(generic
     task.__globals__.update(listdir=os.listdir, access=os.access)
     assert generic.submit(task).result(SOON) == (["a.csv"], False)
     assert "in vain for notes.txt, tables/b.csv, tables/deep/, which" in caplog.text
+
+
+@pytest.mark.parametrize("question", ["os.access('notes.txt', os.R_OK)", "os.path.getsize('notes.txt')"])
+def test_questions_are_compared_without_any_option(generic, question, caplog):
+    code = task_of(f"import os\ntry: {question}\nexcept OSError: pass").__code__
+    of_script = FunctionType(code, vars(sys.modules["__main__"]))
+    generic.options(files=False).submit(of_script).result(SOON)
+    assert "in vain for notes.txt" in caplog.text
+
+
+def test_generic_names_a_directory_that_only_this_computer_has(generic, root, caplog):
+    assert generic.submit(task_of(f"return os.access('{root}/disk', os.W_OK)")).result(SOON)
+    assert f"{root}/disk/, which volunteers would lack" in caplog.text
+
+
+def test_another_permission_than_the_program_has_is_named(generic, tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    Path("fit.sh").write_text("#!/bin/sh")  # tasks may execute any script
+    Path("a.txt").touch()
+    task = task_of("return [os.access(path, os.X_OK) for path in paths]", "paths")
+    assert generic.options(files=True).submit(task, ["fit.sh", "a.txt"]).result(SOON) == [True, False]
+    assert "os.access for fit.sh than" in caplog.text
 
 
 def test_a_write_that_has_failed_is_named_although_the_task_has_caught_the_error(generic, caplog):

@@ -35,6 +35,7 @@ REMOVED = "removed"
 UNSENT = "unsent"  # written, but too large to be sent back, or with a name that cannot be sent
 UNWRITTEN = "unwritten"  # not written, because the task lacks its folder
 LISTED = "listed"  # a pattern; the number says how many inputs match it
+ALLOWED, DENIED = "allowed", "denied"  # the answer of os.access for an input; the number is its mode
 READ_OUTSIDE = "read-outside"  # found outside of the task's folder, so perhaps only on this computer
 WRITTEN_OUTSIDE = "written-outside"
 
@@ -122,6 +123,7 @@ class Watch(object):
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
         self._missed, self._incomplete, self._removed = [], set(), set()
+        self._permissions = set()
         self._patterns, self._outside, self._unwritten = set(), set(), set()
 
     def begin(self):
@@ -134,7 +136,7 @@ class Watch(object):
         Args:
             function: Its name.
             path: Its first argument.
-            mode: The mode or the flags, if it opens a file.
+            mode: The mode or the flags, if it has any.
             error: The number of its error; None if it has succeeded.
         """
         use, name = _USES.get(function) or _use_of_open(function, mode), self._name(path)
@@ -152,6 +154,9 @@ class Watch(object):
             return  # libraries list the task's folder by this path, because it is in sys.path
         if name.startswith(("~/", "../")) or is_absolute(name):
             self._use_outside(use, name, error is None)
+        elif function == "access" and name in self._before and name not in self._written:
+            self._use_inside(use, name, True)
+            _add(self._permissions, (error is None and ALLOWED or DENIED, mode, name))
         else:
             self._use_inside(use, name, error is None)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
@@ -301,7 +306,7 @@ class Watch(object):
             is_worker: Whether this is the volunteers' worker.
         """
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
-        entries += self._listings(aliases) + self._uses_outside()
+        entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions)
         lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
         if not is_worker:
             reports[:] = ["".join(lines)]

@@ -40,7 +40,7 @@ _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
 # Code with these names may miss a file without raising an exception, or find one that volunteers lack.
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
-    rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b"
+    rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
 )
 # Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
 _SETUP = """

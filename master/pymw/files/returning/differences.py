@@ -94,6 +94,7 @@ class Differences:
             if end.status in (ending.VALUE, ending.EXCEPTION):
                 self._tell_changes(task, end, report)
                 self._tell_outside(task, report)
+                self._tell_permissions(task, report)
             # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
                 self._explain(task, end, error, report, lacking)
@@ -183,9 +184,25 @@ class Differences:
         if read and not self._workers.on_volunteers:
             inputs = inputs_of(task)
             paths = [Path(name) for name in read if counts(name) and relative_name(name) not in inputs]
-            paths = [path for path in paths if path.is_file() or f"{path.as_posix()}/" in read]
+            paths = [path for path in paths if _has_data(path) or f"{path.as_posix()}/" in read]
             paths = [path for path in paths if not file_hints.is_among(path, listed)]
             self._tell_lacking(task, paths[:_MAX_LACKING], "has read", "which volunteers would lack")
+
+    def _tell_permissions(self, task: Task, report: FileReport) -> None:
+        """Name the inputs for which os.access has another answer here."""
+        names = []
+        for kind in (file_watch.ALLOWED, file_watch.DENIED):
+            for name, mode in report.of_kind(kind).items():
+                is_allowed = os.access(path_of(name, Path()), mode & (os.R_OK | os.W_OK | os.X_OK))
+                if _exists(name) and is_allowed != (kind == file_watch.ALLOWED):
+                    names.append(name)
+        self._naming.warn(
+            (task.work.name, file_watch.ALLOWED),
+            f"{task.work.name} got another answer from os.access for ",
+            names,
+            " than this computer gives, because a task's copies have their own permissions. "
+            "Test that in the program, and pass the answer to the task",
+        )
 
     def _tell_changes(self, task: Task, end: Ending, report: FileReport) -> None:
         """Name what a task has written or removed in its folder, and the program does not see."""

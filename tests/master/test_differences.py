@@ -110,6 +110,15 @@ def test_another_permission_than_the_program_has_is_named(generic, tmp_path, mon
     assert "os.access for fit.sh than" in caplog.text
 
 
+def test_a_listing_is_compared_again_for_a_later_task(generic, tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    task = task_of("return glob.glob('*.dat')")
+    generic.options(files=False).submit(task).result(SOON)
+    Path("new.dat").touch()
+    generic.options(files=False).submit(task).result(SOON)
+    assert "in vain for new.dat" in caplog.text
+
+
 def test_a_write_that_has_failed_is_named_although_the_task_has_caught_the_error(generic, caplog):
     generic.submit(task_of("try: open('tables/deep/new.csv', 'w')\nexcept OSError: pass")).result(SOON)
     assert "could not write tables/deep/new.csv" in caplog.text and "outputs=['tables/']" in caplog.text
@@ -170,6 +179,7 @@ def test_no_line_to_paste_names_a_file_with_a_secret_in_it(tmp_path, monkeypatch
 def test_any_report_gives_only_printable_warnings_and_changes_nothing(root, caplog):
     chance = random.Random(73)
     kinds = ["anew", "appended", "changed", "removed", "unsent", "listed", "read-outside", "written-outside"]
+    kinds += ["allowed", "denied"]
     starts = [file_watch.MISSED, *(f"{file_watch.LINE}{kind} 0 " for kind in kinds)]
     pieces = ["tables", "/", "/", "..", "*", "**", "[", "~", ".", "a.csv", "\0", "\x1b", "\\", "é", "x" * 300]
     before = sorted(root.rglob("*"))

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import os
 import re
+import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from itertools import islice
@@ -68,7 +69,7 @@ class Differences:
         self._naming = Naming()
         self._named = NamedByTasks()
         self._missed: WeakKeyDictionary[UserFunction, list[str]] = WeakKeyDictionary()
-        self._compared: set[tuple[str, str, int]] = set()
+        self._compared: dict[tuple[str, str, int], float] = {}  # the Unix time of each comparison
 
     def lacking(self, task: Task, report: FileReport) -> list[Path]:
         """Return the program's paths that a task has looked for in vain. Call it before its files arrive."""
@@ -113,10 +114,11 @@ class Differences:
         budget = iter(range(_MAX_VISITED))
         for pattern, count in islice(report.of_kind(file_watch.LISTED).items(), _MAX_PATTERNS):
             question = task.work.name, pattern, count
-            if question in self._compared:  # every call of a map may list the same large folder
+            # Every call of a map may list the same large folder, but a later map may find more in it.
+            if task.submitted < self._compared.get(question, 0):
                 continue
-            if len(self._compared) < _MAX_COMPARED:
-                self._compared.add(question)
+            if question in self._compared or len(self._compared) < _MAX_COMPARED:
+                self._compared[question] = time.time()
             names = _matches(pattern, budget)
             if len(names) <= count:
                 continue

@@ -25,6 +25,8 @@ STATEMENTS = [
     "seen.append(Path({a}).read_text())",
     "seen.append(Path({a}).read_text() if os.path.exists({a}) else 'default')",
     "seen.append(sorted(os.listdir({folder})))",
+    "seen.append(sorted(listdir({folder})))",
+    "seen.append(os.access({a}, os.R_OK))",
     "seen.append(sorted(glob.glob(os.path.join({folder}, '*.txt'))))",
     "seen.append(sorted(path.name for path in Path({folder}).glob('*.log')))",
     "with open({a}, 'a') as file: file.write({word})",
@@ -41,8 +43,10 @@ STATEMENTS = [
 ]
 
 
-def generated(chance, name):
+def generated(seed):
     """Return the source of a function, and its argument."""
+    chance = random.Random(seed)
+    name = f"task{seed}"
     argument = chance.choice(EXISTING + NEW)
 
     def expression(paths):
@@ -56,10 +60,13 @@ def generated(chance, name):
     for number in range(chance.randint(1, 3)):
         a, b = (chance.choice(["argument", *3 * [expression(2 * EXISTING + NEW)]]) for _ in range(2))
         folder, word = expression(["data", "logs", "results"]), repr(f"{name}_{number}")
-        lines.append(chance.choice(STATEMENTS).format(a=a, b=b, folder=folder, word=word))
+        # The first statements take turns, so that the few seeds of `make test` run each of them.
+        statement = chance.choice(STATEMENTS) if number else STATEMENTS[seed % len(STATEMENTS)]
+        lines.append(statement.format(a=a, b=b, folder=folder, word=word))
     lines.append("raise ValueError(seen)" if chance.random() < 0.2 else "return seen")
     body = "".join(f"    {line}\n" for line in lines)
-    return f"import glob, os, shutil\nfrom pathlib import Path\ndef {name}(argument):\n{body}", argument
+    imports = "import glob, os, shutil\nfrom os import listdir\nfrom pathlib import Path\n"
+    return f"{imports}def {name}(argument):\n{body}", argument
 
 
 def tree(folder):
@@ -90,7 +97,7 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
     seed, master, kept, tmp_path, monkeypatch, caplog
 ):
     caplog.set_level(logging.WARNING, "pymw")
-    source, argument = generated(random.Random(seed), f"task{seed}")
+    source, argument = generated(seed)
     names = {"__name__": "__main__"}
     (tmp_path / "source.py").write_text(source)
     exec(compile(source, str(tmp_path / "source.py"), "exec"), names)
@@ -147,12 +154,13 @@ def deliver(last_step):
     task = Future(types.SimpleNamespace(name="task"), None, None, options, Owner())
     files.count(task)
     (files.place(task) / "files").mkdir(parents=True)
-    for name in ("anew", "appended", "changed"):
+    for name in ("anew", "appended", "changed", "open"):
         Path(name).write_text(f"old {name} ")
         (files.place(task) / "files" / name).write_text("new")
+    log = open("open", "a")
     steps = iter(range(last_step))
     sys.addaudithook(lambda event, _: next(steps, None) is None and os._exit(9))
-    report = FileReport(entries={"anew": {"anew": 0}, "appended": {"appended": 0}})
+    report = FileReport(entries={"anew": {"anew": 0, "open": 0}, "appended": {"appended": 0}})
     files.keep(task, ending.Ending(ending.VALUE), report)
     os._exit(0)
 
@@ -174,5 +182,7 @@ def test_a_program_that_is_killed_at_any_step_of_a_delivery_loses_nothing(tmp_pa
         assert files["anew"] in ("old anew ", "new")
         assert files["appended"] in ("old appended ", "old appended new")
         assert files["changed"] in ("old changed ", "new") and "old changed " in files.values()
+        assert files["open"] == "new" or "old open " in files.values()
+    assert trees[-1]["open"] == "new"
     assert len(trees) > 10 and trees[0]["changed"] == "old changed "
     assert [trees[-1][name] for name in ("anew", "appended", "changed")] == ["new", "old appended new", "new"]

@@ -20,6 +20,8 @@ NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]
 DECOYS = ["patients.txt", "label_list.txt", "private/notes.txt", "top.sav", "decoy.log"]
 # Only programs with these may differ: tasks remove no files, and no reading of the code finds a hidden path.
 NOT_REPEATED = ["fromhex", "os.replace", "os.remove", "unlink", "raise"]
+# A task lacks a file that its argument names, and a shell writes into a folder that the task lacks.
+HARD_SEEDS = [49, 106]
 # {a} and {b} are expressions for paths, {folder} is one for a folder, and {word} is unique.
 STATEMENTS = [
     "seen.append(Path({a}).read_text())",
@@ -92,7 +94,7 @@ def master(kept):
         yield master
 
 
-@pytest.mark.parametrize("seed", range(rounds(40, 1500)))
+@pytest.mark.parametrize("seed", sorted({*range(rounds(40, 1500)), *HARD_SEEDS}))
 def test_values_and_files_are_equal_or_the_difference_is_named(
     seed, master, kept, tmp_path, monkeypatch, caplog
 ):

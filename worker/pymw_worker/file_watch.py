@@ -295,6 +295,10 @@ class Watch(object):
                 changes[name] = REMOVED, 0
         for name in self._unwritten:
             changes.setdefault(name, (UNWRITTEN, 0))
+        for name in self._written:  # a shell does not tell us that its redirection has failed
+            folder = posixpath.dirname(name)
+            if folder and folder not in after and folder not in self._removed:
+                changes.setdefault(name, (UNWRITTEN, 0))
         return changes
 
     def report(self, changes, aliases, is_worker):

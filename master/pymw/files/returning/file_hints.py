@@ -92,7 +92,7 @@ def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
     for_inputs = ""
     if not has_failed_to_write:
         paths = _wanted(failure, in_error, options)
-        for_inputs = _for_inputs(paths, options, as_flags, failure.of_call)
+        for_inputs = _for_inputs(paths, options, as_flags, failure)
     # A LoadError has no traceback, so a file that exists may be an old output, too.
     is_undecided = type(failure.error) is LoadError or (
         type(failure.error) is CommandFailed and not for_inputs
@@ -218,17 +218,18 @@ def _here(name: str) -> list[Path]:
     ][:_MAX_NAMES]
 
 
-def _for_inputs(paths: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
+def _for_inputs(paths: list[Path], options: Options, as_flags: bool, failure: _Failure) -> str:
     """Return the hint for files of the program that a task has not found; "" if there are none."""
     sent = [Path(path) for _, path in options.listed_files]
     if options.sends_named_files:
-        sent += of_call.inside
+        # An argument is not sent if the code seems only to write there.
+        sent += [path for path in failure.of_call.inside if relative_name(str(path)) not in failure.missed]
     lacking = [path for path in paths if not is_among(path, sent)]
     if not lacking:
         return _for_compiled_code([path for path in paths if path.is_absolute()], options)
     shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
     cause = f"The program has {shown}, but the task runs in another directory."
-    return f"{cause} {advice_for_inputs(lacking, options, as_flags, of_call)}"
+    return f"{cause} {advice_for_inputs(lacking, options, as_flags, failure.of_call)}"
 
 
 def advice_for_inputs(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:

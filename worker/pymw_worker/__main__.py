@@ -128,7 +128,11 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
 
 def _stay(slot, client, clock, task_options, interruption, python):
     """Return the function that lets the job stay when its task has ended; None if it must not."""
-    invitation = invitations.find(slot, task_options)
+    try:
+        invitation = invitations.find(slot, task_options)
+    except EnvironmentError:  # if the task needs that file too, the supervisor tells the project
+        say("the job will not stay: %s" % message_of(sys.exc_info()[1]))
+        return None
     if invitation is None:
         return None
     if os.name != "nt":

@@ -87,6 +87,8 @@ class Slot(object):
         server can send a file with such a line, too, that leads anywhere: then it is a file like any other.
         """
         path = self.path(name)
+        if name == LOCK_FILE:  # Windows refuses to open it again, and on Unix closing it would end the lock
+            return path
         if os.path.isfile(path) and not os.path.islink(path):
             link = _SOFT_LINK.match(init_data.decode(_first_line(path)))
             if link and self._is_in_project(link.group(1)):

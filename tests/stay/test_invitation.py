@@ -1,0 +1,27 @@
+"""Looking for an invitation does the job no harm."""
+
+import errno
+import fcntl
+
+import pytest
+from pymw_worker import __main__ as worker
+from pymw_worker.boinc.slot import LOCK_FILE, Slot
+from pymw_worker.stay import invitation
+
+from tests.worker.job import COUNT
+
+
+def test_an_invited_job_keeps_its_slot_locked(carriers):
+    carrier = carriers(COUNT).begin()
+    carrier.until("count")
+    with (carrier.slot / LOCK_FILE).open("a") as lock, pytest.raises(BlockingIOError):
+        fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def test_a_job_with_an_unreadable_file_does_not_stay(carrier, monkeypatch, capsys):
+    def refuse(slot, options):
+        raise OSError(errno.EACCES, "in use")
+
+    monkeypatch.setattr(invitation, "find", refuse)
+    assert worker._stay(Slot(str(carrier.slot)), None, None, worker.parse([]), None, None) is None
+    assert "in use" in capsys.readouterr().err

@@ -254,7 +254,10 @@ class Watch(object):
     def _is_from_program(self):
         """Return whether the program's own code makes the present call, rather than a library."""
         module = _asker()[0]
-        path = slashed(str(getattr(sys.modules.get(module), "__file__", None) or ""))
+        path = str(getattr(sys.modules.get(module), "__file__", None) or "")
+        if not isinstance(self._folder, str):  # Python 2 on Windows has all other paths as text
+            path = path.decode(sys.getfilesystemencoding() or "ascii", "replace")
+        path = slashed(path)
         is_own = below(path, [self._folder] + self._homes) and "-packages/" not in path
         return module == "__main__" or not path or bool(is_own)
 

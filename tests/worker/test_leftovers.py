@@ -1,5 +1,6 @@
 """What a task creates outside its slot goes when the task does."""
 
+import ctypes
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,6 +18,8 @@ pytestmark = [
 ]
 
 WITHOUT_NAMESPACES = FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM, as on Ubuntu and in Docker
+LIBC = ctypes.CDLL(None)
+IPC_RMID = 0
 
 KEEP = """
 import ctypes, multiprocessing, os, tempfile, time
@@ -49,9 +52,21 @@ def name() -> Iterator[str]:
             path.unlink()
 
 
+@pytest.fixture
+def key() -> Iterator[int]:
+    """The first of two keys for System V segments."""
+    chosen = 1 + secrets.randbelow(1 << 30)
+    yield chosen
+    for each in filter(has_segment, (chosen, chosen + 1)):
+        LIBC.shmctl(LIBC.shmget(each, 0, 0), IPC_RMID, None)
+
+
+def has_segment(key: int) -> bool:
+    return bool(LIBC.shmget(key, 0, 0) >= 0)
+
+
 @pytest.mark.parametrize("end", ["quit", "kill"])
-def test_shared_memory_goes_with_the_task(jobs: Jobs, name: str, end: str) -> None:
-    key = 1 + secrets.randbelow(1 << 30)
+def test_shared_memory_goes_with_the_task(jobs: Jobs, name: str, key: int, end: str) -> None:
     job = jobs(KEEP, name, key)
     worker = job.start()
     assert job.until("made") == "folder segment"
@@ -61,18 +76,20 @@ def test_shared_memory_goes_with_the_task(jobs: Jobs, name: str, end: str) -> No
         worker.kill()
     wait_for(lambda: job.ended() and not processes_in(job.slot), "the job's end")
     assert not list(Path("/dev/shm").glob(f"{name}*"))
-    assert str(key) not in Path("/proc/sysvipc/shm").read_text().split()
+    assert not has_segment(key)
 
 
-def test_without_namespaces_a_task_gets_no_folder_there_and_its_open_files_are_removed(
-    jobs: Jobs, name: str
+def test_without_namespaces_a_task_gets_no_folder_there_and_only_its_own_memory_is_removed(
+    jobs: Jobs, name: str, key: int
 ) -> None:
     neighbour = Path(f"/dev/shm/{name}-of-another-program")
-    job = jobs(KEEP, name, 0)
+    job = jobs(KEEP, name, key)
     job.start(boot=f"{WITHOUT_NAMESPACES}\n{BOOT}")
-    assert job.until("made") == ""
+    assert job.until("made") == "segment"
     neighbour.touch()
+    LIBC.shmget(key + 1, 4096, 0o1600)
     assert Path(f"/dev/shm/{name}-memory").exists()
     job.client.send("<quit/>")
     assert job.wait() == 0
     assert list(Path("/dev/shm").glob(f"{name}*")) == [neighbour]
+    assert not has_segment(key) and has_segment(key + 1)

@@ -1,8 +1,8 @@
-"""Linux: removes a task's files from the computer's /dev/shm, where it could not have its own.
+"""Linux: removes a task's shared memory from the computer, where it could not have its own namespaces.
 
-These files take memory until the next boot. Other programs of the same user have files there, too, and the
-system does not record who has made one. So a file counts as the task's only if it is new, and one of the
-task's processes was seen to have it open or mapped.
+Files in /dev/shm and System V segments take memory until the next boot. Other programs of the same user have
+some, too. So a piece of memory counts as the task's only if it is new, and was seen with one of the task's
+processes.
 """
 
 import os
@@ -11,43 +11,85 @@ from pymw_worker import durable
 from pymw_worker.posix import census
 
 _FOLDER = "/dev/shm"
+_SEGMENTS = "/proc/sysvipc/shm"
+_IPC_RMID = 0  # linux/ipc.h
 
 
 class Leftovers(object):
-    """The files that the descendants of this process make from now on.
+    """The shared memory that the descendants of this process make from now on.
 
     Args:
-        is_wanted: whether to look for any. Without a client, a task may leave them on purpose.
+        is_wanted: whether to look for any. Without a client, a task may leave it on purpose.
     """
 
     def __init__(self, is_wanted):
-        self._is_wanted = is_wanted
-        self._seen = self._files()
+        self._kinds = is_wanted and [_Files(), _Segments()] or []
+
+    def note(self):
+        """Find out whose the new memory is. Call it regularly, and before the task is killed."""
+        for kind in self._kinds:
+            kind.note()
+
+    def remove(self):
+        """Remove the task's memory, after it has ended."""
+        for kind in self._kinds:
+            kind.remove()
+
+
+class _Kind(object):
+    """The leftovers of one kind. A subclass has `_existing`, `_of_processes` and `_delete`."""
+
+    def __init__(self):
+        self._seen = self._existing()
         self._of_task = set()
 
     def note(self):
-        """Find out whose the new files are. Call it regularly, and before the task is killed."""
-        files = self._files()
-        new, self._seen = files - self._seen, files
-        self._of_task &= files
+        existing = self._existing()
+        new, self._seen = existing - self._seen, existing
+        self._of_task &= existing
         if new:
-            used = set()
-            for pid in census.descendants(()) or ():
-                used.update(_open_files(pid) + _mapped_files(pid))
-            self._of_task.update([(name, identity) for name, identity in new if identity in used])
+            self._of_task.update(self._of_processes(new, census.descendants(()) or ()))
 
     def remove(self):
-        """Remove the task's files, after it has ended."""
-        for name, _ in self._of_task & self._files():
-            try:
-                os.remove(os.path.join(_FOLDER, name))
-            except EnvironmentError:
-                pass  # it is another user's
+        for name, _ in self._of_task & self._existing():
+            self._delete(name)
 
-    def _files(self):
-        """Return the name and the identity of each file."""
-        names = self._is_wanted and _names_in(_FOLDER) or ()
-        return set([(name, _identity(os.path.join(_FOLDER, name), os.lstat)) for name in names])
+
+class _Files(_Kind):
+    """Pairs of name and identity. The system does not record who has made a file, only who uses it."""
+
+    def _existing(self):
+        return set([(name, _identity(os.path.join(_FOLDER, name), os.lstat)) for name in _names_in(_FOLDER)])
+
+    def _of_processes(self, files, pids):
+        used = set()
+        for pid in pids:
+            used.update(_open_files(pid) + _mapped_files(pid))
+        return [(name, identity) for name, identity in files if identity in used]
+
+    def _delete(self, name):
+        try:
+            os.remove(os.path.join(_FOLDER, name))
+        except EnvironmentError:
+            pass  # it is another user's
+
+
+class _Segments(_Kind):
+    """Pairs of a System V segment's id and its creator's process id."""
+
+    def _existing(self):
+        rows = [line.split() for line in _lines_of(_SEGMENTS)[1:] if line]
+        return set([(int(row[1]), int(row[4])) for row in rows])
+
+    def _of_processes(self, segments, pids):
+        return [(segment, creator) for segment, creator in segments if creator in pids]
+
+    def _delete(self, segment):
+        try:
+            import ctypes
+        except ImportError:
+            return
+        ctypes.CDLL(None).shmctl(segment, _IPC_RMID, None)
 
 
 def _open_files(pid):
@@ -57,12 +99,8 @@ def _open_files(pid):
 
 
 def _mapped_files(pid):
-    try:
-        lines = durable.read_bytes("/proc/%d/maps" % pid).decode("latin-1").split("\n")
-    except EnvironmentError:
-        return []
     identities = []
-    for line in lines:
+    for line in _lines_of("/proc/%d/maps" % pid):
         if _FOLDER in line:
             device, inode = line.split()[3:5]
             major, minor = device.split(":")
@@ -77,6 +115,13 @@ def _identity(path, look):
     except EnvironmentError:
         return None
     return (facts.st_dev, facts.st_ino)
+
+
+def _lines_of(path):
+    try:
+        return durable.read_bytes(path).decode("latin-1").split("\n")
+    except EnvironmentError:
+        return []
 
 
 def _names_in(folder):

@@ -32,10 +32,15 @@ DAMAGES = [
         "2026-12-18 13:15:39 (42): failed to read the payload\npymw unloadable: installation",
         "the payload",
     ),
+    # The launcher's own code is damaged.
+    (11, "<message>\nprocess got signal 11</message>", "a segmentation fault"),
+    (0xC0000005 - 2**32, "", "0xC0000005"),
 ]
 
 
-@pytest.mark.parametrize(("status", "stderr", "reason"), DAMAGES, ids=["7.20", "8", "launcher"])
+@pytest.mark.parametrize(
+    ("status", "stderr", "reason"), DAMAGES, ids=["7.20", "8", "launcher", "unix", "windows"]
+)
 def test_a_damaged_installation_is_repaired_and_costs_the_task_no_attempt(
     project: Project,
     running: None,
@@ -61,15 +66,17 @@ def test_a_damaged_installation_is_repaired_and_costs_the_task_no_attempt(
     assert isinstance(project.finished(["wu"])[0].outcome, Success)
 
 
+@pytest.mark.parametrize(("file", "most"), [("pymw", 4), ("file{}", 9)], ids=["one file", "file after file"])
 def test_a_computer_that_does_not_heal_does_not_get_the_task_for_ever(
-    new_client: NewClient, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit, file: str, most: int
 ) -> None:
     submit()
     client, attempts = new_client(), 0
     while client.ask().tasks():
-        client.fail(next(iter(client.tasks)), *DAMAGES[1][:2])
+        client.fail(next(iter(client.tasks)), -185, f"couldn't start app: {file.format(attempts)} is missing")
+        change(project, "UPDATE host SET errors = 0")  # or it would pause after some errors in a row
         attempts += 1
-    assert attempts == 4
+    assert attempts == most
     assert new_client().ask().tasks()
 
 

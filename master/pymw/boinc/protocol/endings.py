@@ -17,7 +17,7 @@ from pymw_worker.errors import Unloadable
 
 from pymw import results
 from pymw.boinc.protocol.backend import FinishedJob, Replica
-from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES, NOT_STARTED
+from pymw.boinc.protocol.exit_statuses import CRASHES, DUMPED, EXIT_STATUSES, NOT_STARTED
 from pymw.boinc.protocol.markup import as_printed
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
@@ -51,6 +51,10 @@ _NOT_STARTED = (
     "BOINC could not start PyMW on this computer ({reason}): a virus scanner may have removed or blocked one "
     "of the project's files, or BOINC's disk does not allow programs"
 )
+# A task runs in a separate process, so a crash that the client sees is not the task's.
+_SIGNALLED = re.compile(r"<message>\s*process got signal")
+_CRASHES_ON_WINDOWS = range(0xC0000000, 0xC0010000)  # the system's own errors in ntstatus.h
+_CRASHED = "PyMW crashed on this computer ({reason}): one of the project's files may be damaged"
 _LONGEST_REASON = 120  # characters in those brackets
 _LONGEST_CAUSE = 300  # characters
 _MAX_STDERR = 4000  # characters of an attempt's stderr, from its end
@@ -175,12 +179,26 @@ def has_damaged_installation(exit_status: int | None, stderr: str) -> bool:
 
 
 def _not_started(exit_status: int | None, stderr: str) -> str:
-    """Explain why the client could not start the launcher; return "" if it could."""
+    """Explain why the launcher has not started, or has crashed without a word; otherwise return ""."""
+    crash = _crash(exit_status or 0, stderr)
+    if crash and not MESSAGE.search(stderr):
+        return _CRASHED.format(reason=crash)
     if exit_status == NOT_STARTED:
         reasons = _NOT_PREPARED.findall(stderr) or ["it does not say why"]
     else:
         reasons = _NOT_EXECUTED.findall(stderr) if 0 < (exit_status or 0) <= _LARGEST_ERRNO else []
     return _NOT_STARTED.format(reason=reasons[-1].strip()[:_LONGEST_REASON]) if reasons else ""
+
+
+def _crash(exit_status: int, stderr: str) -> str:
+    """Return the signal or the error with which the system has ended a job; "" if it has not."""
+    unsigned = exit_status & 0xFFFFFFFF
+    if unsigned in _CRASHES_ON_WINDOWS:
+        return f"Windows error 0x{unsigned:X}"
+    signalled = _SIGNALLED.search(stderr)
+    if not signalled or not 0 < exit_status <= _LARGEST_ERRNO:
+        return ""
+    return CRASHES.get(exit_status % DUMPED, "")
 
 
 def unwrap_stderr(stderr: str) -> str:

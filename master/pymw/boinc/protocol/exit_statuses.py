@@ -18,8 +18,8 @@ ABORTED_VIA_GUI = 203
 OVERDUE = 209
 # After a crash of the application, the client reports the status from wait() (client/app_control.cpp): the
 # signal's number, plus 128 if there is a core file. The numbers are those of Linux and macOS.
-_DUMPED = 128
-_CRASHES = {
+DUMPED = 128
+CRASHES = {
     4: "an illegal instruction",
     5: "a trap",
     6: "an abort",
@@ -76,8 +76,8 @@ EXIT_STATUSES = {
 }
 EXIT_STATUSES |= {
     signal + dumped: ExitStatus(f"PyMW's worker crashed: {crash}", Fault.HOST)
-    for signal, crash in _CRASHES.items()
-    for dumped in (0, _DUMPED)
+    for signal, crash in CRASHES.items()
+    for dumped in (0, DUMPED)
 }
 
 

@@ -40,8 +40,10 @@ _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar
 _WAS_DAMAGED = f"SELECT 1 FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
 # A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
 _REPAIRS = 3
+# A client before 8.0 finds one damaged file at each start, so a failure with a new reason is progress.
+_MOST_FAILED_STARTS = 8
 _FAILED_STARTS = f"""
-SELECT count(*) FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.INSTALLATION.value}'"""
+SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.INSTALLATION.value}'"""
 _LACKING = f"""
 SELECT app_version FROM result WHERE workunit = :workunit AND cause = '{Cause.PLATFORM.value}'
 GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE id = :workunit)"""
@@ -50,8 +52,10 @@ GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE i
 def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
     """Return why an attempt has failed, given its row with `workunit`, `host` and `app_version`."""
     if endings.has_damaged_installation(exit_status, stderr):
-        earlier = db.execute(_FAILED_STARTS, (result["workunit"], result["host"])).fetchone()[0]
-        return Cause.INSTALLATION if earlier < _REPAIRS else Cause.OTHER
+        earlier = [row[0] for row in db.execute(_FAILED_STARTS, (result["workunit"], result["host"]))]
+        repeats = earlier.count(endings.cause(exit_status, stderr))
+        may_heal = repeats < _REPAIRS and len(earlier) < _MOST_FAILED_STARTS
+        return Cause.INSTALLATION if may_heal else Cause.OTHER
     is_unloadable = exit_status == exit_codes.INIT_FAILURE
     kind = endings.unloadable_kind(stderr) if is_unloadable else None
     is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))

@@ -7,6 +7,7 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, age, leftovers, started_from
+from tests.launcher.test_places import mounted, read_only
 
 pytestmark = pytest.mark.fault("a file system without links or locks")
 
@@ -32,6 +33,12 @@ def test_the_runtime_is_unpacked_once_and_repaired(embedded: Application, lacks:
     assert "is damaged" in start(embedded, *lacks) and started_from(embedded, embedded.runtime())
     assert start(embedded, *lacks) == ""
     assert len(list(embedded.project.glob("pymw_runtime_*.seal*"))) == 1
+
+
+def test_a_file_system_that_reports_no_sizes_is_not_taken_for_full(embedded: Application) -> None:
+    mounts = mounted(read_only(embedded.project), f"mount -t ramfs none '{embedded.temporary}'")
+    done = embedded.run("--python", VERSION, environment={"HOME": NOWHERE_ELSE["HOME"]}, before=mounts)
+    assert embedded.started(), done.stderr
 
 
 def test_without_links_a_server_still_cannot_forge_a_marker(embedded: Application) -> None:

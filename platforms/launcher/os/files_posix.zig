@@ -276,6 +276,8 @@ pub fn freeSpace(arena: Allocator, folder: []const u8) ?u64 {
     const name = arena.dupeSentinel(u8, folder, 0) catch return null;
     var found: Statvfs = undefined;
     if (statvfs(name, &found) != 0) return null;
+    // ramfs and some FUSE and network file systems report no sizes at all.
+    if (found.blocks == 0) return null;
     return @as(u64, found.frsize) * found.bavail;
 }
 

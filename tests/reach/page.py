@@ -28,11 +28,11 @@ REAL = """\
 Neither Python 2.5.6 nor BOINC's Windows client is in a package index. Both were compiled from their sources,
 with mingw-w64 for Windows. [testing.md](testing.md#real-parts) explains how to run these tests. All tasks
 were signed, and the client's data directory was named `BOINC größe`. On Windows, the only installed Python
-was `C:\\Python25`.
+was `C:\\Python25`, and the rows with an embedded Python had none.
 
-The README's steps also passed on 2026-12-27, with the program, `pymw project serve` and a volunteer's client
-all on Windows. That run used the 64-bit launcher, and the runs in the table used the 32-bit one. Only the
-code page 1252 has been tried.
+For the README's steps, the program, `pymw project serve` and a volunteer's client were all on Windows. That
+run used the 64-bit launcher, and the other runs on Windows used the 32-bit one. Only the code page 1252 has
+been tried.
 """
 PAYLOADS = """\
 On each of these systems, which had no Python, the launcher unpacked the embedded Python and the worker ran a

@@ -8,6 +8,7 @@ import os
 import stat
 import subprocess
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 from pymw.boinc.protocol import project_facts
@@ -21,13 +22,15 @@ from pymw.tasks.options import Options
 from pymw_packager import launcher_config
 from pymw_packager.launcher_config import LauncherConfig
 from pymw_packager.layers.targets import Target
-from pymw_server.stock import daemons
+from pymw_server.stock import applications, daemons
 from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.setup import job_limit
 from pymw_server.stock.task_folder import TaskFolder
+from pymw_server.stock.xml_edit import XmlText
 from pymw_worker import outcome, values
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
-from tests.stock.stock_project import install_create_work
+from tests.stock.stock_project import StockProject, install_create_work
 
 PYTHONS = (Pythons("", "2.5-"),)  # QUICK builds app versions without one
 LAYER_APPS = tuple(sorted(f"pymw_on_{name}" for name in PLATFORMS))
@@ -65,6 +68,24 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
     assert output.splitlines()[-1].startswith(
         f"done; start the daemons with `{fresh_project.folder}/bin/start`"
     )
+    entries = ElementTree.parse(fresh_project.folder / job_limit.NAME).findall("max_jobs_in_progress/*")
+    limits = {entry.findtext("app_name", ""): entry.findtext("cpu_limit[per_proc]/jobs") for entry in entries}
+    assert {limits[app] for app in ("pymw", *LAYER_APPS)} == {"2"}
+    assert all(map(applications.is_ours, limits))
+
+
+def test_jobs_are_not_limited_beside_the_owners_limits_or_applications(stock_project: StockProject) -> None:
+    home, database = stock_project.home, stock_project.database
+    factory = XmlText(b"<boinc><config></config></boinc>", "config.xml")
+    limited = XmlText(b"<boinc><config><max_wus_in_progress>9</max_wus_in_progress></config></boinc>", "")
+    database.change("DELETE FROM app WHERE name != 'pymw'")
+    assert job_limit.suits(home, factory, database)
+    assert not job_limit.suits(home, limited, database)
+    (home.folder / job_limit.NAME).touch()
+    assert not job_limit.suits(home, factory, database)
+    (home.folder / job_limit.NAME).unlink()
+    stock_project.insert("app", name="example_app")
+    assert not job_limit.suits(home, factory, database)
 
 
 def test_a_dry_run_names_each_step_and_changes_nothing(

@@ -37,7 +37,14 @@ from pymw_worker.gpu.cards import OPENCL, WEBGPU
 from pymw_server.stock import applications, backups, daemons, plan_classes, tools, variants
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome
-from pymw_server.stock.setup import batch_table, platform_apps, project_files, publishing, scheduling
+from pymw_server.stock.setup import (
+    batch_table,
+    job_limit,
+    platform_apps,
+    project_files,
+    publishing,
+    scheduling,
+)
 from pymw_server.stock.setup.installation import Installation, read_installation
 from pymw_server.stock.setup.plan import Plan
 from pymw_server.stock.setup.preflight import MODULE, check_waiting_programs
@@ -115,6 +122,10 @@ class Setup:
         if plan.agreement:
             yield Step(f"bin/{AGREE}, which compares results", self._put_agree)
         yield Step(_description("config.xml", self._config_changes), self._write_config)
+        # Only at first: an owner who removes the file wants no limit.
+        if plan.mode == "install" and job_limit.suits(self._home, self._config, self._database):
+            description = f"{job_limit.NAME}, which gives a computer {job_limit.JOBS} jobs for each processor"
+            yield Step(description, partial(job_limit.write, self._home))
         if batch_table.missing_defaults(self._home, self._database):
             yield Step("the table batch, for programs that submit by URL", self._add_defaults)
         if plan.mode != "folder":

@@ -124,6 +124,18 @@ def test_a_task_that_is_simply_long_is_copied_ever_less_often(monkeypatch):
     assert len(program.copied) < 12 and "job_1" not in program.cancelled
 
 
+def test_a_copy_waits_for_a_busy_computer_that_has_overtaken_the_job(monkeypatch):
+    """With factory settings, the report of its last job is a client's last request for ten minutes."""
+    program = Program(monkeypatch, 6)
+    program.take()
+    for _ in range(4):
+        (job,) = program.take()
+        program.wait(100)
+        program.end(job)
+    program.take()
+    assert program.unsent == ["copy_0"]
+
+
 def test_no_copy_is_made_while_a_first_attempt_waits(monkeypatch):
     program = with_straggler(monkeypatch, tasks=3)
     assert not program.copied

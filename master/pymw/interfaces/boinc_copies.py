@@ -243,9 +243,17 @@ class Copies:
         turnaround = 0.0 if taken is None else time.monotonic() - taken
         run = min(turnaround + _SLACK, max(0.0, float(job.by.get("elapsed", turnaround))))
         self._times[task.work.name].note(_calls(task), run, max(0.0, turnaround - run))
-        # A computer whose copy has won has room for more. Any other one is idle if no further result comes.
-        busy_seconds = 0.0 if is_copy else run + _SLACK
+        # A computer that has overtaken another has room for more, and must find copies before it runs dry: a
+        # client that gets nothing stays away for ten minutes. Any other is idle if no further result comes.
+        has_overtaken = is_copy or self._has_older_job(turnaround + run + _SLACK)
+        busy_seconds = 0.0 if has_overtaken else run + _SLACK
         self._idle_from[job.by.get("host", "")] = time.monotonic() + busy_seconds
+
+    def _has_older_job(self, seconds: float) -> bool:
+        """Return whether a computer has had an unfinished job for longer than this."""
+        latest = time.monotonic() - seconds
+        oldest = next(iter(self._races.values()))
+        return any(since is not None and since < latest for since in oldest.taken.values())
 
 
 def _calls(task: Task) -> int:

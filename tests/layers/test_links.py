@@ -86,6 +86,17 @@ def test_the_libraries_of_a_desktop_get_a_warning(fitter, caplog):
     assert "without a desktop" in caplog.text
 
 
+def test_compiled_packages_bring_a_python_if_a_volunteers_may_have_other_bits(fitter, monkeypatch):
+    fitter({CORE: library("libc.so.6")})
+    python = pythons.PythonLayer(archives.of_files({"python": b""}), LINUX.python, ("libc.so.6",))
+    monkeypatch.setattr(pythons, "layer", lambda *_: python)
+    without_python = replace(LINUX, python="")
+    assert plan(without_python, packages=["fitter"]).platforms[LINUX.platform].python is None
+    made = plan(replace(without_python, goes_to_others=True), packages=["fitter"])
+    assert made.platforms[LINUX.platform].python == python.layer
+    assert made.launchers_python(LINUX.minor) == LINUX.minor  # other platforms still use the volunteer's
+
+
 def test_an_app_version_without_a_usual_library_gets_a_python_that_has_it(fitter, monkeypatch):
     fitter({CORE: library("libc.so.6", "libresolv.so.2")})
     both = ("libc.so.6", "libresolv.so.2")

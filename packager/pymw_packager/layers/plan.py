@@ -27,6 +27,7 @@ class Environment:
         versions: of the packages, by name.
         is_made: whether it is what the task wants; otherwise it is whatever the app version has.
         private: the names of the packages in its layers that are not proved to be public.
+        replaces_volunteers_python: whether `python` is there only because a volunteer's may have other bits.
     """
 
     minor: str
@@ -35,6 +36,7 @@ class Environment:
     versions: Mapping[str, str] = field(default_factory=dict)
     is_made: bool = False
     private: Sequence[str] = ()
+    replaces_volunteers_python: bool = False
 
     @property
     def all_layers(self) -> list[Layer]:
@@ -56,8 +58,8 @@ class Plan:
 
     @property
     def brings_python(self) -> bool:
-        """Whether some computers get the task's Python as a layer."""
-        return any(each.python for each in self.platforms.values())
+        """Whether some computers get the task's version of Python as a layer, whichever they have."""
+        return any(each.python and not each.replaces_volunteers_python for each in self.platforms.values())
 
     @cached_property
     def disk(self) -> int:

@@ -62,6 +62,7 @@ class Recipe:
         lacks_optional: why it cannot have a package that tasks may never import; "" if it has all.
         uses_volunteers_python: whether tasks may also find packages that a volunteer has installed.
         required: the names of the packages that tasks are sure to load.
+        replaces_volunteers_python: as in Environment.
     """
 
     destination: Destination
@@ -73,6 +74,7 @@ class Recipe:
     lacks_optional: str = ""
     uses_volunteers_python: bool = False
     required: Collection[str] = ()
+    replaces_volunteers_python: bool = False
 
     @property
     def brings_python(self) -> bool:
@@ -109,7 +111,13 @@ class Recipe:
             layers.append(archives.of_files(self.small_files))
         private = [package.name for package in self.choice.packages if not package.is_public]
         return Environment(
-            python.minor, python_layer, layers, versions, self.has_layers, tuple(sorted(private))
+            python.minor,
+            python_layer,
+            layers,
+            versions,
+            self.has_layers,
+            tuple(sorted(private)),
+            self.replaces_volunteers_python,
         )
 
 
@@ -130,7 +138,7 @@ class RecipeWriter:
         """Return the complete recipe for an app version and a version of Python."""
         with error_context(store.folder(), "read"):
             recipe = self._chosen(target, minor)
-            recipe.uses_volunteers_python = not (target.python or recipe.conda or self._is_rehearsal)
+            recipe.uses_volunteers_python = not (target.python or recipe.brings_python or self._is_rehearsal)
             self._require_complete(recipe.choice)
             recipe.warnings += self._differences(recipe)
             recipe.required = needs.certain(self._wanted)
@@ -188,7 +196,12 @@ class RecipeWriter:
             if not recipe.choice.packages or _is_enough(target, recipe):
                 return recipe
         destination = Destination(TaskPython(platform, _release_of(minor), glibc), {}, self._is_rehearsal)
-        return Recipe(destination, self._choice(self._wanted, destination), needs_python=bool(target.python))
+        choice = self._choice(self._wanted, destination)
+        if target.python:
+            return Recipe(destination, choice, needs_python=True)
+        # A 64-bit computer's own Python cannot load the compiled packages of a 32-bit job.
+        may_misfit = target.goes_to_others and not all(package.is_pure for package in choice.packages)
+        return Recipe(destination, choice, needs_python=may_misfit, replaces_volunteers_python=may_misfit)
 
     def _choice(self, wanted: Wanted, destination: Destination) -> Choice:
         return Chooser(wanted, destination, self._releases, self._progress).choose()

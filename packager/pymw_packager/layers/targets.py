@@ -3,7 +3,7 @@
 import json
 import re
 import zipfile
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import asdict, dataclass, field, replace
 from functools import lru_cache
@@ -29,6 +29,7 @@ class Target:
         takes_layers: whether its worker and its server support layers.
         packages: the version of each package in it, by normalized name.
         libraries: the file names of the shared libraries in it; none if they are unknown.
+        goes_to_others: whether computers of a wider platform also get its jobs. It is not published.
     """
 
     platform: str
@@ -37,6 +38,7 @@ class Target:
     takes_layers: bool = False
     packages: Mapping[str, str] = field(default_factory=dict)
     libraries: Sequence[str] = ()
+    goes_to_others: bool = False
 
     @property
     def minor(self) -> str:
@@ -84,6 +86,16 @@ def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]
     return tuple(targets)
 
 
+def as_attended(targets: Iterable[Target], platforms: Collection[str]) -> list[Target]:
+    """Describe the versions of a stock server that sends layers, and has computers with these platforms.
+
+    Its scheduler gives a computer the jobs of every platform that the computer can run.
+    """
+    attended = [each for each in pymw_platforms.all_platforms() if each.name in platforms]
+    narrower = {name for each in attended for name in each.also_runs}
+    return [replace(each, takes_layers=True, goes_to_others=each.platform in narrower) for each in targets]
+
+
 def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str], Sequence[str]]:
     """Return a payload's packages and libraries. They are cached: each program asks, and it takes seconds."""
     from pymw_packager.layers import store  # noqa: PLC0415
@@ -110,6 +122,7 @@ def as_json(targets: Iterable[Target]) -> dict[str, object]:
     entries = [asdict(each) for each in targets]
     libraries = {}
     for entry in entries:
+        del entry["goes_to_others"]
         if names := entry.pop("libraries"):
             libraries[entry["platform"]] = " ".join(names)
     return {key: value for key, value in {"targets": entries, "libraries": libraries}.items() if value}

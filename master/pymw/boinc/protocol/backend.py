@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.layers.targets import Target
+from pymw_packager.layers.targets import Target, as_attended
 from pymw_packager.names import APP
 from pymw_packager.progress import Progress
 from pymw_worker import names
@@ -317,7 +317,8 @@ class DescribedBackend(Backend):
         attended = [each for each in able if each.platform in platforms] or [guess]
         # A task whose packages are built in goes to any version, so versions that lack some count too.
         lacking = [each for each in able if attended[0].packages.keys() - each.packages.keys()]
-        return [replace(each, takes_layers=True) for each in able if each in attended or each in lacking]
+        wanted = [each for each in able if each in attended or each in lacking]
+        return as_attended(wanted, platforms)
 
     def demand(self) -> Demand:
         """Require the number of equal results that was passed to pymw_setup."""

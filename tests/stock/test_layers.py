@@ -161,6 +161,28 @@ def test_programs_learn_how_many_computers_have_asked_lately_and_have_no_job(
     assert backend.idle_computers() == 0
 
 
+def test_programs_learn_that_64_bit_computers_would_take_32_bit_jobs(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    path = project.home.facts.with_name(project_status.FILE)
+    for other, expected in ((LINUX, []), ("windows_x86_64", [WINDOWS])):
+        path.write_bytes(project_status.Status(time.time(), (WINDOWS, other)).data())
+        assert [each.platform for each in backend.targets() if each.goes_to_others] == expected
+    assert b"goes_to_others" not in project.home.facts.read_bytes()  # earlier releases would refuse it
+
+
+def test_maps_are_sized_for_the_processors_of_a_small_project(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    for _ in range(3):
+        attach(project, LINUX)
+    look_after(project)
+    assert backend.processors() == 3
+    project.database.change("UPDATE host SET p_ncpus = 64")
+    look_after(project)
+    assert backend.processors() == 0
+
+
 def test_the_status_of_an_earlier_assimilator_is_read() -> None:
     earlier = {"format": 1, "time": 5.0, "platforms": [LINUX], "problem": "", "stuck": {}, "note": ""}
     assert project_status.parse(json.dumps(earlier).encode()) == project_status.Status(5.0, (LINUX,))

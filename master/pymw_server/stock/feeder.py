@@ -25,6 +25,7 @@ _COMMENT = re.compile(r"<!--.*?-->", re.DOTALL)
 _NAME = re.compile(r"<name>\s*([^<\s]+)\s*</name>")
 _ACTIVE = "rpc_time > UNIX_TIMESTAMP() - 86400"
 _LARGEST = f"SELECT MAX(m_nbytes), MAX(d_free) FROM host WHERE {_ACTIVE}"
+_PROCESSORS = f"SELECT SUM(GREATEST(1, p_ncpus)) FROM host WHERE {_ACTIVE}"
 _HAS_NO_JOB = f"id NOT IN (SELECT hostid FROM result WHERE server_state = {State.IN_PROGRESS:d})"
 _LAST_IDLE_REQUEST = f"SELECT MAX(rpc_time) FROM host WHERE {_ACTIVE} AND {_HAS_NO_JOB}"
 _LATELY = 1200  # seconds; without next_rpc_delay, a client that has found no work first waits for about 600
@@ -129,6 +130,12 @@ def idle_computers(database: Database) -> int:
     """Return how many computers have asked lately, and have no job. Raises ProjectError."""
     ((count,),) = database.rows(_IDLE)
     return int(count)
+
+
+def processors(database: Database) -> int:
+    """Return how many processors the computers have that have asked in the last day. Raises ProjectError."""
+    ((count,),) = database.rows(_PROCESSORS)
+    return int(count or 0)
 
 
 def shortage(memory: float, disk: float, most_memory: float, most_disk: float) -> str:

@@ -38,6 +38,7 @@ UPLOAD_TITLE = "packages and files"  # of the progress bar
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
+_FEW_PROCESSORS = 16  # a map's waiting jobs for these take about half of the feeder's slots
 _COMMONEST = "x86_64-pc-linux-gnu"
 
 
@@ -324,6 +325,15 @@ class DescribedBackend(Backend):
         """Require the number of equal results that was passed to pymw_setup."""
         quorum, cores = self._facts.min_quorum, max(1, self._facts.cores)
         return Demand(target_nresults=quorum, min_quorum=quorum, cores=cores)
+
+    def processors(self) -> int:
+        """Return the processors of a small stock project; 0 for a larger one.
+
+        Jobs for all processors of a large project would fill the feeder, which other applications share.
+        """
+        status = self._status()
+        is_small = 0 < status.processors <= _FEW_PROCESSORS
+        return status.processors if is_small and not status.is_stale() else 0
 
     def idle_computers(self) -> int:
         status = self._status()

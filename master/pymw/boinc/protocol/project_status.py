@@ -34,6 +34,7 @@ class Status:
         stuck: why no computer gets a job, by the job's name; only for the oldest jobs.
         note: a fault of the project that harms other applications, in a sentence; "" if there is none.
         idle: how many computers have asked lately, and have no job.
+        processors: of all computers that have asked in the last day; 0 if unknown.
     """
 
     time: float = 0.0
@@ -42,6 +43,7 @@ class Status:
     stuck: Mapping[str, str] = field(default_factory=dict)
     note: str = ""
     idle: int = 0
+    processors: int = 0
 
     def is_stale(self) -> bool:
         """Return whether the assimilator has stopped renewing it."""
@@ -97,7 +99,8 @@ def parse(data: bytes) -> Status:
             _line(content["problem"]),
             {job: _line(text) for job, text in content["stuck"].items()},
             _line(content["note"]),
-            int(content.get("idle", 0)),  # release 1.2.0 does not write it
+            int(content.get("idle", 0)),  # release 1.2.0 does not write these two
+            int(content.get("processors", 0)),
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

@@ -220,7 +220,7 @@ class RemoteBackend(DescribedBackend):
         self._next_query = min(self._next_query, self._last_change + _BESIDE_NEWS * self._news.is_offered)
 
     def processors(self) -> int:
-        return self._news.processors() or super().processors()
+        return self._news.processors() if self.learns else super().processors()
 
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP

@@ -158,6 +158,7 @@ class Upkeep:
             stuck=jam.stuck | self._binding.find_stuck(),
             note=feeder.describe(lost),
             idle=feeder.idle_computers(self._database),
+            processors=feeder.processors(self._database),
         )
         path = self._home.facts.with_name(project_status.FILE)
         with files.error_context(path, "written"):

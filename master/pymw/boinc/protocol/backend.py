@@ -59,9 +59,11 @@ class LimitExceeded(ProjectError):
 
     Attributes:
         jobs: the names of the jobs that are too large, if the others of the same submission may pass.
+        is_about_arguments: whether their arguments are the cause, so that jobs with fewer calls may pass.
     """
 
     jobs: frozenset[str] = frozenset()
+    is_about_arguments = False
 
 
 @dataclass(frozen=True)

@@ -189,6 +189,7 @@ class RemoteBackend(DescribedBackend):
             self._submission.upload({**bundles, **files}, self.progress)
         except FileTooLarge as error:
             error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
+            error.is_about_arguments = any(len(job.arguments) == error.nbytes for job in jobs)
             raise
         self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
 

@@ -53,12 +53,13 @@ class Submission:
 
         The first call tries it out, because only the whole way shows the limits of proxies, too.
         """
-        if not self._largest_piece:
+        nbytes = self._largest_piece
+        if not nbytes:
             nbytes = LARGEST_PIECE
             while nbytes > SMALLEST_PIECE and not self._rpc.again(partial(self._rpc.accepts_file, nbytes)):
                 nbytes //= 2
             self._largest_piece = nbytes
-        return self._largest_piece
+        return nbytes
 
     def upload(self, files: Mapping[str, Content], progress: Progress = _SILENT) -> None:
         """Upload the input files that the project lacks, and extend the lifetime of the others.
@@ -152,6 +153,8 @@ class Submission:
             except LimitExceeded as error:
                 nbytes = sum(map(contents.size, group.values()))
                 if len(group) == 1:
+                    if nbytes <= self._largest_piece:  # the owner has lowered a limit since it was tried out
+                        self._largest_piece = 0
                     raise _too_large(error, nbytes) from error
                 if limits.FILE_COUNT in str(error):
                     self._most_files = min(self._most_files, len(group) // 2)

@@ -19,6 +19,7 @@ from typing import Any
 from pymw_packager.layers.plan import Plan
 from pymw_worker.errors import Unloadable
 
+from pymw.boinc.protocol.backend import LimitExceeded
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
@@ -433,6 +434,8 @@ class Packer(Interface):
 
 def _concerns_all_calls(end: Ending) -> bool:
     """Return whether a job has failed for a reason that smaller jobs would have, too."""
+    if isinstance(end.error, LimitExceeded):
+        return not end.error.is_about_arguments
     if end.error is not None:
         return not isinstance(end.error, ResultsDisagree | ArgumentError)
     if end.is_function_unloadable:

@@ -80,6 +80,20 @@ def test_a_task_outlasts_each_foreign_answer_to_each_request(site):
     assert not any(answers.values())
 
 
+def test_a_task_that_cannot_be_submitted_says_why_at_once(site):
+    def intercept(request):
+        return FORBIDDEN if b"query_files" in request and not is_open.is_set() else None
+
+    is_open = threading.Event()
+    with proxy(site, intercept) as url, pymw.Master("boinc", url, environment=False) as master:
+        future = master.submit(same, 1)
+        try:
+            wait_for(lambda: "status 403" in master.why())
+        finally:
+            future.cancel()
+            is_open.set()
+
+
 def test_a_result_that_never_comes_holds_up_no_other_and_fails_in_the_end(site, monkeypatch, caplog):
     blocked = []
 

@@ -45,7 +45,9 @@ class Limits:
         parts = email.message_from_bytes(head + body).get_payload()
         sizes = [len(part.get_payload(decode=True)) for part in parts if part.get_filename()]
         if len(sizes) > self.max_file_uploads:
-            return self._error("# of uploaded files (1) doesn't agree with request (2)")
+            return self._error(
+                f"# of uploaded files ({self.max_file_uploads}) doesn't agree with request ({len(sizes)})"
+            )
         if max(sizes) > self.upload_max_filesize:
             return self._error(
                 "a upload failed because: The uploaded file exceeds upload_max_filesize of php.ini."
@@ -105,6 +107,29 @@ def test_a_task_that_is_too_large_fails_alone(site):
         for future in futures[1::2]:
             with pytest.raises(LimitExceeded, match="raise upload_max_filesize"):
                 future.result(SOON)
+
+
+def test_a_map_passes_a_limit_that_was_lowered_while_the_program_ran(site, monkeypatch):
+    monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.Sizes.next", lambda *_: 2)
+    limits = Limits()
+    arguments = [random.Random(number).randbytes(200_000) for number in range(2)]
+    with as_stock_server(site, limits) as url:
+        interface = pymw.BOINCInterface(url)
+        assert interface.max_input() > MB
+        limits.upload_max_filesize = MB // 4
+        with pymw.Master(interface) as master:
+            assert list(master.map(len, arguments, timeout=SOON)) == [200_000] * 2
+            assert interface.max_input() < MB // 4
+
+
+def test_a_server_without_uploads_is_not_said_to_have_a_low_limit(idle, monkeypatch):
+    monkeypatch.setenv("PYMW_ACCOUNT_KEY", idle.key)
+    with (
+        as_stock_server(idle, Limits(max_file_uploads=0)) as url,
+        closing(RemoteBackend(url)) as backend,
+        pytest.raises(pymw.errors.ProjectError, match="turn on file_uploads"),
+    ):
+        backend.stage(b"code", BATCH)
 
 
 def size_of(name):

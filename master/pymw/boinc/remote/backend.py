@@ -11,7 +11,7 @@ import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -104,6 +104,7 @@ class RemoteBackend(DescribedBackend):
             Rpc(self._http, key, self._closing, retry_seconds, find)
             for retry_seconds in (_RETRY_SECONDS, _LAST_RETRY_SECONDS, 0.0)
         )
+        self._rpc.interruption = self._interruption
         self._executor = ThreadPoolExecutor(_CONNECTIONS, "pymw remote")
         self._folder = TemporaryFolder()
         self._jobs = JobStates()
@@ -121,6 +122,9 @@ class RemoteBackend(DescribedBackend):
         self._last_messages: dict[str, int] = {}  # by batch
         self._next_messages = 0.0
         self._last_status = Status()
+
+    def _interruption(self, reason: str) -> AbstractContextManager[None]:
+        return self.progress.interruption(reason)  # the interface replaces `progress` later
 
     def max_input(self) -> int:
         if self.learns:

@@ -23,6 +23,11 @@ class FileTooLarge(LimitExceeded):
     nbytes = 0
 
 
+def are_uploads_off(reason: str) -> bool:
+    """Return whether BOINC's error message shows that PHP has dropped all files of a request."""
+    return reason.startswith("# of uploaded files (0)")
+
+
 def exceeded_setting(status: int, reason: str) -> str:
     """Return the setting that has stopped a request; "" if none has.
 

@@ -46,12 +46,14 @@ class ResultPage:
 def reply_content(reply: Reply, command: str, url: str) -> str:
     """Return the content of the reply to a command; if the reply is incomplete, its beginning.
 
-    Raises Rejected, Unreachable, LimitExceeded, ForeignAnswer.
+    Raises Rejected, Unreachable, LimitExceeded, ForeignAnswer, ProjectError.
     """
     text = reply.body.decode("utf-8", "replace")
     _, start_tag, content = text.partition(f"<{command}>")
     answer = content if start_tag else text
     reason = error_reason(answer)
+    if limits.are_uploads_off(reason):
+        raise ProjectError(f"{url} accepts no uploads: turn on file_uploads in its php.ini")
     if setting := limits.exceeded_setting(reply.status, reason):
         raise LimitExceeded(f"the request {command} is too large for {url}: raise {setting}")
     error = Fields(first_element(answer, "error"))

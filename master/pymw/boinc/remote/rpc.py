@@ -8,7 +8,7 @@ import itertools
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, replace
 from typing import IO, TypeVar
 from urllib.parse import urlencode
@@ -72,6 +72,9 @@ class Rpc:
     The methods raise Unreachable if the project does not answer, and Rejected or ProjectError if it rejects
     the call. Calls that can safely be repeated are repeated for `retry_seconds` seconds, until `closing` is
     set.
+
+    Attributes:
+        interruption: returns a context that shows the user why a call is being repeated.
     """
 
     def __init__(
@@ -83,6 +86,7 @@ class Rpc:
         renew: Callable[[], AccountKey] | None = None,
     ) -> None:
         """Use `key` until the project rejects it; then `renew` returns the user's current one."""
+        self.interruption: Callable[[str], AbstractContextManager[object]] = nullcontext
         self._renew = renew
         self._http = http
         self._key = key
@@ -343,12 +347,18 @@ class Rpc:
             retry_seconds: seconds for which to repeat it; None: as for all calls.
         """
         deadline = time.monotonic() + (self._retry_seconds if retry_seconds is None else retry_seconds)
-        for pause in itertools.chain(_PAUSES, itertools.repeat(_PAUSES[-1])):
-            try:
-                return call()
-            except passing:
-                if time.monotonic() + pause > deadline or self._closing.wait(pause):
-                    raise
+        pauses = itertools.chain(_PAUSES, itertools.repeat(_PAUSES[-1]))
+        with ExitStack() as shown:
+            for attempt, pause in enumerate(pauses):
+                try:
+                    return call()
+                except passing as error:
+                    if time.monotonic() + pause > deadline:
+                        raise
+                    if attempt == 0:
+                        shown.enter_context(self.interruption(str(error)))
+                    if self._closing.wait(pause):
+                        raise
         raise AssertionError("there is always a next pause")
 
     def _query(self, command: str, *arguments: str, path: str = HANDLER) -> str:

@@ -213,7 +213,7 @@ def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
         finally:
             setup.kill()  # if it still runs
     assert setup.returncode == 130
-    assert "interrupted; steps 1 to 10 of 14 are done, and the same command continues from there" in output
+    assert "interrupted; steps 1 to 11 of 15 are done, and the same command continues from there" in output
     assert complaint.count("Traceback") == 0
     wait_for(lambda: not is_alive(int(begun.read_text())))
 

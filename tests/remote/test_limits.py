@@ -109,7 +109,7 @@ def test_a_task_that_is_too_large_fails_alone(site):
                 future.result(SOON)
 
 
-def test_a_map_passes_a_limit_that_was_lowered_while_the_program_ran(site, monkeypatch):
+def test_a_map_passes_a_limit_that_was_lowered_while_the_program_ran(site, monkeypatch, caplog):
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.Sizes.next", lambda *_: 2)
     limits = Limits()
     arguments = [random.Random(number).randbytes(200_000) for number in range(2)]
@@ -120,6 +120,7 @@ def test_a_map_passes_a_limit_that_was_lowered_while_the_program_ran(site, monke
         with pymw.Master(interface) as master:
             assert list(master.map(len, arguments, timeout=SOON)) == [200_000] * 2
             assert interface.max_input() < MB // 4
+    assert "raise upload_max_filesize" in caplog.text
 
 
 def test_a_server_without_uploads_is_not_said_to_have_a_low_limit(idle, monkeypatch):

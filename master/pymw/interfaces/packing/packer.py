@@ -426,7 +426,7 @@ class Packer(Interface):
                 level,
                 "a job with %d calls failed, retrying them in smaller jobs: %s",
                 len(tasks),
-                end.message,
+                end.message or end.error,
             )
             group.divide(tasks)
         return []

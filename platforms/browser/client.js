@@ -1,8 +1,12 @@
 // A BOINC client in a web worker: it asks the project's scheduler for tasks, has them computed, uploads what they have made,
-// and reports them, by the protocol of all clients.
-import { NetworkError, requestText } from "./network.js";
-import { Overdue, Processor } from "./processor.js";
+// and reports them, by the protocol of all clients. An embedded project may invite a task to stay (stay.js).
+import { inputsOfTask } from "./inputs.js";
+import { value } from "./markup.js";
+import { NetworkError, requestText, seconds } from "./network.js";
+import { Processor } from "./processor.js";
 import * as boinc from "./protocol.js";
+import * as snapshots from "./snapshots.js";
+import { Stay, mayStay } from "./stay.js";
 import { PROJECT, get, put, remove } from "./storage.js";
 
 const FIRST_RETRY = 5,
@@ -23,15 +27,17 @@ let lastRequest = Date.now();
 let replies = 0; // of the scheduler
 let failures = 0;
 let inability; // why this browser can run no tasks
-const processors = new Map(); // by the names of their tasks
+let wantsAll = false; // whether the next request is for all free processors
+const processors = new Map(); // a Processor or a Stay, by the name of its task
+const staying = new Set(); // the names of the tasks that have delivered their results, and stay
 const messages = []; // of running tasks, for the project
 
 const tell = (message) => postMessage(message);
-const seconds = (count) => new Promise((resolve) => setTimeout(resolve, 1000 * count));
+const tellTotals = () => tell({ totals: { done: state.done, cpu: state.cpu ?? 0, credit: state.credit ?? 0 } });
 
 // A browser that stores nothing, or is full, can still help until the page is closed.
 async function keep() {
-  tell({ totals: { done: state.done, cpu: state.cpu ?? 0, credit: state.credit ?? 0 } });
+  tellTotals();
   await put(STATE, state).catch(() => tell({ unsaved: true }));
 }
 
@@ -62,17 +68,28 @@ function schedule() {
   }
 }
 
+// onSaved: is called after each snapshot.
+function processorFor(job, task, onSaved) {
+  const { name } = job;
+  return new Processor(job, task, state.hostid, limits, ({ text, ...news }) => {
+    if (text) return messages.push({ name, time: Math.round(Date.now() / 1000), text });
+    if (news.saved) onSaved();
+    tell({ name, ...news });
+  });
+}
+
 async function run(name) {
   const task = state.tasks[name];
-  const processor = new Processor(name, task, limits, ({ text, ...news }) => {
-    if (text) messages.push({ name, time: Math.round(Date.now() / 1000), text });
-    else tell({ name, ...news });
-  });
+  const command = value(task.workunit, "command_line");
+  const job = { name, command, snapshot: snapshots.ofTask(name, task), ...inputsOfTask(task) };
+  const processor = processorFor(job, task, () => (task.snapshot = job.snapshot));
   const isNeeded = () => state?.tasks[name] === task;
   processors.set(name, processor);
   try {
     const ended = await patiently(() => compute(processor), name, isNeeded);
     if (ended) tell({ name, transfer: "uploading" });
+    if (ended && !processor.isLeaving) await stayOn(name, task, ended);
+    // After a stay, the task is no longer needed.
     const ending = ended && (await patiently(() => deliver(task, ended), name, isNeeded));
     if (ending) failures = 0;
     if (ending && isNeeded()) await finish(name, ending);
@@ -86,9 +103,9 @@ async function run(name) {
 
 async function compute(processor) {
   try {
-    return await processor.run(state.hostid, false);
+    tell({ name: processor.job.name, transfer: "downloading" });
+    return await processor.run();
   } catch (failure) {
-    if (failure instanceof Overdue) return processor.run(state.hostid, true);
     if (failure.status === 404) return { status: DOWNLOAD_FAILED, stderr: "a file of the task is missing", files: {} };
     throw failure;
   }
@@ -96,12 +113,12 @@ async function compute(processor) {
 
 // Uploads what a task has made, and returns how it has ended.
 async function deliver(task, { status, stderr, files, digests, cpu }) {
-  if ("boinc_temporary_exit" in files) throw new Error(stderr.trim().split("\n").at(-1));
   if (status === DOWNLOAD_FAILED) return { status, stderr, reached: boinc.DOWNLOADING };
   if (!("boinc_finish_called" in files)) return { status, stderr, cpu, reached: boinc.COMPUTE_ERROR };
   const outputs = [];
   for (const [logical, file] of boinc.references(task.result)) {
-    if (logical in files) outputs.push(await boinc.upload(task.files[file], files[logical], digests[logical]));
+    if (!(logical in files)) continue;
+    outputs.push(await boinc.upload(boinc.destination(task.files[file]), files[logical], digests[logical]));
   }
   return { status, stderr, cpu, outputs, reached: boinc.FILES_UPLOADED };
 }
@@ -121,21 +138,76 @@ async function fail({ message }) {
 async function finish(name, ending) {
   if (!state.tasks[name]) return;
   state.reports[name] = boinc.report(name, state.tasks[name], ending);
-  if (ending.status === 0) Object.assign(state, { done: state.done + 1, cpu: (state.cpu ?? 0) + ending.cpu });
+  count(ending);
   await drop(name);
   await keep();
   wake();
 }
 
+function count({ status, cpu }) {
+  if (status === 0) Object.assign(state, { done: state.done + 1, cpu: (state.cpu ?? 0) + cpu });
+}
+
 async function drop(name) {
-  delete state.tasks[name];
   processors.get(name)?.stop();
-  await remove(`slot ${name}`).catch(() => undefined);
+  await forget(name);
+}
+
+async function forget(name) {
+  const snapshot = snapshots.ofTask(name, state.tasks[name]);
+  delete state.tasks[name];
+  await snapshots.discard(snapshot);
+}
+
+// --- Stays ---
+
+// Lets a task that has ended stay, if it may. If the project takes its result in that way, it needs no report.
+async function stayOn(name, task, ended) {
+  // The project takes back the tasks that would wait behind a stay, and their progress would be lost.
+  const isInterrupted = ([other, { snapshot }]) => snapshot && !processors.has(other);
+  if (!mayStay(task, ended) || Object.entries(state.tasks).some(isInterrupted)) return;
+  const stay = new Stay(name, task, { admit: (job) => admitGuest(job, task), release: releaseGuest });
+  processors.set(name, stay);
+  const answer = await stay.begin(ended);
+  if (!answer || !state?.tasks[name]) return;
+  failures = 0;
+  staying.add(name);
+  count(ended);
+  tell({ name, hasLeft: true });
+  await Promise.all([forget(name), keep(), stay.serve(answer)]); // the first guest must not wait for the disk
+  staying.delete(name);
+  fillProcessors();
+}
+
+function admitGuest(job, task) {
+  const snapshot = snapshots.ofGuest(job.name, task);
+  fillProcessors();
+  return processorFor({ ...job, snapshot }, task, () => {
+    if (!state) return;
+    snapshots.noteGuest(state, snapshot, limits.allProcessors);
+    keep();
+  });
+}
+
+function releaseGuest({ job }, { ended, isCancelled }) {
+  tell({ name: job.name, hasLeft: true });
+  if (!state) return;
+  if (ended || isCancelled) snapshots.forgetGuest(state, job.snapshot);
+  if (ended) count(ended);
+  tellTotals(); // they are stored after the next request to the scheduler
+}
+
+// A stay can begin only with a task from the scheduler, and a round's jobs are in its queue only for a moment.
+function fillProcessors() {
+  if (!state || freeProcessors() === 0) return;
+  wantsAll = true;
+  wake();
 }
 
 // --- The scheduler ---
 
-const freeProcessors = () => (inability ? 0 : Math.max(0, limits.processors - Object.keys(state.tasks).length));
+const heldTasks = () => [...Object.keys(state.tasks), ...staying];
+const freeProcessors = () => (inability ? 0 : Math.max(0, limits.processors - heldTasks().length));
 
 async function ask() {
   scheduler ??= await boinc.findScheduler();
@@ -144,9 +216,11 @@ async function ask() {
   lastRequest = Date.now();
   // It replaces finished tasks, but adds only one at a time: otherwise the first phones of a class take all of them. And
   // a map makes more jobs only when more computers have taken one.
-  const wanted = Math.min(freeProcessors(), Object.keys(state.reports).length + 1),
+  const most = wantsAll ? Infinity : Object.keys(state.reports).length + 1;
+  wantsAll = false;
+  const wanted = Math.min(freeProcessors(), most),
     sent = messages.length;
-  const body = boinc.schedulerRequest(state, limits, messages, wanted);
+  const body = boinc.schedulerRequest(state, limits, messages, wanted, heldTasks());
   const reply = boinc.readReply(await requestText(scheduler, { body }));
   messages.splice(0, sent);
   replies++;
@@ -159,6 +233,7 @@ async function contact() {
   if (reply.isKeyUnknown) {
     // The project was made anew, or restored from a backup: its tasks are void, and the page needs another account.
     await Promise.all(Object.keys(state.tasks).map(drop));
+    state.guests?.forEach(snapshots.discard);
     state = undefined;
     reply = await ask();
     if (reply.isKeyUnknown) throw new boinc.Refused(reply.says);
@@ -171,7 +246,9 @@ async function contact() {
   for (const name of [...reply.useless, ...reply.uselessIfNotStarted.filter((name) => !processors.has(name))]) {
     await finish(name, { status: ABORTED_BY_PROJECT, reached: boinc.ABORTED });
   }
-  for (const [name, task] of Object.entries(reply.tasks)) if (!state.reports[name]) state.tasks[name] ??= task;
+  for (const [name, task] of Object.entries(reply.tasks)) {
+    if (!state.reports[name]) state.tasks[name] ??= snapshots.adopt(state, name, task);
+  }
   await keep();
   return reply;
 }
@@ -204,10 +281,10 @@ async function main() {
 
 onmessage = ({ data }) => {
   if (data.save) return processors.forEach((processor) => processor.save());
-  const isFirst = limits === undefined;
+  const before = limits;
   limits = data;
-  if (isFirst) return main().catch((failure) => tell({ end: failure.message, isRefused: failure instanceof boinc.Refused }));
-  processors.forEach((processor) => processor.limit(limits));
+  if (!before) return main().catch((failure) => tell({ end: failure.message, isRefused: failure instanceof boinc.Refused }));
+  processors.forEach((processor) => processor.limit(limits, before));
   if (state) schedule();
   wake();
 };

@@ -14,16 +14,20 @@ export class NetworkError extends Error {
 // The project's own address, whatever host it is reached by: a page can use no other.
 export const local = (url) => new URL(new URL(url).pathname, self.location.origin);
 
+export const seconds = (count) => new Promise((resolve) => setTimeout(resolve, 1000 * count));
+
 // Returns the answer's bytes. With a body, it is a POST. Unlike fetch, XMLHttpRequest tells whether an upload moves.
-export function request(url, { body, headers = {} } = {}) {
+// most: bytes that the answer may have.
+export function request(url, { body, headers = {}, silence = SILENCE, most = Infinity } = {}) {
   return new Promise((resolve, reject) => {
     const http = new XMLHttpRequest();
     let timer;
     const watch = () => {
       clearTimeout(timer);
-      timer = setTimeout(() => http.abort(), SILENCE);
+      timer = setTimeout(() => http.abort(), silence);
     };
-    http.onprogress = http.upload.onprogress = watch;
+    http.upload.onprogress = watch;
+    http.onprogress = ({ loaded }) => (loaded > most ? http.abort() : watch());
     http.onloadend = () => {
       const { status, response } = http;
       clearTimeout(timer);

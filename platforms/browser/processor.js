@@ -1,9 +1,11 @@
 // One running task, as the client sees it: its downloads, and the web worker that computes it (task.js).
 import { load } from "./application.js";
+import { download } from "./inputs.js";
 import { block, element, value } from "./markup.js";
-import { NetworkError, local, request } from "./network.js";
+import { NetworkError } from "./network.js";
 import { optionsOf, references } from "./protocol.js";
 import { get } from "./storage.js";
+import * as threads from "./threads.js";
 
 const TICK = 250; // milliseconds between two readings of the clock
 const LONGEST_TICK = 1000; // a longer one means that the device has slept, or has frozen the page
@@ -21,15 +23,7 @@ function now() {
 setInterval(now, TICK);
 
 // The task is beyond its time limit, and in code that has no safe point.
-export class Overdue extends Error {}
-
-async function download(info, headers) {
-  const url = value(info, "url"),
-    nbytes = Number(value(info, "nbytes"));
-  const bytes = await request(local(url), { headers });
-  if (bytes.length !== nbytes) throw new NetworkError(`${url} has ${bytes.length} bytes instead of ${nbytes}`, 200);
-  return bytes;
-}
+class Overdue extends Error {}
 
 // The loaded app versions, by their launcher's file_info. Its signature tells a project from an earlier one at the same
 // address, which has the same names for other files; so the browser's cache must not answer unchecked either.
@@ -47,54 +41,61 @@ function applicationOf({ app, files }) {
 }
 
 export class Processor {
-  // task: as in the scheduler's reply. limits: what the volunteer lends. tell(message): gets the task's news.
-  constructor(name, task, limits, tell) {
-    Object.assign(this, { name, task, limits, tell });
+  // job: its name, command (line), digests and inputs (inputs.js), and the name of its snapshot. task: as in the
+  // scheduler's reply; for a guest, the one that stays. limits: what the volunteer lends. tell(message): gets its news.
+  constructor(job, task, hostid, limits, tell) {
+    Object.assign(this, { job, task, hostid, limits, tell });
     this.stopped = new Promise((resolve) => (this.onStop = resolve));
   }
 
-  // Returns how the worker has ended (see Slot.run); undefined after `stop`. isOverdue: the task has been, and must end.
-  async run(hostid, isOverdue) {
+  // Returns how the worker has ended (see Slot.run); undefined after `stop`.
+  async run() {
+    const ended = await this.runOnce(false).catch((failure) => {
+      if (failure instanceof Overdue) return this.runOnce(true);
+      throw failure;
+    });
+    if (ended && "boinc_temporary_exit" in ended.files) throw new Error(ended.stderr.trim().split("\n").at(-1));
+    return ended;
+  }
+
+  // isOverdue: the task has been, and must end.
+  async runOnce(isOverdue) {
+    let ended;
     try {
-      this.tell({ transfer: "downloading" });
-      const start = await Promise.race([this.prepare(hostid), this.stopped]);
+      const start = await Promise.race([this.prepare(), this.stopped]);
       this.tell({ transfer: "" });
-      return start && (await Promise.race([this.compute({ ...start, isOverdue }), this.stopped]));
+      ended = start && (await Promise.race([this.compute({ ...start, isOverdue }), this.stopped]));
+      return ended;
     } finally {
       clearInterval(this.watchdog);
-      this.worker?.terminate();
+      if (ended) threads.giveBack(this.worker);
+      else this.worker?.terminate();
       this.worker = undefined;
     }
   }
 
-  async prepare(hostid) {
-    const { workunit, files } = this.task,
-      { module, archives, keys } = await applicationOf(this.task);
-    const saved = await get(`slot ${this.name}`).catch(() => undefined),
-      [inputs, digests] = [{}, {}];
-    await Promise.all(
-      references(workunit).map(async ([logical, file]) => {
-        digests[logical] = value(files[file], "md5_cksum");
-        if (!saved) inputs[logical] = await download(files[file]);
-      }),
-    );
+  async prepare() {
+    const { command, digests, snapshot } = this.job;
+    const { module, archives, keys } = await applicationOf(this.task);
+    const saved = await get(snapshot).catch(() => undefined);
+    const inputs = saved ? {} : await this.job.inputs();
     const about = block(
       "app_init_data",
-      element("hostid", hostid),
+      element("hostid", this.hostid),
       element("client_pid", 1),
       element("ncpus", 1),
       element("wu_cpu_time", saved?.cpu ?? 0),
       element("starting_elapsed_time", saved?.cpu ?? 0),
-      element("rsc_disk_bound", value(workunit, "rsc_disk_bound")),
+      element("rsc_disk_bound", value(this.task.workunit, "rsc_disk_bound")),
       element("checkpoint_period", this.limits.interval * this.limits.share), // the worker's clock stands in pauses
     );
-    return { module, archives, saved, job: { options: [...keys, ...optionsOf(workunit)], inputs, digests, about } };
+    return { module, archives, saved, job: { options: [...keys, ...optionsOf(command)], inputs, digests, about } };
   }
 
   compute(start) {
     this.deadline = Infinity; // that of an overdue run must not end the next one, which reports it
     return new Promise((resolve, reject) => {
-      this.worker = new Worker("task.js", { type: "module" });
+      this.worker = threads.take();
       // Without a message, the script could not be fetched.
       this.worker.onerror = ({ message }) =>
         reject(message ? new Error(message) : new NetworkError("the project's server does not answer"));
@@ -111,7 +112,7 @@ export class Processor {
         }
       };
       this.watchdog = setInterval(() => now() > this.deadline && reject(new Overdue()), TICK);
-      this.worker.postMessage({ name: this.name, share: this.limits.share, ...start });
+      this.worker.postMessage({ snapshot: this.job.snapshot, share: this.limits.share, ...start });
     });
   }
 

@@ -47,7 +47,8 @@ export async function findScheduler() {
 }
 
 // state: see `join`. limits: what the volunteer lends. messages: of running tasks. wanted: how many more tasks.
-export function schedulerRequest(state, limits, messages, wanted) {
+// held: the names of its tasks, including those that stay.
+export function schedulerRequest(state, limits, messages, wanted, held) {
   return block(
     "scheduler_request",
     element("authenticator", state.key),
@@ -65,7 +66,8 @@ export function schedulerRequest(state, limits, messages, wanted) {
       "working_global_preferences",
       block(
         "global_preferences",
-        element("max_ncpus_pct", (100 * limits.processors) / limits.allProcessors),
+        // Servers round the number of processors down, so the percentage is rounded up.
+        element("max_ncpus_pct", Math.ceil((10_000 * limits.processors) / limits.allProcessors) / 100),
         element("cpu_usage_limit", 100 * limits.share),
       ),
     ),
@@ -86,7 +88,7 @@ export function schedulerRequest(state, limits, messages, wanted) {
     ...messages.map(({ name, time, text }) =>
       block("msg_from_host", element("result_name", name), element("time", time), text),
     ),
-    block("other_results", ...Object.keys(state.tasks).map((name) => block("other_result", element("name", name)))),
+    block("other_results", ...held.map((name) => block("other_result", element("name", name)))),
   );
 }
 
@@ -131,22 +133,29 @@ export function readReply(reply) {
 export const references = (text) =>
   all(text, "file_ref").map((file) => [value(file, "open_name"), value(file, "file_name")]);
 
-// Returns the worker's options for a workunit. A client splits them at white space; quotes group, nothing escapes.
-export function optionsOf(workunit) {
-  const words = value(workunit, "command_line").match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [],
+// Returns the worker's options in a command line. A client splits it at white space; quotes group, nothing escapes.
+export function optionsOf(command) {
+  const words = command.match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [],
     range = words.indexOf("--python");
   if (range >= 0) words.splice(range, 2); // for launchers that choose a Python
   return words.map((word) => word.replace(/["']/g, ""));
 }
 
-// Uploads an output, and returns its tag for the report. about: its file_info. Throws if it must be tried again.
-export async function upload(about, bytes, md5) {
-  const name = element("name", value(about, "name")),
+// Returns how an output is uploaded. about: its file_info.
+export const destination = (about) => ({
+  url: local(value(about, "url")),
+  file: value(about, "name"),
+  maxBytes: value(about, "max_nbytes"),
+  certificate: raw(about, "xml_signature").trim(),
+});
+
+// Uploads an output to its destination, and returns its tag for the report. Throws if it must be tried again.
+export async function upload({ url, file, maxBytes, certificate }, bytes, md5) {
+  const name = element("name", file),
     facts = element("nbytes", bytes.length) + element("md5_cksum", md5);
-  const signature = block("xml_signature", raw(about, "xml_signature").trim());
-  const file = block("file_info", name, signature, element("max_nbytes", value(about, "max_nbytes")));
-  const head = `<data_server_request>\n${VERSION}<file_upload>\n${file}${facts}<offset>0</offset>\n<data>\n`;
-  const answer = await requestText(local(value(about, "url")), { body: new Blob([head, bytes]) }),
+  const about = block("file_info", name, block("xml_signature", certificate), element("max_nbytes", maxBytes));
+  const head = `<data_server_request>\n${VERSION}<file_upload>\n${about}${facts}<offset>0</offset>\n<data>\n`;
+  const answer = await requestText(url, { body: new Blob([head, bytes]) }),
     status = value(answer, "status");
   if (status !== "0" && status !== "-1") throw new NetworkError(value(answer, "message") || "an upload has failed");
   return block("file_info", name, facts, status === "0" ? "" : element("error_msg", escape(value(answer, "message"))));

@@ -1,4 +1,4 @@
-// A web worker that computes one task. The client's side of it is processor.js.
+// A web worker that computes one task at a time. The client's side of it is processor.js.
 import { Slot } from "./slot.js";
 import { put } from "./storage.js";
 
@@ -12,7 +12,7 @@ onmessage = async ({ data }) => {
   const client = {
     // Without room for a snapshot, the task would continue from the one before.
     save: (state) =>
-      put(`slot ${data.name}`, state).then(
+      put(data.snapshot, state).then(
         () => postMessage({ saved: Date.now() }),
         () => postMessage({ unsaved: true }),
       ),
@@ -30,4 +30,5 @@ onmessage = async ({ data }) => {
   } catch (failure) {
     postMessage({ failed: failure.message ?? String(failure) });
   }
+  slot = undefined; // frees the task's memory
 };

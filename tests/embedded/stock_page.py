@@ -45,7 +45,7 @@ def served(
                 self._answer(status, None, b"blocked")
                 return
             answer = httpx.request(
-                self.command, httpx.URL(project).join(self.path), content=body, trust_env=False
+                self.command, httpx.URL(project).join(self.path), content=body, trust_env=False, timeout=60
             )
             self._answer(answer.status_code, answer.headers.get("Content-Type"), answer.content)
 

@@ -34,7 +34,8 @@ function applicationOf({ app, files }) {
     key = files[launcher];
   if (!applications.has(key)) {
     const headers = (name) => (name === launcher ? { "Cache-Control": "no-cache" } : {});
-    applications.set(key, load(launcher, (name) => download(files[name], headers(name))));
+    const loading = load(launcher, (name) => download(files[name], headers(name)));
+    applications.set(key, loading.then((application) => ({ ...application, version: key })));
     applications.get(key).catch(() => applications.delete(key));
   }
   return applications.get(key);
@@ -76,7 +77,7 @@ export class Processor {
 
   async prepare() {
     const { command, digests, snapshot } = this.job;
-    const { module, archives, keys } = await applicationOf(this.task);
+    const { module, version, archives, keys } = await applicationOf(this.task);
     const saved = await get(snapshot).catch(() => undefined);
     const inputs = saved ? {} : await this.job.inputs();
     const about = block(
@@ -89,7 +90,7 @@ export class Processor {
       element("rsc_disk_bound", value(this.task.workunit, "rsc_disk_bound")),
       element("checkpoint_period", this.limits.interval * this.limits.share), // the worker's clock stands in pauses
     );
-    return { module, archives, saved, job: { options: [...keys, ...optionsOf(command)], inputs, digests, about } };
+    return { module, version, archives, saved, job: { options: [...keys, ...optionsOf(command)], inputs, digests, about } };
   }
 
   compute(start) {

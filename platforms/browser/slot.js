@@ -2,6 +2,7 @@
 // the signatures, has the task started, and writes result and log. Both are programs of the wasi runtime, and take turns.
 import { at, contentOf, decode, encode, file, folder, writeAt } from "./files.js";
 import { Guest } from "./guest.js";
+import { startSupervisor } from "./supervisor.js";
 
 const CHANNEL = 1024,
   STATUS = 5 * CHANNEL,
@@ -9,8 +10,6 @@ const CHANNEL = 1024,
 const TURN = 500; // milliseconds that a task computes at a time
 const LONGEST_STEP = 900; // milliseconds; the worker takes a step of more than a second for sleep (clock.py)
 const KEPT = 2 ** 20; // bytes of what a task has printed last
-const COMMON = ["PYTHONDONTWRITEBYTECODE=1", "PYTHONHASHSEED=0", "PYTHONUTF8=1"];
-const START = "import sys;sys.path[0]=sys.argv.pop(1);import pymw_worker.browser.page as m;m.main()";
 const OWN_STATUSES = [71, 73, 75, 76, 77, 78, 79]; // by which the runtime says how the task has ended
 
 const through = (parts, stream) => new Response(new Blob(parts).stream().pipeThrough(stream)).arrayBuffer();
@@ -38,11 +37,12 @@ const rest = (milliseconds) => new Promise((resolve) => setTimeout(resolve, mill
 export class Slot {
   // module: of the runtime. library, worker: the bytes of their archives. job: options, inputs (bytes, by name), digests
   // (MD5, by name), about (text of init_data.xml). saved: what `save` got in an earlier run of this job.
+  // version: identifies the app version.
   // share: of the time, in which it computes. isOverdue: an earlier run has exceeded the task's time limit.
   // client: save(state), progress(fraction, cpu), message(text), and now(allowed), which returns the client's clock and
   // lets the client end this run if the next call does not come within that many milliseconds.
-  constructor({ module, archives: { library, worker }, job, saved, share, isOverdue }, client) {
-    Object.assign(this, { module, job, share, isOverdue, client });
+  constructor({ module, version, archives: { library, worker }, job, saved, share, isOverdue }, client) {
+    Object.assign(this, { module, version, job, share, isOverdue, client });
     const own = { boinc_mmap_file: file(new Uint8Array(8 * CHANNEL)), "init_data.xml": file(job.about) };
     this.slot =
       saved?.slot ??
@@ -79,16 +79,14 @@ export class Slot {
   // Returns how the worker has ended: its exit status, what it said, and the files that it has left, with their MD5.
   async run() {
     const { slot, page, lib, in: inputs } = Object.fromEntries(this.root.entries);
-    const supervisor = new Guest({
-      arguments: ["python", "-c", START, "/in/worker.zip", "--runtime", "/lib/pymw_task", ...this.job.options],
-      environment: COMMON,
-      folders: { "/slot": slot, "/page": page, "/lib": lib, "/in": inputs },
-      key: crypto.getRandomValues(new Uint8Array(32)),
-      print: (_, bytes) => writeAt(this.stderr, bytes, this.stderr.size),
-      isSupervisor: true,
-    });
     this.busySince = await this.client.now();
-    supervisor.load(this.module);
+    const supervisor = await startSupervisor({
+      module: this.module,
+      version: this.version,
+      options: this.job.options,
+      folders: { "/slot": slot, "/page": page, "/lib": lib, "/in": inputs },
+      print: (_, bytes) => writeAt(this.stderr, bytes, this.stderr.size),
+    });
     await this.takeTurns(supervisor);
     const made = at(page, "made"),
       lines = made ? decode(contentOf(made)).split("\n").filter(Boolean) : [];
@@ -106,7 +104,7 @@ export class Slot {
   // The worker's clock stands still during pauses, so a time limit does not depend on the volunteer's share.
   async takeTurns(supervisor) {
     let unseen = 0; // milliseconds by which its clock is behind
-    for (let isRunning = await supervisor.start(); isRunning; isRunning = await supervisor.go()) {
+    for (let isRunning = supervisor.status === null; isRunning; isRunning = await supervisor.go()) {
       await this.obey();
       this.listen();
       if (unseen <= 0 && this.task?.status === null && !this.isResting) unseen = await this.compute();

@@ -44,7 +44,9 @@ document.getElementById("share").value = 1;
 document.getElementById("switch").click();
 return true;
 """
-PRESS_FOR_ALL = PRESS.replace('"processors").value = 1', '"processors").value = navigator.hardwareConcurrency')
+PRESS_FOR_ALL = PRESS.replace(
+    '"processors").value = 1', '"processors").value = navigator.hardwareConcurrency'
+)
 CALLS = 32  # of a map
 
 

@@ -138,6 +138,7 @@ def test_old_batches_and_computers_are_removed(
         wait_for(lambda: not project.state_of(["old"]), "the old batch to go", 20, str)
         wait_for(lambda: len(project.accounts()) == 2, "the account without computers to go", 20, str)
         assert set(project.state_of(["unfinished", "new"])) == {"unfinished", "new"}
+        wait_for(lambda: not list(project.folder.glob("upload/*/old_*")), "the old batch's files to go")
         assert len(list((project.folder / "upload").glob("*/*"))) == 2
         assert [host.id for host in project.hosts()] == [client.hostid]
         age(project, YEAR, "host")

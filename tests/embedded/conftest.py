@@ -175,12 +175,6 @@ def new_client(project: Project, http: httpx.Client) -> Callable[..., FakeVolunt
 
 
 @pytest.fixture
-def without_stays(project: Project) -> None:
-    """Lets even a new client have a queue of short jobs."""
-    object.__setattr__(project.settings, "stay_seconds", 0)
-
-
-@pytest.fixture
 def submit(project: Project) -> Callable[..., Workunit]:
     """Submits a workunit of this name, with its run time, so that a client gets many at once."""
     inputs = (Input(project.stage(b"code", "bundle"), "pymw_bundle", sticky=True),)

@@ -356,7 +356,6 @@ def test_a_platform_without_an_application_is_told_so(
     assert other.ask().value("platform") == "x86_64-pc-linux-gnu"
 
 
-@pytest.mark.usefixtures("without_stays")
 def test_work_is_given_for_the_time_that_is_asked_for_within_limits(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
@@ -402,7 +401,6 @@ def test_a_computer_with_many_errors_has_to_wait(
     assert host.errors == failed
 
 
-@pytest.mark.usefixtures("without_stays")
 def test_a_computer_that_invents_results_has_to_wait(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:

@@ -231,23 +231,12 @@ def test_a_stay_takes_no_job_for_another_app_version(
     assert worker.ask().next == LEAVE
 
 
-def test_a_new_computer_gets_no_queue_of_jobs_that_may_stay(new_client: NewClient, submit: Submit) -> None:
-    for number in range(30):
-        submit(f"job{number}")
-    client = new_client(ncpus=2)
-    assert (len(start_workers(client)), client.ask().tasks()) == (2, [])
-    client.finish(next(iter(client.tasks)))
-    assert len(client.ask().tasks()) > 2, "that job has not stayed"
-
-
 def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
-    client = new_client(ncpus=2)
-    submit("long", rsc_fpops_est=1e9 * 3600)
-    client.finish(client.ask().tasks()[0].name)
     for number in range(30):
         submit(f"job{number}")
+    client = new_client(ncpus=2)
     first, *queued = start_workers(client)
     assert len(queued) > 3
     assert first.finish().next == JOB

@@ -129,7 +129,6 @@ class SchedulerRequest:
         taken: how many of the reports the database has already.
         has_other_projects: whether any has a resource share.
         free_processors: if its workers stay, the most processors for which it may get tasks; else None.
-        free_for_carriers: the same for tasks that may stay, while it is unknown whether its workers do.
         remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
     """
 
@@ -154,7 +153,6 @@ class SchedulerRequest:
     taken: int = 0
     has_other_projects: bool = False
     free_processors: int | None = None
-    free_for_carriers: int | None = None
     clocks: Clocks = Clocks()
     remaining: dict[str, float] | None = None
 

@@ -33,7 +33,6 @@ from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
-from pymw_server.embedded.stays.short_jobs import may_carry
 from pymw_server.embedded.validation import causes, deadlines, transitions
 
 _FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
@@ -191,9 +190,9 @@ class _Search:
     def is_over(self) -> bool:
         """Return whether the computer has all that it asked for or may get, or is too busy for more."""
         wanted = self.wanted
-        if not self._has_free(1, wanted.request.free_processors):
-            return True
-        if not wanted.share.allows_more(wanted.workload.cores, wanted.workload.seconds):
+        if not self._has_free(1) or not wanted.share.allows_more(
+            wanted.workload.cores, wanted.workload.seconds
+        ):
             return True
         return self._has_all() or self.postponed >= _MAX_POSTPONED
 
@@ -222,18 +221,16 @@ class _Search:
         workload, is_unknown = self.wanted.workload, learning.is_unknown(offer.workunit)
         if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
             return False
-        free = self.wanted.request.free_processors
-        if free is None and may_carry(offer.workunit, self.wanted.host.fpops):
-            free = self.wanted.request.free_for_carriers
-        if not self._has_free(offer.task.cores, free) or not workload.add(offer.task):
+        if not self._has_free(offer.task.cores) or not workload.add(offer.task):
             return False
         workload.unknown += is_unknown
         self.seconds += offer.task.seconds * offer.task.cores
         self.cores += offer.task.cores
         return True
 
-    def _has_free(self, cores: int, free: int | None) -> bool:
+    def _has_free(self, cores: int) -> bool:
         """Return False if another task would wait in the client's queue, behind a job that stays."""
+        free = self.wanted.request.free_processors
         return free is None or bool(self.card) or self.cores + cores <= free
 
 

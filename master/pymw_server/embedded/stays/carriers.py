@@ -18,7 +18,6 @@ from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays import fitting
-from pymw_server.embedded.stays.short_jobs import may_carry
 
 MAX_STAYS = 2000  # each has a connection, and clients need the others
 _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers have not asked
@@ -34,8 +33,7 @@ class Volunteer:
         request: Its client's last request.
         seen: When that came, unix time.
         carriers: The invited jobs that its client has, by their results' names.
-        stays: Whether its last job has stayed; None if that job could not have stayed on any computer.
-        is_untried: Whether none of its jobs has ended yet, so that it is expected to stay.
+        stays: Whether its last job has stayed; None until one has ended.
         last_invitation: Unix time.
     """
 
@@ -44,7 +42,6 @@ class Volunteer:
     seen: float = 0.0
     carriers: dict[str, Carrier] = field(default_factory=dict)
     stays: bool | None = None
-    is_untried: bool = True
     last_invitation: float = 0.0
 
     @property
@@ -115,8 +112,7 @@ class Carriers:
         """Note a client's request, and return it as the scheduler must see it.
 
         A job that stays is over for the scheduler, which would abort it. And a client starts no other job on
-        that processor, so a computer whose jobs stay gets work only for its free processors. So does an untried
-        one, for the jobs that may stay: we could only guess which jobs of its queue it has started.
+        that processor, so a computer whose jobs stay gets work only for its free processors.
         """
         if not self._settings.stay_seconds:
             return request
@@ -126,11 +122,10 @@ class Carriers:
         carriers = [each for each in volunteer.carriers.values() if each.began]
         hidden = {each.own.name for each in carriers if not each.ended or now < each.ended + _ENDING_SECONDS}
         request = replace(request, others=request.others - hidden)
+        if not volunteer.stays and not volunteer.staying_cores:
+            return request
         busy = volunteer.staying_cores + sum(_cores(volunteer, name) for name in request.others or ())
-        free = max(0, request.computer.processors - busy)
-        if volunteer.stays or volunteer.staying_cores:
-            return replace(request, free_processors=free)
-        return replace(request, free_for_carriers=free) if volunteer.is_untried else request
+        return replace(request, free_processors=max(0, request.computer.processors - busy))
 
     def invite(self, assigned: Sequence[Assignment], host: Host, now: float) -> list[Assignment]:
         """Return a client's new jobs, with invitations and room for guests in those that may stay."""
@@ -142,7 +137,6 @@ class Carriers:
     def begin(self, carrier: Carrier, address: str, now: float) -> bool:
         """Begin a stay; return False if it must end at once, because there are too many."""
         carrier.began, carrier.address = now, address
-        carrier.volunteer.is_untried = False
         self.staying.add(carrier)
         self._addresses[address] += 1
         most_of_address = self._settings.connections_per_address // 2
@@ -167,7 +161,6 @@ class Carriers:
         for report in request.reports:
             carrier = volunteer.carriers.get(report.name)
             if report.exit_status == 0 and not (carrier and carrier.began) and volunteer.stays is not False:
-                volunteer.is_untried = False
                 # Without an invitation, or with large outputs, no job stays on any computer.
                 nbytes = sum(file.nbytes for file in report.files.values())
                 volunteer.stays = False if carrier and nbytes <= messages.MOST_INLINE else None
@@ -196,7 +189,7 @@ class Carriers:
     def _invited(self, volunteer: Volunteer, assignment: Assignment, now: float) -> Assignment:
         # Each worker behind a firewall would lose seconds.
         must_wait = volunteer.stays is False and 0 <= now - volunteer.last_invitation < _RETRY_SECONDS
-        if must_wait or not may_carry(assignment.workunit, volunteer.host.fpops):
+        if must_wait or not fitting.may_carry(assignment.workunit, volunteer.host.fpops):
             return assignment
         volunteer.last_invitation = now
         workunit = fitting.with_room(assignment.workunit, volunteer.request.computer)

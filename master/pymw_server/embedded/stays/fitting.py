@@ -1,4 +1,4 @@
-"""Decides which guests fit into a job that stays: a client never raises a job's bounds."""
+"""Decides which jobs may stay, and which guests fit into them: a client never raises a job's bounds."""
 
 from __future__ import annotations
 
@@ -9,17 +9,26 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_worker import names
 from pymw_worker.stay import messages
 
 from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.scheduling import learning
 from pymw_server.embedded.scheduling.request import Computer
 from pymw_server.embedded.scheduling.work_choice import Assignment
-from pymw_server.embedded.stays.short_jobs import may_carry
 
+# A longer job gains nothing from a stay, and needs its client: a guest's checkpoints end with the stay.
+_LONGEST_SECONDS = 300.0
 _LEAST_MEMORY = 256e6  # bytes: the next guest may be known to need more than the first
 _LEAST_BOUND_SECONDS = 86_400.0  # the last guest's run time may be unknown
 _PYTHON = re.compile(r"(?:^| )--python[ =](\S+)")
 _BYTES = "SELECT total(nbytes) FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
+
+
+def may_carry(workunit: Workunit, fpops: float) -> bool:
+    """Return whether a job is worth an invitation on a computer of this speed."""
+    is_task = any(file.logical_name == names.BUNDLE for file in workunit.inputs)
+    return is_task and not workunit.gpu and _is_short(workunit, fpops)
 
 
 def with_room(workunit: Workunit, computer: Computer) -> Workunit:
@@ -57,6 +66,10 @@ def fits(
         return False
     nbytes: float = db.execute(_BYTES, (json.dumps(sorted(missing)),)).fetchone()[0]
     return nbytes <= messages.MOST_FILES and len(guest.inputs) <= messages.MOST_NAMES
+
+
+def _is_short(workunit: Workunit, fpops: float) -> bool:
+    return learning.is_unknown(workunit) or workunit.seconds_on(fpops) <= _LONGEST_SECONDS
 
 
 def _python(workunit: Workunit) -> str:

@@ -77,14 +77,18 @@ def _restored(value, originals):
     return value
 
 
+def _unredirected(function):
+    """Return one of Python's functions as it was before places.py replaced it."""
+    return getattr(function, "original", function)
+
+
 def _can_be_read(path):
     """Return whether a path works as it is, as on the program's own computer. A sandbox may refuse it."""
     try:
-        system = sys.modules[os.name]  # its functions are not redirected
         if os.name == "nt":
-            system.stat(path)
+            _unredirected(os.stat)(path)
         else:
-            system.close(system.open(path, os.O_RDONLY))
+            os.close(_unredirected(os.open)(path, os.O_RDONLY))
     except EnvironmentError:
         return False
     return True

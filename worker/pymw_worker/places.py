@@ -365,20 +365,20 @@ class _Redirected(object):
     """One of Python's functions for files. Like those, it does not become a method of a class."""
 
     def __init__(self, function, module, name):
-        self._function, self._module, self._name = function, module, name
+        self.original, self._module, self._name = function, module, name
 
     def __call__(self, *args, **kwargs):
         if not _active or kwargs.get("dir_fd") is not None:
-            return self._function(*args, **kwargs)
+            return self.original(*args, **kwargs)
         if self._module == os.name and sys._getframe(1).f_code.co_filename.startswith("<frozen"):
-            return self._function(*args, **kwargs)  # the import system looks for modules, and not for data
+            return self.original(*args, **kwargs)  # the import system looks for modules, and not for data
         places = _active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
         count = self._name in ("rename", "replace") and 2 or 1
         given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
         try:
-            result = self._function(*args, **kwargs)
+            result = self.original(*args, **kwargs)
         except EnvironmentError:
             self._show(places.watch, args, kwargs, sys.exc_info()[1].errno or 0)
             raise
@@ -409,16 +409,16 @@ class _Redirected(object):
             if not kwargs.get("recursive"):
                 pattern = pattern.replace("**", "*")
             _show_pattern(places, posixpath.join(_text(kwargs.get("root_dir")) or "", pattern))
-        return self._function(*args, **kwargs)
+        return self.original(*args, **kwargs)
 
     def __getattr__(self, name):
-        return getattr(self._function, name)
+        return getattr(self.original, name)
 
     def __eq__(self, other):  # shutil looks for os.stat in os.supports_follow_symlinks
-        return other is self or other is self._function
+        return other is self or other is self.original
 
     def __hash__(self):
-        return hash(self._function)
+        return hash(self.original)
 
     def __reduce__(self):
         return eval, ("__import__(%r).%s" % (self._module, self._name),)

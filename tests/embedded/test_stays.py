@@ -242,6 +242,7 @@ def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
     assert first.finish().next == JOB
     reply = client.ask()
     assert (len(reply.names("result_abort")), reply.tasks()) == (len(queued) - 1, [])
+    assert "job1_0" not in reply.names("result_abort"), "its files have arrived next, so it runs"
     assert client.ask().tasks() == [], "one processor has the stay, and the other a job"
     first.ask(DROPPED, left=0)
     assert len(client.ask().tasks()) == 1

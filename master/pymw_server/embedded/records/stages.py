@@ -60,7 +60,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
     """Update the stages of a computer's results after its request. Call it in a transaction."""
     free = Counter(client.places)
     changes = []
-    for row in sorted(db.execute(_HELD, (host,)), key=lambda row: _order(row, client)):
+    for row in sorted(db.execute(_HELD, (host,)), key=lambda row: _order(row, client, now)):
         workunit = jobs.read(row["job"])
         has_place = free[row["card"]] > 0
         stage = _stage(row, workunit, client, has_place, now)
@@ -111,11 +111,17 @@ def _worked(row: sqlite3.Row, client: Client) -> float:
     return float(row["worked"] + (client.attendance.computed if has_run else 0.0))
 
 
-def _order(row: sqlite3.Row, client: Client) -> tuple[bool, bool, float, str]:
-    """Sort results as a client runs them. Those of one reply are ordered by the MD5 of their names."""
+def _order(row: sqlite3.Row, client: Client, now: float) -> tuple[bool, bool, float, int, str]:
+    """Sort results as a client runs them.
+
+    Idle processors start new ones as their files arrive, which is in the order of the reply. Those of one
+    reply that have had to wait are ordered by the MD5 of their names.
+    """
+    is_arriving = row["sent"] >= now or row["stage"] == Stage.DOWNLOADING.value
+    arrival = row["id"] if is_arriving else 0
     name_hash = hashlib.md5(row["name"].encode(), usedforsecurity=False).hexdigest()
     is_known_to_run = row["has_reported"] or _advances(row, client)
-    return not is_known_to_run, row["started"] is None, row["sent"], name_hash
+    return not is_known_to_run, row["started"] is None, row["sent"], arrival, name_hash
 
 
 def _is_downloading(workunit: jobs.Workunit, client: Client, is_new: bool) -> bool:

@@ -6,7 +6,6 @@ ask that does not name that guest gives it back.
 
 from __future__ import annotations
 
-import hashlib
 import sqlite3
 from collections import OrderedDict
 from collections.abc import Mapping
@@ -187,13 +186,9 @@ class Exchange:
             free -= jobs.read(row["job"]).cores
 
 
-def _start_order(row: sqlite3.Row) -> tuple[bool, float, str]:
-    """Sort a client's results as it starts them (records/stages.py)."""
-    return (
-        row["started"] is None,
-        row["sent"],
-        hashlib.md5(row["name"].encode(), usedforsecurity=False).hexdigest(),
-    )
+def _start_order(row: sqlite3.Row) -> tuple[bool, float, int]:
+    """Sort a client's results: first those that run, and then as their files arrive (records/stages.py)."""
+    return row["started"] is None, row["sent"], row["id"]
 
 
 def _report(carrier: Carrier, ask: wire.Ask, digests: Mapping[str, Digest], now: float) -> ReportedResult:

@@ -47,6 +47,7 @@ def test_failures_of_guests_are_reported_and_the_stay_continues(carrier, project
     facts = log_in(printing).facts
     assert float(facts["memory"]) > 1e6
     assert 0 < float(facts["call"]) <= float(facts["elapsed"]) + 0.001
+    assert facts["calls"] == "1"
 
 
 def test_cancelling_a_guest_does_not_end_the_stay(carrier, project):

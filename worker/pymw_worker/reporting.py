@@ -51,6 +51,11 @@ def begin_part(number, parts):
     progress(0)
 
 
+def parts_begun():
+    """Return how many parts of the task have begun; 1 if it has no parts."""
+    return _part[0] + 1
+
+
 def read_progress(path):
     """Return the number in a progress file, or None if there is none."""
     try:

@@ -6,7 +6,7 @@ import unittest
 
 import pymw_worker
 import running
-from pymw_worker import bundle, names, outcome, reporting, text
+from pymw_worker import bundle, durable, names, outcome, reporting, text
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(pymw_worker.__file__)), "calls.py")
 HEAD = "import os, pymw_calls, pymw_worker\nfrom pymw_worker import checkpoint\n"
@@ -57,6 +57,7 @@ class Calls(running.TaskCase):
         source = "import time\ndef one(x):\n    time.sleep(x)\n    return x\n"
         values, failures = self.run_calls(source, [0, 0, 0.5, 60, 60], 0.3)
         self.assertEqual((values, failures), ([0, 0, 0.5], {}))
+        self.assertEqual(int(durable.read_bytes(self.path(names.CALL_TIME)).split()[1]), 3)
         self.assertEqual(self.run_calls(source, [0.1, 60], 0.0)[0], [0.1])
 
     def test_what_a_function_keeps_and_changes_is_returned_as_it_was(self):

@@ -144,13 +144,16 @@ def explain(workspace, delivered, run):
 
 
 def _call_time(workspace, run):
-    """Return the fact with the seconds of the function's call alone; none if it has not returned."""
+    """Return the facts with the seconds and the number of the function's calls; none without a value."""
     try:
-        seconds = float(_read(workspace.path(names.CALL_TIME)).decode("ascii"))
+        seconds, calls = _read(workspace.path(names.CALL_TIME))[:40].decode("ascii").split()
+        seconds, calls = float(seconds), int(calls)
     except ValueError:
         return {}
+    if not (seconds >= 0 and calls > 0):
+        return {}
     # The task's own clock has continued while it was suspended.
-    return seconds >= 0 and {"call": "%.6f" % min(seconds, run.state.elapsed)} or {}
+    return {"call": "%.6f" % min(seconds, run.state.elapsed), "calls": "%d" % calls}
 
 
 def _traceback(workspace):

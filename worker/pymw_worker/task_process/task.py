@@ -10,7 +10,7 @@ import sys
 import time
 import types
 
-from pymw_worker import arguments, durable, names, outcome, text
+from pymw_worker import arguments, durable, names, outcome, reporting, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.task_process import confinement, leaving, self_check
 
@@ -139,11 +139,15 @@ def _called(slot, folder, called, args, kwargs):
 
 
 def _note_time(slot, seconds):
-    """Write how long the call itself has taken: the master learns from it what the rest of a job costs."""
+    """Write how long the job's calls have taken, and how many it has made.
+
+    From this the master learns what the rest of a job costs, and the project how fast the computer is.
+    """
     if sys.platform == "wasi":  # its clocks are not real
         return
+    line = "%.6f %d" % (seconds, reporting.parts_begun())
     try:
-        durable.write_in_place(os.path.join(slot, names.CALL_TIME), ("%.6f" % seconds).encode("ascii"))
+        durable.write_in_place(os.path.join(slot, names.CALL_TIME), line.encode("ascii"))
     except EnvironmentError:
         pass  # the task may have used up the disk or its descriptors
 

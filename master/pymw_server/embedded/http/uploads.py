@@ -35,9 +35,6 @@ _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
 _LONGEST_PROBLEM = 300  # characters
 # The beginning of such a result: the facts in its manifest are sorted by name.
 _AGREEMENT = f"PYMW {manifest.VERSION} {outcome.KIND}\n{outcome.AGREEMENT}: ".encode()
-_MEMORY = re.compile(
-    rf"PYMW {manifest.VERSION} {logs.KIND}\n(?:[^\n]+\n)*?memory: ([0-9]{{1,15}})\n".encode()
-)
 _FACTS = 4096  # bytes, in which these are
 OK, LATER, NEVER = 0, 1, -1  # LATER: a client tries again; NEVER: it gives up
 LONGEST_HEAD = 16_384
@@ -59,6 +56,7 @@ class Digest:
         has_agreement: Whether it is a result that may agree with unequal ones.
         memory: For a log, the task's peak bytes.
         problem: For a result without a value, the exception or the reason, in a line.
+        calls: For a log, the calls that the job has made; 0 if its worker does not say.
     """
 
     nbytes: int
@@ -67,6 +65,7 @@ class Digest:
     has_agreement: bool = False
     memory: int = 0
     problem: str = ""
+    calls: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -291,8 +290,22 @@ def digest_of(path: Path) -> Digest:
     nbytes, md5, sha256 = hashing.hashes(path)
     with path.open("rb") as file:
         head = file.read(_FACTS)
-    memory = int(match[1]) if (match := _MEMORY.match(head)) else 0
-    return Digest(nbytes, md5, bytes.fromhex(sha256), head.startswith(_AGREEMENT), memory, _problem(head))
+    return Digest(
+        nbytes=nbytes,
+        md5=md5,
+        sha256=bytes.fromhex(sha256),
+        has_agreement=head.startswith(_AGREEMENT),
+        memory=_number_in_log(head, "memory"),
+        problem=_problem(head),
+        calls=_number_in_log(head, "calls"),
+    )
+
+
+def _number_in_log(beginning: bytes, fact: str) -> int:
+    """Return a fact of a log that is a whole number; 0 if it lacks it, or is no log."""
+    pattern = rf"PYMW {manifest.VERSION} {logs.KIND}\n(?:[^\n]+\n)*?{fact}: ([0-9]{{1,15}})\n"
+    match = re.match(pattern.encode(), beginning)
+    return int(match[1]) if match else 0
 
 
 def _problem(beginning: bytes) -> str:

@@ -209,7 +209,10 @@ def _learn(
     functions.note_work(db, row["workunit"], seconds, row["sent"], now)
     if not arrived[0].problem:  # a task that raises often ends early
         fpops = db.execute("SELECT fpops FROM host WHERE id = ?", (host,)).fetchone()["fpops"]
-        paces.note(db, row["workunit"], host, seconds, row["calls"], benchmark(fpops, bool(workunit.gpu)))
+        # A slow computer gives back the calls for which its job has had no time.
+        made = max(digest.calls for digest in arrived)
+        calls = made if 0 < made < row["calls"] else row["calls"]
+        paces.note(db, row["workunit"], host, seconds, calls, benchmark(fpops, bool(workunit.gpu)))
 
 
 def _may_differ(

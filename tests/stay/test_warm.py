@@ -79,6 +79,14 @@ def task(threads=None):
 """
 
 
+def through_client(carriers, code, *args):
+    """Return a job that has run in a new process."""
+    job = carriers("", *args, code=code)
+    (job.home / "client_state.xml").unlink()  # so that it does not stay
+    assert job.run() == 0
+    return job
+
+
 def test_both_roads_give_the_same_bytes(carriers, project):
     chance = random.Random(76)
     code = bundle.pack(
@@ -90,11 +98,35 @@ def test_both_roads_give_the_same_bytes(carriers, project):
         steps = [(name, chance.randrange(1, 20)) for name in chance.sample(STEPS, len(STEPS))]
         steps += chance.sample(steps, chance.randrange(3))
         as_guest = carrier.ending_of(project.job("", *steps, code=code))
-        by_client = carriers("", *steps, code=code)
-        (by_client.home / "client_state.xml").unlink()  # so that it does not stay
-        assert by_client.run() == 0
+        by_client = through_client(carriers, code, *steps)
         assert as_guest.outputs[names.RESULT] == by_client.path(names.RESULT).read_bytes(), steps
         assert by_client.outcome().status == "value" or by_client.outcome().type == "UserWarning"
+
+
+def test_lambdas_that_share_a_warm_process_give_the_bytes_of_new_processes(carriers, project):
+    chance = random.Random(76)
+    python = "{}.{}".format(*sys.version_info)
+    modules = {"helper.py": b"SEEN = []", "meddler.py": MEDDLER.encode()}
+    carrier = carriers().begin()
+
+    def code_of(function):
+        pickled = cloudpickle.dumps(function)
+        return bundle.pack("pickle", "<lambda>", python, pickled, modules, {"table.txt": b"table"})
+
+    def lambdas(steps):
+        return [
+            lambda: __import__("meddler").task(*steps),
+            lambda: {"backwards": __import__("meddler").task(*reversed(steps))},
+        ]
+
+    for number in range(rounds(3, 60)):
+        steps = [(name, chance.randrange(1, 20)) for name in chance.sample(STEPS, len(STEPS))]
+        code = code_of(lambdas(steps)[number % 2])
+        as_guest = carrier.ending_of(project.job("", code=code))
+        assert value_in(as_guest)
+        by_client = through_client(carriers, code)
+        assert as_guest.outputs[names.RESULT] == by_client.path(names.RESULT).read_bytes(), steps
+    assert carrier.call("", code=code_of(lambda: "numpy" in sys.modules)), "they have shared one"
 
 
 def test_numpy_is_imported_once_and_each_task_draws_other_numbers(carrier):

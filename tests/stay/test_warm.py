@@ -5,6 +5,7 @@ import sys
 
 import cloudpickle
 import pytest
+from pymw_packager import worker_archive
 from pymw_worker import bundle, names
 from pymw_worker.stay import messages
 
@@ -136,6 +137,22 @@ def test_numpy_is_imported_once_and_each_task_draws_other_numbers(carrier):
     assert len(set(of_numpy)) == len(set(of_python)) == 4
     assert not carrier.call(DRAWING, program="other")[0]
     assert not carrier.call(DRAWING + "# other code", program="other")[0]
+
+
+def test_each_task_has_its_own_copy_of_a_file_that_an_import_keeps_open(carrier, tmp_path):
+    source = """
+import os, sys
+def task(archive):
+    was_loaded = "numpy" in sys.modules
+    import numpy.testing  # as scipy does; it makes importlib.metadata open the archives on sys.path
+    files = [n for n in range(99) if os.path.realpath("/proc/self/fd/%d" % n) == archive]
+    return was_loaded, [os.lseek(n, 1, os.SEEK_CUR) for n in files]
+"""
+    carrier.worker = tmp_path / "worker.zip"
+    carrier.worker.write_bytes(worker_archive.build("", False)[1])
+    carrier.begin()
+    (_, positions), *later = [carrier.call(source, str(carrier.worker)) for _ in range(3)]
+    assert later == [(True, positions)] * 2
 
 
 def test_a_task_that_prepares_numpy_s_import_always_imports_it_itself(carrier):

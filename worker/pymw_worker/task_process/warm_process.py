@@ -11,6 +11,7 @@ When it finds that a fork would differ from a new process, it ends, and the supe
 """
 
 import array
+import fcntl
 import gc
 import os
 import pickle
@@ -26,7 +27,10 @@ _READ_AT_IMPORT = ("NPY_", "NUMPY_", "SCIPY_", "PANDAS_", "OMP_", "OPENBLAS_", "
 _MOST_BYTES = 1 << 17  # of a request, and of a task's list of modules
 _STREAMS = 4  # stdin, stdout, stderr, and the pipe for the fork's id
 _SYSTEM_V = "/proc/sysvipc"
+_OPEN_FILES = "/proc/self/fd"
 _FAILED = 1
+
+_library_files = []  # the descriptors that imports have left open
 
 
 def main():
@@ -96,7 +100,7 @@ def _import(modules, own_names):
     """
     if not modules:
         return True
-    before, files = set(sys.modules), len(os.listdir("/proc/self/fd"))
+    before, files = set(sys.modules), _open_files()
     for name in modules:
         if name not in sys.modules:
             try:
@@ -106,7 +110,32 @@ def _import(modules, own_names):
     gc.freeze()  # novm: otherwise a fork's collector copies all these objects by looking at them
     new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
     has_one_thread = len(os.listdir("/proc/self/task")) == 1
-    return has_one_thread and len(os.listdir("/proc/self/fd")) == files and not new_names & own_names
+    # Most of scipy makes importlib.metadata search the worker's archive, which then stays open.
+    _library_files[:] = _open_files() - files.difference(_library_files)
+    return has_one_thread and all(map(_can_reopen, _library_files)) and not new_names & own_names
+
+
+def _open_files():
+    """Return the set of open descriptors, without the one that lists them."""
+    return set([int(name) for name in os.listdir(_OPEN_FILES) if os.path.lexists(_path_of(name))])
+
+
+def _path_of(descriptor):
+    return "%s/%s" % (_OPEN_FILES, descriptor)
+
+
+def _can_reopen(descriptor):
+    """Return whether a descriptor only reads a plain file, so that no task can leave anything in it."""
+    can_write = fcntl.fcntl(descriptor, fcntl.F_GETFL) & (os.O_WRONLY | os.O_RDWR)
+    return os.path.isfile(_path_of(descriptor)) and not can_write
+
+
+def _reopen(descriptor):
+    """Give this process its own position in an open file: all forks would share the inherited one."""
+    copy = os.open(_path_of(descriptor), os.O_RDONLY)
+    os.lseek(copy, os.lseek(descriptor, 0, os.SEEK_CUR), os.SEEK_SET)
+    os.dup2(copy, descriptor, os.get_inheritable(descriptor))  # novm
+    os.close(copy)
 
 
 def _fork_orphan():
@@ -159,8 +188,10 @@ def _start_afresh(folder, streams):
     os.chdir(folder)
     for descriptor, stream in enumerate(streams[:-1]):
         os.dup2(stream, descriptor)
+    for descriptor in _library_files:  # before the report: if this fails, the task gets a new process
+        _reopen(descriptor)
     os.write(report, ("%d" % os.getpid()).encode("ascii"))
-    descriptors.close_all_but(0, 1, 2)
+    descriptors.close_all_but(0, 1, 2, *_library_files)
     if not os.read(0, 1):  # the supervisor has died, or has given up
         os._exit(_FAILED)
     if "numpy.random" in sys.modules:  # Python itself reseeds the module random

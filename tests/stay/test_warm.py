@@ -41,8 +41,13 @@ STEPS = {
     "numpy": lambda n: swap(numpy().geterr(), lambda: numpy().seterr(all="raise")),
     "printing": lambda n: swap(str(numpy().ones(2) / 3), lambda: numpy().set_printoptions(precision=n)),
     "array": lambda n: numpy().linalg.inv(numpy().random.default_rng(n).random((3, 3))),
-    "warning": lambda n: swap(warnings.warn("careful"), lambda: warnings.simplefilter("error")),
+    "warning": lambda n: swap(shown_warnings(), lambda: warnings.simplefilter("ignore")),
 }
+
+def shown_warnings():
+    with warnings.catch_warnings(record=True) as shown:
+        warnings.warn("careful")
+    return len(shown)
 
 def numpy():
     import numpy
@@ -101,7 +106,7 @@ def test_both_roads_give_the_same_bytes(carriers, project):
         as_guest = carrier.ending_of(project.job("", *steps, code=code))
         by_client = through_client(carriers, code, *steps)
         assert as_guest.outputs[names.RESULT] == by_client.path(names.RESULT).read_bytes(), steps
-        assert by_client.outcome().status == "value" or by_client.outcome().type == "UserWarning"
+        assert by_client.outcome().status == "value"
 
 
 def test_lambdas_that_share_a_warm_process_give_the_bytes_of_new_processes(carriers, project):
@@ -164,6 +169,22 @@ def test_a_task_that_prepares_an_import_too_late_is_given_back(carrier, project)
     carrier.begin()
     carrier.call(DRAWING)
     assert carrier.ending_of(project.job(DRAWING, "3")).state == messages.DROPPED
+
+
+def test_numpy_s_own_filters_precede_one_that_a_task_sets_before_the_import(carrier, project):
+    source = """
+import contextlib, warnings
+def task(action, is_undone):
+    with warnings.catch_warnings() if is_undone else contextlib.nullcontext():
+        warnings.simplefilter(action)
+        import numpy
+        warnings.warn("numpy.dtype size changed")
+    return "ignored"
+"""
+    carrier.begin()
+    for arguments in [("error", True), ("error", False), ("error", True), ("default", False)]:
+        assert carrier.call(source, *arguments) == "ignored"
+    assert carrier.ending_of(project.job(source, "error", False)).state == messages.DROPPED
 
 
 def test_numpy_stays_imported_when_variables_or_the_number_of_calls_change(carrier):

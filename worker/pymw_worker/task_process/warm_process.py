@@ -160,9 +160,10 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         os.environ.update(changed)
         sys.argv[:] = ["-c"] + paths
         durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
-        settings = _library_variables()
+        watch = _ImportWatch()
+        sys.meta_path.insert(0, watch)
         status = task.run(preloaded)
-        if _library_variables() == settings and not _has_redirected_files():
+        if not watch.has_seen_changes() and not _has_redirected_files():
             _list_modules(imported)
         elif set(LIBRARIES) & set(preloaded):
             _give_back(paths[2])
@@ -198,8 +199,42 @@ def _start_afresh(folder, streams):
         sys.modules["numpy.random"].seed()
 
 
-def _library_variables():
-    return dict([item for item in os.environ.items() if item[0].startswith(_READ_AT_IMPORT)])
+class _ImportWatch(object):
+    """A finder on sys.meta_path that notices if a task imports the LIBRARIES with other _import_settings."""
+
+    def __init__(self):
+        self._settings = _import_settings()
+        self._has_seen_changes = False
+
+    def find_spec(self, name, path=None, target=None):
+        """Find nothing, but compare the settings now: the task may restore them before it ends."""
+        if name.split(".")[0] in LIBRARIES and not _is_library_loading():
+            self._has_seen_changes = self.has_seen_changes()
+
+    def has_seen_changes(self):
+        """Return whether the settings differ now, or have differed at an import."""
+        return self._has_seen_changes or _import_settings() != self._settings
+
+
+def _import_settings():
+    """Return the settings for which it matters whether a task makes them before or after an import.
+
+    A library puts its own filters of warnings first, so they make exceptions only to an earlier "error".
+    """
+    variables = dict([item for item in os.environ.items() if item[0].startswith(_READ_AT_IMPORT)])
+    filters = getattr(sys.modules.get("warnings"), "filters", ())
+    return variables, [entry for entry in filters if entry[0] == "error"]
+
+
+def _is_library_loading():
+    """Return whether one of the LIBRARIES is being imported: numpy itself sets variables for that time."""
+    frame = sys._getframe(1)
+    while frame is not None:
+        package = str(frame.f_globals.get("__name__")).split(".")[0]
+        if package in LIBRARIES and frame.f_code.co_name == "<module>":
+            return True
+        frame = frame.f_back
+    return False
 
 
 def _has_redirected_files():

@@ -76,11 +76,15 @@ STEPS += ["numpy", "printing", "array", "warning"]
 # Tells whether numpy was there before the task, and draws random numbers.
 DRAWING = """
 import os, sys
-def task(threads=None):
+def task(threads=None, restores=False):
+    before = dict(os.environ)
     was_loaded = "numpy" in sys.modules
     if threads:
         os.environ["OPENBLAS_NUM_THREADS"] = threads
     import numpy, random
+    if restores:
+        os.environ.clear()
+        os.environ.update(before)
     return was_loaded, numpy.random.random(), random.random()
 """
 
@@ -165,10 +169,11 @@ def test_a_task_that_prepares_numpy_s_import_always_imports_it_itself(carrier):
     assert [carrier.call(DRAWING, "3")[0] for _ in range(2)] == [False, False]
 
 
-def test_a_task_that_prepares_an_import_too_late_is_given_back(carrier, project):
+@pytest.mark.parametrize("restores", [False, True])
+def test_a_task_that_prepares_an_import_too_late_is_given_back(carrier, project, restores):
     carrier.begin()
     carrier.call(DRAWING)
-    assert carrier.ending_of(project.job(DRAWING, "3")).state == messages.DROPPED
+    assert carrier.ending_of(project.job(DRAWING, "3", restores)).state == messages.DROPPED
 
 
 def test_numpy_s_own_filters_precede_one_that_a_task_sets_before_the_import(carrier, project):

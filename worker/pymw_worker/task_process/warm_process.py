@@ -161,7 +161,7 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         sys.argv[:] = ["-c"] + paths
         durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
         watch = _ImportWatch()
-        sys.meta_path.insert(0, watch)
+        watch.begin()
         status = task.run(preloaded)
         if not watch.has_seen_changes() and not _has_redirected_files():
             _list_modules(imported)
@@ -200,19 +200,36 @@ def _start_afresh(folder, streams):
 
 
 class _ImportWatch(object):
-    """A finder on sys.meta_path that notices if a task imports the LIBRARIES with other _import_settings."""
+    """Notices if a task may have imported the LIBRARIES with other _import_settings."""
 
     def __init__(self):
         self._settings = _import_settings()
         self._has_seen_changes = False
 
+    def begin(self):
+        """Watch imports, and also assignments to variables: no finder is asked for a loaded module."""
+        owner = os
+        if hasattr(os.environ, "putenv"):  # Python 3.8
+            owner = os.environ
+        original, variables = owner.putenv, self._settings[0]
+
+        def putenv(key, value):
+            original(key, value)
+            name, setting = os.fsdecode(key), os.fsdecode(value)  # novm
+            is_change = name.startswith(_READ_AT_IMPORT) and setting != variables.get(name)
+            if is_change and not _is_library_loading():
+                self._has_seen_changes = True
+
+        owner.putenv = putenv
+        sys.meta_path.insert(0, self)
+
     def find_spec(self, name, path=None, target=None):
-        """Find nothing, but compare the settings now: the task may restore them before it ends."""
+        """As a finder on sys.meta_path, compare the settings: the task may restore them before it ends."""
         if name.split(".")[0] in LIBRARIES and not _is_library_loading():
             self._has_seen_changes = self.has_seen_changes()
 
     def has_seen_changes(self):
-        """Return whether the settings differ now, or have differed at an import."""
+        """Return whether the settings differ now, or were seen to differ earlier."""
         return self._has_seen_changes or _import_settings() != self._settings
 
 

@@ -2,6 +2,8 @@
 
 stored.tar.xz has them: the release itself wrote them when program.py had run two tasks and submitted a third.
 killed_runs.tar.xz has a run of each release, whose program was killed during the sixth of ten tasks.
+app_version_1.2.0.tar.xz is from commit 536ece46, the last release whose workers don't stay:
+`pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.20`.
 """
 
 import json
@@ -12,6 +14,7 @@ import sys
 import tarfile
 from pathlib import Path
 
+import pymw
 import pymw_worker
 import pytest
 from pymw.boinc.embedded.volunteer import Volunteer
@@ -23,6 +26,9 @@ from pymw_packager.client_process import free_port
 from pymw_worker import arguments, bundle, log, names, outcome
 
 from tests.bench.archives import extract
+from tests.bench.packages import Packages
+from tests.bench.waiting import wait_for
+from tests.embedded.conftest import opened
 from tests.embedded.server import Server
 
 HERE = Path(__file__).parent
@@ -166,6 +172,25 @@ def test_a_client_of_the_project_continues_with_its_program(stored: Path, boinc_
         volunteer.stop(10)
         server.stop()
     assert "3 finished" in run("pymw", "status", stored / "run")
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
+def test_an_app_version_that_cannot_stay_returns_its_values_through_the_client(
+    boinc_client: None, packages: Packages, tmp_path: Path
+) -> None:
+    with tarfile.open(HERE / "app_version_1.2.0.tar.xz") as archive:
+        extract(archive, tmp_path)
+    (version,) = tmp_path.glob("apps/pymw/1.20/*")
+    with opened(tmp_path, packages, version=version, stay_seconds=400) as lab, lab.explaining():
+        with pymw.Master("boinc", project=lab.project.folder) as master:
+            # The second job needs the processor that a stay would have kept.
+            futures = [master.submit(lambda x: x**3, number) for number in (2, 3)]
+            client = lab.add_client()
+            state = client.folder / "client_state.xml"
+            wait_for(lambda: state.exists() and b"pymw_stay_" in state.read_bytes(), "an invitation", 240)
+            assert [future.result(timeout=240) for future in futures] == [8, 27]
+        assert [host.errors for host in lab.project.hosts()] == [0]
 
 
 def run(program: str, *words: object) -> str:

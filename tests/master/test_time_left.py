@@ -35,6 +35,13 @@ def test_pauses_do_not_count(look):
     assert look(10, 2) == 980
 
 
+def test_a_night_in_which_the_program_was_stopped_does_not_count(look):
+    for ended in range(21):
+        look(10, ended)
+    look(8 * 3600, 20)
+    assert look(10, 21) == pytest.approx(790, rel=0.5)
+
+
 def test_the_estimate_follows_a_change_of_speed(look):
     look(0, 0)
     look(1, 50)  # as when a run has saved their values

@@ -11,6 +11,7 @@ from typing import Protocol
 from pymw.boinc.protocol.waiting_reasons import Share
 
 _RESOLUTION = 200  # the most samples that are kept
+_LONGEST_STEP = 30.0  # seconds between two looks; in a longer gap the program was stopped, as by Ctrl+Z
 
 
 class TaskSource(Protocol):
@@ -74,7 +75,7 @@ class TimeLeft:
         now, samples = time.monotonic(), self._samples
         has_more = bool(samples) and ended > samples[-1][1]
         if is_running or has_more:  # short tasks may begin and end between two looks
-            self._working += now - self._last
+            self._working += min(now - self._last, _LONGEST_STEP)
         self._last = now
         if not samples or (has_more and self._working - samples[-1][0] >= self._working / _RESOLUTION):
             samples.append((self._working, ended))

@@ -148,6 +148,15 @@ def test_the_original_may_still_win_and_another_value_is_no_error(site):
     assert site.db.execute("SELECT max(errors) FROM host").fetchone()[0] == 0
 
 
+@pytest.mark.parametrize(("how", "word"), [("is_suspended", "suspended"), ("is_silent", "silent")])
+def test_the_reason_says_when_the_copy_stalls_and_the_original_continues(site, how, word):
+    late, idle = stall(site)
+    late.is_suspended = False
+    setattr(idle, how, True)
+    site.wait(60)
+    assert site.why() == f"computer 1 has it; computer 2 has a copy, but is {word}"
+
+
 def test_the_timeline_shows_pauses_and_copies(site):
     _, idle = stall(site)
     assert [row.state for row in site.timeline()] == ["suspended for 60 s", "1 copy"]

@@ -297,9 +297,14 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
     if len(holders) == 1 or not holders[-1].is_copy:
         return reason
     late = max(holders[:-1], key=lambda each: _trouble(each) != _SLOW)
-    text = f"computer {late.computer} {_trouble(late)}; computer {holders[-1].computer} has a copy"
+    copy = holders[-1]
+    copied = f"computer {copy.computer} has a copy"
+    text = f"computer {late.computer} {_trouble(late)}; {copied}"
     if reason.is_fixable:  # the copy does not advance either
         return replace(reason, text=f"{text}; {reason.text}")
+    if _trouble(copy) != _SLOW:
+        original = "has it" if _trouble(late) == _SLOW else _trouble(late)
+        text = f"computer {late.computer} {original}; {copied}, but {_trouble(copy)}"
     return replace(reason, kind="copied", text=text)
 
 

@@ -366,6 +366,16 @@ def test_a_long_task_is_not_copied_to_an_equal_computer(site):
     assert not idle.tasks
 
 
+def test_the_time_before_a_restart_does_not_count_as_a_pause(site):
+    site.submit("wu", seconds=600)
+    client = site.join()
+    site.wait(300)
+    site.db.execute("UPDATE host SET session = 1")  # its next request has another one
+    idle = site.join()
+    site.wait(100)
+    assert list(client.tasks) == ["wu_0"] and not idle.tasks
+
+
 def test_a_computer_on_which_all_tasks_are_overdue_counts_as_slow(site):
     site.submit("a", "b", seconds=10)
     site.join(2)

@@ -54,6 +54,19 @@ def test_one_computer_of_four_does_not_hold_up_the_end(tmp_path, odd_one):
     assert run.seconds < 1.4 * optimum(models, 400, 5)
 
 
+@pytest.mark.parametrize(
+    ("computing", "paused", "period", "copies"), [(60, 300, 30, 1), (20, 100, 75, 1), (100, 20, 75, 0)]
+)
+def test_many_short_pauses_count_like_a_long_one(tmp_path, computing, paused, period, copies):
+    changes = []
+    for time in range(computing, int(10 * HOUR), computing + paused):
+        changes += [(time, Mode.SUSPENDED), (time + paused, Mode.COMPUTING)]
+    models = [Model(changes=changes), Model()]
+    run = Simulation(tmp_path, models, next_rpc_delay=period).run([HOUR] * 3)
+    assert run.seconds < 1.1 * optimum(models, 3, HOUR)
+    assert run.roles["copy"] == copies
+
+
 def test_scarce_work_goes_to_the_computers_that_finish_soonest(tmp_path):
     models = [Model(speed, speed) for speed in (0.3, 0.3, 0.5, 2, 2)]
     run = Simulation(tmp_path, models, next_rpc_delay=120, copy_late_tasks=False).run([HOUR] * 4)

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pymw_server.embedded.scheduling.request import Clocks, SchedulerRequest
 
 _STEP = 12.0  # seconds by which a client's clocks may lag
+_ROUNDING = 1.0  # seconds; a smaller difference between the two clocks is not a pause
 # A computer is silent once it has missed two requests, and then this many seconds.
 _GRACE = 30.0
 # For rows of `host`, given :now: whether it computes, as far as is known.
@@ -92,5 +93,7 @@ def _since(earlier: sqlite3.Row, clocks: Clocks, seconds: float) -> Attendance:
         return Attendance(seconds, min(seconds, patience(earlier["period"])), has_restarted=has_restarted)
     was_paused = earlier["paused_since"] is not None and not has_restarted
     is_paused = active_time <= 0 if uptime else was_paused  # between two steps, the clocks show no news
-    computed = 0.0 if is_paused else min(seconds, max(0.0, active_time) + _STEP)
+    # An allowance for each of many short pauses would add up to more than the computing between them.
+    lag = 0.0 if uptime - active_time > _ROUNDING else _STEP
+    computed = 0.0 if is_paused else min(seconds, max(0.0, active_time) + lag)
     return Attendance(seconds, computed, is_paused, has_restarted)

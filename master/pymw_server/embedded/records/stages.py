@@ -66,7 +66,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
         stage = _stage(row, workunit, client, has_place, now)
         started = stalled = None
         if stage in _ACTIVE:
-            started = row["started"] or now
+            started = now if _starts_again(row, client) else row["started"] or now
         elif stage is Stage.QUEUED and has_place and not row["is_paused"]:  # another project has that place
             stalled = row["stalled"] or now - client.attendance.seconds
         if started is not None or stalled is not None:
@@ -102,9 +102,14 @@ def _advances(row: sqlite3.Row, client: Client) -> bool | None:
     return False if client.attendance.seconds >= _MEASURABLE else None
 
 
+def _starts_again(row: sqlite3.Row, client: Client) -> bool:
+    """Return whether a result has lost its progress since the previous request."""
+    return client.attendance.has_restarted and not row["has_reported"]  # few tasks have checkpoints
+
+
 def _worked(row: sqlite3.Row, client: Client) -> float:
     """Return the seconds for which a result has run."""
-    if client.attendance.has_restarted and not row["has_reported"]:  # few tasks have checkpoints
+    if _starts_again(row, client):
         return 0.0
     advances = _advances(row, client)
     has_run = row["started"] is not None and not row["is_paused"] if advances is None else advances

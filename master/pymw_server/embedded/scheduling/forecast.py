@@ -3,8 +3,8 @@
 Three things decide that: the computer's speed (paces.py), the tasks before it in the computer's queue
 (records/stages.py), and whether it advances. A task stalls if its computer is suspended or silent, works for
 another project, postpones it, or is still downloading its files. The cause does not matter: the longer a task
-has stalled, the longer it is expected to stall. Likewise, the longer a task has been overdue, the longer it
-is expected to be, on any computer.
+has stalled, at once or in many short pauses, the longer it is expected to stall. Likewise, the longer a task
+has been overdue, the longer it is expected to be, on any computer.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ _COMPUTER = "SELECT id, fpops, processors, usage, availability, last_rpc, period
 _RECENT = f"{_COMPUTER} WHERE last_rpc > ? ORDER BY last_rpc DESC LIMIT {_MOST_HOSTS}"
 _RESULTS = f"""
 SELECT result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
-    result.stay, result.stalled, workunit.job, workunit.calls, workunit.function, workunit.min_quorum,
-    {program_of("workunit")} AS program,
+    result.stay, result.started, result.stalled, workunit.job, workunit.calls, workunit.function,
+    workunit.min_quorum, {program_of("workunit")} AS program,
     coalesce((SELECT since FROM suspension WHERE result = result.id),
         (SELECT since FROM postponement WHERE result = result.id)) AS set_aside,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
@@ -221,11 +221,12 @@ class Forecast:
             start = 0.0 if row["stay"] else min(0.0, computer.last_rpc - self.time)
         next_request = max(0.0, computer.last_rpc + computer.period - self.time)
         is_idle = not row["stay"] and row["stage"] not in _ACTIVE
+        left = seconds - worked
         return Prospect(
             row=row,
             function=function,
             operations=seconds * speed,
-            wait=start + computer.with_pauses(seconds - worked),
+            wait=start + max(computer.with_pauses(left), left + _further_pauses(computer, row, left)),
             stalled=stalled,
             is_unstarted=not worked and (stalled > 0 or is_idle) and start > next_request,
         )
@@ -241,6 +242,18 @@ def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
         return float(worked / min(1.0, row["progress"]))
     overdue = max(0.0, worked - usual)
     return usual + 2 * overdue
+
+
+def _further_pauses(computer: Computer, row: sqlite3.Row, left: float) -> float:
+    """Return for how long a task will pause in `left` seconds of computing, judged by its earlier pauses.
+
+    A client averages its availability over days, so that figure does not show that its owner is busy today.
+    """
+    if row["started"] is None or not row["worked"]:
+        return 0.0
+    last_computing = computer.paused_since or computer.last_rpc
+    paused = max(0.0, last_computing - row["started"] - row["worked"])
+    return float(paused * min(_PERSISTENCE, left / row["worked"]))
 
 
 def _function(row: sqlite3.Row) -> Function:

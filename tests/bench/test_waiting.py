@@ -15,6 +15,11 @@ def test_it_says_what_it_has_waited_for():
         wait_for(lambda: False, "a reply", 0.01, lambda: "the log")
 
 
+def test_the_details_need_not_be_a_string():
+    with pytest.raises(AssertionError, match=r"for two tasks:\n.*first"):
+        wait_for(lambda: False, "two tasks", 0, {"first": 1}.keys)
+
+
 def test_it_shows_a_condition_that_has_no_description():
     replies = []
     with pytest.raises(AssertionError, match=r"in vain for wait_for\(lambda: len\(replies\) == 2"):

@@ -22,7 +22,7 @@ def wait_for(
     condition: Callable[[], Found],
     what: str = "",
     seconds: float = PATIENCE,
-    tell: Callable[[], str] | None = None,
+    tell: Callable[[], object] | None = None,
 ) -> Found:
     """Return the condition's first true result. Raises AssertionError if there is none in time.
 
@@ -40,7 +40,7 @@ def wait_for(
         if found:
             return found
         if waited > seconds:
-            details = "" if tell is None else ":\n" + tell()
+            details = "" if tell is None else f":\n{tell()}"
             raise AssertionError(f"waited {seconds:g} s in vain for {what or _source(condition)}{details}")
         time.sleep(min(max(waited / 20, _FIRST_PAUSE), _LONGEST_PAUSE))
 

@@ -8,6 +8,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -164,25 +165,23 @@ def test_a_run_killed_while_it_was_made_is_usable(run: Path, left: dict[str, byt
 
 
 @pytest.fixture
-def forbidden(tmp_path: Path) -> Iterator[Path]:
+def forbidden() -> Iterator[Path]:
     """A folder with a run `sweep`, in which this test may only read."""
     require(hasattr(os, "geteuid"), "a system with users")
-    fill(tmp_path / "sweep")
-    # Those above belong to other tests as well: others may only pass through them.
-    above = [folder for folder in tmp_path.parents if "pytest-" in str(folder)]
-    modes = {folder: folder.stat().st_mode for folder in (tmp_path / "sweep", tmp_path, *above)}
-    as_root = os.geteuid() == 0
-    for folder, mode in modes.items():
-        folder.chmod(mode | 0o055 if folder in above else 0o555)
-    if as_root:
-        os.seteuid(65534)
-    try:
-        yield tmp_path
-    finally:
+    # Another user cannot reach tmp_path, because pytest makes the folders above it private.
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name).resolve()
+        fill(folder / "sweep")
+        (folder / "sweep").chmod(0o555)
+        folder.chmod(0o555)
+        as_root = os.geteuid() == 0
         if as_root:
-            os.seteuid(0)
-        for folder, mode in modes.items():
-            folder.chmod(mode)
+            os.seteuid(65534)
+        try:
+            yield folder
+        finally:
+            if as_root:
+                os.seteuid(0)
 
 
 def test_a_folder_without_permission_is_reported(forbidden: Path) -> None:

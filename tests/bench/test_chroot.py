@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.bench.chroot import Chroot
+from tests.bench.waiting import wait_for
 
 
 def mounts_in(chroot: Chroot) -> list[str]:
@@ -27,12 +28,9 @@ def processes_in(chroot: Chroot) -> list[str]:
     return [command for command in found if "sleep 47" in command]
 
 
-def nothing_runs_in(chroot: Chroot) -> bool:
-    """Whether all processes end soon: the kernel takes a moment for those it kills."""
-    deadline = time.monotonic() + 10
-    while processes_in(chroot) and time.monotonic() < deadline:
-        time.sleep(0.02)
-    return not processes_in(chroot)
+def wait_until_empty(chroot: Chroot) -> None:
+    """Wait until all processes have ended: the kernel takes a moment for those it kills."""
+    wait_for(lambda: not processes_in(chroot), "all processes to end", 10, lambda: processes_in(chroot))
 
 
 def test_a_command_sees_a_32_bit_system_and_its_exit_status_comes_back(chroot: Chroot) -> None:
@@ -53,14 +51,14 @@ def test_what_takes_too_long_is_killed_with_all_that_it_started(chroot: Chroot) 
     with pytest.raises(subprocess.TimeoutExpired):
         chroot.run(["sh", "-c", "setsid sleep 47 & sleep 47"], timeout=1)
     assert time.monotonic() - started < 10
-    assert nothing_runs_in(chroot)
+    wait_until_empty(chroot)
     assert mounts_in(chroot) == []
 
 
 def test_what_a_command_left_running_ends_with_it(chroot: Chroot) -> None:
     done = chroot.run(["sh", "-c", "setsid sleep 47 >/dev/null 2>&1 & echo left"])
     assert done.stdout == "left\n"
-    assert nothing_runs_in(chroot)
+    wait_until_empty(chroot)
 
 
 def test_closing_the_leash_ends_a_command_that_ignores_every_signal_it_can(chroot: Chroot) -> None:
@@ -71,7 +69,7 @@ def test_closing_the_leash_ends_a_command_that_ignores_every_signal_it_can(chroo
         assert processes_in(chroot)
         process.stdin.close()
         assert process.wait(10) != 0
-    assert nothing_runs_in(chroot)
+    wait_until_empty(chroot)
 
 
 def test_the_empty_root_has_no_shell(empty_chroot: Chroot) -> None:

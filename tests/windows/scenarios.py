@@ -59,8 +59,7 @@ def suspend_and_resume(client: Any, command: list[str]) -> dict[str, Any]:
     process = client.start(command)
     before = wait_for_progress(client)
     obeyed = client.send("<suspend/>")
-    time.sleep(0.5)
-    client.receive()
+    client.receive()  # one thread reads requests and reports, so any report is from before the request
     time.sleep(3)
     silent = client.receive() == ""
     client.send("<resume/>")

@@ -49,14 +49,18 @@ class Service:
     """The process and its two pipes. Slots are folders in `folder`."""
 
     def __init__(
-        self, folder: Path, python: str = sys.executable, variables: dict[str, str] | None = None
+        self,
+        folder: Path,
+        python: str = sys.executable,
+        variables: dict[str, str] | None = None,
+        worker: Path = ROOT / "worker",
     ) -> None:
         self.folder = folder
         self.folder.mkdir(parents=True, exist_ok=True)
         self._numbers = itertools.count()
         with (folder / "stderr.txt").open("wb") as stderr:
             self.process = subprocess.Popen(
-                [python, "-E", "-c", BOOT, str(ROOT / "worker"), "--serve"],
+                [python, "-E", "-c", BOOT, str(worker), "--serve"],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=stderr,

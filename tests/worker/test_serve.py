@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 import signal
 import time
 from collections.abc import Callable
@@ -12,7 +14,7 @@ from pymw_worker import words
 from pymw_worker.supervisor.serve import Master
 
 from tests.bench.waiting import PATIENCE, wait_for
-from tests.worker.job import COUNT, RETURN, alive, processes_in
+from tests.worker.job import COUNT, RETURN, ROOT, alive, processes_in
 from tests.worker.service import Run, Serve
 
 pytestmark = pytest.mark.slow
@@ -28,6 +30,15 @@ def task():
     time.sleep(0.2)
     open("../pids", "a").write("%d\\n" % os.getpid())
     time.sleep(60)
+"""
+# Added to a copy of the worker, which then notes in a file what its guard would kill.
+NOTE_VICTIMS = """
+notes = os.path.abspath("guarded")
+def set_and_note(guard, victims, set_victims=Guard.set_victims):
+    set_victims(guard, victims)
+    with open(notes, "a") as file:
+        print(*victims, file=file)
+Guard.set_victims = set_and_note
 """
 
 
@@ -135,11 +146,18 @@ def test_the_end_of_stdin_ends_worker_and_tree(serve: Serve) -> None:
     assert not [pid for pid in victims if alive(pid)]
 
 
-def test_kill_9_of_the_worker_ends_the_tree(serve: Serve) -> None:
-    service = serve()
+def test_kill_9_of_the_worker_ends_the_tree(serve: Serve, tmp_path: Path) -> None:
+    def is_guarded(pid: int) -> bool:
+        guarded = (service.folder / "guarded").read_text().split()
+        return str(pid) in guarded or str(-os.getpgid(pid)) in guarded
+
+    worker = shutil.copytree(ROOT / "worker", tmp_path / "worker", ignore=shutil.ignore_patterns("*.pyc*"))
+    with (worker / "pymw_worker/posix/guard.py").open("a", encoding="utf-8") as file:
+        file.write(NOTE_VICTIMS)
+    service = serve(worker=worker)
     service.run(RETURN)  # the guard has another task behind it
     victims = pids(service.submit(STUBBORN), 4)
-    time.sleep(2.5)  # now the worker has seen those that have left the group
+    wait_for(lambda: all(map(is_guarded, victims)), "the worker to find the processes that left the group")
     service.process.kill()
     wait_for(lambda: not [pid for pid in victims if alive(pid)], "the tree to end")
     wait_for(lambda: not processes_in(service.folder), "the tree to end")

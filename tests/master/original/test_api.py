@@ -94,16 +94,20 @@ def test_results_by_task_by_list_and_in_any_order_come_once_each(make_master: Ma
 
 
 def test_get_result_without_blocking_may_return_none(master: pymw.PyMW_Master) -> None:
-    def slow():  # type: ignore[no-untyped-def]
+    def slow(mark: str) -> int:
+        from pathlib import Path
 
-        time.sleep(0.3)
+        while not Path(mark).exists():
+            time.sleep(0.01)
         return 1
 
-    task = master.submit_task(slow)
+    mark = Path("may end").absolute()
+    task = master.submit_task(slow, (str(mark),))
     assert master.get_result(task, blocking=False) == (None, None)
     assert master.get_result([task], blocking=False) == (None, None)
     assert master.get_result(blocking=False) == (None, None)
     assert task.get_total_time() is None and task.get_execution_time() is None
+    mark.touch()
     assert master.get_result(task) == (task, 1)
 
 

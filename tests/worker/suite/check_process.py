@@ -14,16 +14,25 @@ from pymw_worker.supervisor import process
 PRELUDE = (
     "import os, subprocess, sys, time\nPRINT = lambda x: (sys.stdout.write(x + '\\n'), sys.stdout.flush())\n"
 )
-# Writes numbers to the file `count`, in a separate process if requested.
+# Writes its process id and then numbers to the file `count`, in a separate process if requested.
 COUNT = (
-    "import time\n"
+    "import os, time\n"
     "out = open('count', 'a')\n"
+    "out.write('%d\\n' % os.getpid())\n"
     "for number in range(6000):\n"
     "    out.write('%d\\n' % number)\n"
     "    out.flush()\n"
     "    time.sleep(0.01)\n"
 )
 TIMEOUT = 20.0  # seconds; computers that test are busy
+
+
+def text_of(path):
+    stream = open(path)
+    try:
+        return stream.read()
+    finally:
+        stream.close()
 
 
 def has_ps():
@@ -72,11 +81,16 @@ class TreeCase(running.FolderCase):
     def count(self):
         """The last number in the file `count`."""
         self.wait(lambda: os.path.exists(self.path("count")) and os.path.getsize(self.path("count")) > 10)
-        stream = open(self.path("count"))
-        try:
-            return int(stream.read().split("\n")[-2])
-        finally:
-            stream.close()
+        return int(text_of(self.path("count")).split("\n")[-2])
+
+    def is_stopped(self):
+        """Whether the counting process has stopped. Only Linux tells; elsewhere its count must rest."""
+        if sys.platform.startswith("linux"):
+            pid = text_of(self.path("count")).split()[0]
+            return text_of("/proc/%s/stat" % pid).split(")")[-1].split()[0] == "T"
+        before = self.count()
+        time.sleep(0.1)
+        return self.count() == before
 
 
 class Tree(TreeCase):
@@ -104,7 +118,7 @@ class Tree(TreeCase):
         self.count()
         for _ in range(2):
             self.tree.suspend()
-            time.sleep(0.1)
+            self.wait(self.is_stopped)
             held = self.count()
             time.sleep(0.3)
             self.assertEqual(self.count(), held)
@@ -220,7 +234,7 @@ class WithPs(TreeCase):
         self.assertTrue(self.tree.cpu_time() >= 0.0)
         self.assertTrue(1e6 < self.tree.memory < 300e6, self.tree.memory)
         self.tree.suspend()
-        time.sleep(0.1)
+        self.wait(self.is_stopped)
         held = self.count()
         time.sleep(0.3)
         self.assertEqual(self.count(), held)

@@ -10,6 +10,7 @@ from pymw.programs import code_bundle
 from pymw_packager import worker_archive
 
 from tests.bench.waiting import wait_for
+from tests.embedded.browser import Browser, chromium
 from tests.wasi.tasks import programs
 from tests.worker.job import Job, processes_in
 
@@ -28,6 +29,13 @@ def archive(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("worker") / "worker.zip"
     path.write_bytes(worker_archive.build_for_this_computer())
     return path
+
+
+@pytest.fixture(scope="module")
+def browser() -> Iterator[Browser]:
+    """Chromium, whose storage lasts from test to test."""
+    with chromium() as chromium_browser:
+        yield chromium_browser
 
 
 @contextlib.contextmanager

@@ -12,7 +12,6 @@ import pymw
 import pytest
 from pymw.boinc.protocol.statuses import State
 from pymw.interfaces.boinc import BOINCInterface
-from pymw_packager import task_keys
 from pymw_platforms import BROWSER
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import database
@@ -24,11 +23,11 @@ from tests.bench.packages import Packages
 from tests.bench.soak import rounds
 from tests.bench.waiting import wait_for
 from tests.embedded import stock_page
-from tests.embedded.browser import Browser, chromium
+from tests.embedded.browser import Browser
 from tests.embedded.conftest import Lab, opened
 from tests.stay.test_stay_messages import SECRET, an_answer
 from tests.wasi.tasks import everywhere
-from tests.wasi.tasks.test_browsers import SECONDS, TEXT, choose, join, master_of, spin, telling
+from tests.wasi.tasks.test_browsers import SECONDS, TEXT, add_versions, choose, join, master_of, spin, telling
 
 pytestmark = pytest.mark.slow
 
@@ -91,16 +90,8 @@ def lab(wasi_runtime: Path, packages: Packages, tmp_path_factory: pytest.TempPat
     """A project that invites tasks to stay, and makes no copies of late ones."""
     folder = tmp_path_factory.mktemp("browser_stays")
     with opened(folder, packages, signed=True, takeovers=False, stay_seconds=3600) as created:
-        key = task_keys.read_public(Layout(created.project.folder).task_key.with_suffix(".pub"))
-        version = packages.get(BROWSER, "none", trust=(key,), runtime="wasi", version="1.05")
-        created.project.add_version(version)
+        add_versions(created, packages, BROWSER)
         yield created
-
-
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
-    with chromium() as chromium_browser:
-        yield chromium_browser
 
 
 @contextmanager

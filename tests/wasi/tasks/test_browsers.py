@@ -81,18 +81,16 @@ def lab(
 ) -> Iterator[Lab]:
     """A project whose volunteers run signed tasks only, in the wasi runtime."""
     with opened(tmp_path_factory.mktemp("browsers"), packages, signed=True) as created:
-        key = task_keys.read_public(Layout(created.project.folder).task_key.with_suffix(".pub"))
-        for platform in (LINUX, BROWSER):
-            version = packages.get(platform, "none", trust=(key,), runtime="wasi", version="1.05")
-            created.project.add_version(version)
+        add_versions(created, packages, LINUX, BROWSER)
         yield created
 
 
-@pytest.fixture(scope="module")
-def browser() -> Iterator[Browser]:
-    """Chromium, whose storage lasts from test to test."""
-    with chromium() as chromium_browser:
-        yield chromium_browser
+def add_versions(lab: Lab, packages: Packages, *platforms: str) -> None:
+    """Add app versions with the wasi runtime that trust the project's task key."""
+    key = task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub"))
+    for platform in platforms:
+        version = packages.get(platform, "none", trust=(key,), runtime="wasi", version="1.05")
+        lab.project.add_version(version)
 
 
 def join(browser: Any, lab: Lab, page: str = "") -> None:

@@ -161,11 +161,21 @@ def _has_path(text: str, start: str) -> bool:
 
 
 def _holders(path: str, files: dict[str, str]) -> set[str]:
-    """Return a test itself; for any other file, also those around it, which may use it by its path."""
+    """Return a test itself; for any other file, also those around it, which may use it by its path.
+
+    Tests that name the file or its folder in a string count too: they run it in another Python.
+    """
     if Path(path).name.startswith("test_"):
-        return {path}
-    folder = "/".join(Path(path).parent.parts[:2]) + "/"
-    return {path} | {file for file in files if file.startswith(folder)}
+        return {path} | _quoting(path, files)
+    folder = "/".join(Path(path).parent.parts[:2])
+    around = {file for file in files if file.startswith(f"{folder}/")}
+    return {path} | around | _quoting(folder, files)
+
+
+def _quoting(path: str, files: dict[str, str]) -> set[str]:
+    """Return the files that have this path as a string, except the table above and its tests."""
+    quoting = {file for file, text in files.items() if f'"{path}"' in text}
+    return quoting - {"tests/bench/parts.py", "tests/bench/test_parts.py"}
 
 
 def _with_users(changed: set[str], files: dict[str, str]) -> set[str]:

@@ -60,6 +60,11 @@ def test_a_change_to_a_helper_reaches_the_tests_that_use_it():
     assert reached("tests/bench/fixtures.py") == TESTS
 
 
+def test_a_change_to_a_test_reaches_the_tests_that_run_it_in_another_python():
+    assert "tests/windows/test_worker_suite.py" in reached("tests/worker/suite/check_process.py")
+    assert "tests/test_pythons.py" in reached("tests/master/test_whole_programs.py")
+
+
 def test_a_change_that_belongs_to_no_part_reaches_all_tests():
     assert reached("requirements.lock") == TESTS
 

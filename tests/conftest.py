@@ -5,11 +5,13 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import hypothesis
 import pytest
+from pymw_packager import locks
 
 pytest_plugins = [
     "tests.bench.fixtures",
@@ -54,6 +56,21 @@ def _same_root_logger() -> Iterator[None]:
     root.setLevel(level)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, object, object]:
+    """Let xdist's processes import a file in turn, so that only the first one rewrites and compiles it.
+
+    In a new clone they would all do that at the same moment, before any of them has filled the cache.
+    """
+    is_shared = isinstance(collector, pytest.Module) and hasattr(collector.config, "workerinput")
+    if not is_shared or sys.platform == "win32":
+        return (yield)
+    with collector.path.open("rb") as file:
+        with suppress(OSError):  # a file system without locks
+            locks.lock(file.fileno())
+        return (yield)
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Files with slow tests go first, so that no process has a long one left when the others have ended.
 
@@ -65,7 +82,13 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path not in slow))
 
 
-def pytest_collection_finish() -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
     """Hide pytest's tests and their libraries from the garbage collector: each full pass took 0.2 s."""
-    gc.collect()
-    gc.freeze()
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.enable()
+        gc.collect()
+        gc.freeze()

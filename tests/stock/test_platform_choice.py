@@ -203,6 +203,7 @@ def test_all_jobs_that_fit_are_taken_and_the_feeder_never_fills(seed: int) -> No
         ("Linux Raspbian 11 [6.1.21-v7l+|libc 2.31] ARM BCM2711", [], False, ["arm-unknown-linux-gnueabihf"]),
         ("Linux Deepin 20 [5.10.0|libc 2.28] Shanghai KaiXian KX-U6780A", [], False, [LINUX64]),
         ("Linux Ubuntu 24.04 [6.8.0-31-generic|libc 2.39] unknown sifive,u74-mc", [], True, []),
+        ("Linux Debian 7 [3.2.0-4-mckinley|libc 2.13] GenuineIntel Itanium 2", [], True, []),
         ("Linux Debian 13 [6.12.9-riscv64|libc 2.41]", [], True, []),
         ("Linux Debian 13 [6.12.9|libc 2.41] Unheard-of", [LINUX64], False, [LINUX64]),
         ("FreeBSD 14.1-RELEASE GenuineIntel", [], True, []),

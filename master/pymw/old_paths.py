@@ -10,7 +10,12 @@ from types import ModuleType
 MOVED = {
     "pymw.boinc.embedded": "pymw_server.embedded",
     "pymw.boinc.stock": "pymw_server.stock",
+    "pymw.boinc.stock.setup.findings": "pymw.cli.findings",
     "pymw.changes": "pymw.programs.changes",
+    "pymw.cli.project": "pymw_server.cli.project",
+    "pymw.cli.project_commands": "pymw_server.cli.project_commands",
+    "pymw.cli.project_serve": "pymw_server.cli.project_serve",
+    "pymw.cli.project_tables": "pymw_server.cli.project_tables",
     "pymw.code": "pymw.programs",
     "pymw.comparison": "pymw_server.comparison",  # scripts of existing projects name it
     "pymw.dispatcher": "pymw.dispatching.dispatcher",

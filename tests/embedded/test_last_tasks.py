@@ -18,6 +18,7 @@ from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.web import display, timeline
+from pymw_worker import names
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project
@@ -460,3 +461,51 @@ def test_a_worker_that_waits_gets_a_task_when_it_becomes_late(site):
     late.is_suspended = False
     late.returns("wu_0")
     assert site.row("result", "wu_1")["outcome"] == Outcome.DIDNT_NEED
+
+
+def submit_calls(site, calls=60, seconds=600, **about):
+    site.db.execute("INSERT INTO input_file (name, nbytes, md5, created) VALUES ('calls', 1, '0', 0)")
+    site.submit("wu", inputs=(Input("calls", names.ARGUMENTS),), calls=calls, seconds=seconds, **about)
+
+
+def is_split(reply):
+    assert reply.tasks()
+    return names.SPLIT in reply.values("open_name")
+
+
+@pytest.mark.parametrize(
+    ("about", "expected"),
+    [
+        ({}, True),
+        ({"calls": 1}, False),
+        ({"calls": 2}, False),
+        ({"seconds": 20}, False),
+        ({"min_quorum": 2, "target_nresults": 2}, False),
+    ],
+)
+def test_a_moved_job_is_split_if_that_pays(site, about, expected):
+    submit_calls(site, **about)
+    late = site.join()
+    if "min_quorum" in about:
+        site.join().returns("wu_1")
+    late.is_suspended = True
+    site.wait(1200)
+    assert is_split(Client(site, 1).ask()) is expected
+    assert site.row("result", "wu_0")["role"] == "moved"
+
+
+def test_a_first_attempt_stays_whole(site):
+    submit_calls(site)
+    assert not is_split(Client(site, 1).ask())
+
+
+def test_a_copy_stays_whole_even_after_a_move(site):
+    submit_calls(site)
+    site.join().is_suspended = True
+    site.wait(1200)
+    second = site.join()
+    site.wait(300)
+    second.is_suspended = True
+    site.wait(900)
+    assert not is_split(Client(site, 1).ask())
+    assert [site.row("result", f"wu_{number}")["role"] for number in range(3)] == ["moved", "", "copy"]

@@ -50,6 +50,14 @@ def test_failures_of_guests_are_reported_and_the_stay_continues(carrier, project
     assert facts["calls"] == "1"
 
 
+def test_only_the_guest_that_is_split_finds_the_mark(carrier, project):
+    source = "import os\ndef task(name):\n    return name in os.listdir(os.environ['PYMW_SLOT'])"
+    split = project.job(source, names.SPLIT)
+    split.inputs[names.SPLIT] = split.inputs[names.BUNDLE]
+    assert value_in(carrier.begin().ending_of(split)) is True
+    assert carrier.call(source, names.SPLIT) is False
+
+
 def test_cancelling_a_guest_does_not_end_the_stay(carrier, project):
     name = carrier.begin().count()
     pid = int(carrier.counted()[0])

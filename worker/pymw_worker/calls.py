@@ -19,6 +19,7 @@ PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
 MAX_TRACEBACKS = 50
 
+_SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
@@ -94,6 +95,8 @@ class _Ended(object):
         self._calls = calls
         self._seconds = seconds
         self._slot = os.environ.get(names.SLOT_VARIABLE)
+        if seconds is not None and self._slot and os.path.lexists(os.path.join(self._slot, _SPLIT)):
+            self._seconds = 0.0
         state = getattr(checkpoint, "load_calls", lambda: None)()
         self.values, self.failures, self._traces = state or ([], {}, [])
         self._began = self._saved = time.time()

@@ -11,6 +11,10 @@ RESULT = "pymw_result"
 LOG = "pymw_log"
 FILES = "pymw_files"
 
+# If a job of several calls has this file in its slot, it ends after one call. The project sends it as a
+# second logical name of an input file.
+SPLIT = "pymw_split"
+
 # Files by which supervisor and task communicate.
 TASK_FOLDER = "pymw_task"
 OUTCOME = "pymw_outcome"

@@ -60,6 +60,11 @@ class Calls(running.TaskCase):
         self.assertEqual(int(durable.read_bytes(self.path(names.CALL_TIME)).split()[1]), 3)
         self.assertEqual(self.run_calls(source, [0.1, 60], 0.0)[0], [0.1])
 
+    def test_a_job_that_is_split_makes_one_call_unless_it_cannot_end_early(self):
+        open(self.path(names.SPLIT), "w").close()
+        self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], 600.0)[0], [1])
+        self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], None)[0], [1, 2, 3])
+
     def test_what_a_function_keeps_and_changes_is_returned_as_it_was(self):
         source = "seen = []\ndef one(x):\n    seen.append(x)\n    return seen\n"
         values, _ = self.run_calls(source, [1, 2, 3])

@@ -103,6 +103,8 @@ class GuestRoom(object):
         inputs = dict([(name, self._input(job, name)) for name in job.inputs])
         self._empty_job()
         durable.write_in_place(os.path.join(self._job, init_data.NAME), self._invitation.init_data)
+        if names.SPLIT in job.inputs:  # the task itself looks for this file
+            durable.write_in_place(os.path.join(self._job, names.SPLIT), "".encode("ascii"))
         return GuestSlot(self._job, self._slot, inputs)
 
     def outputs(self, job):

@@ -119,8 +119,8 @@ class Workunit:
         runtime: the one that the app version must have; "" for a Python. Its replicas go to any platforms.
         platforms: only app versions of these may run it; empty: all may.
         gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
-        function, calls: the name of the function that it calls, and how often. They are only for people, and
-            not a part of its text.
+        function, calls: the name of the function that it calls, and how often. They are not a part of its
+            text.
         network: whether its task may use the network, and so may have effects; None if that is unknown. This
             is not a part of its text either.
     """

@@ -25,7 +25,7 @@ from pymw.boinc.protocol.waiting_reasons import Stage
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.schema import program_of
-from pymw_server.embedded.scheduling import homogeneous, learning
+from pymw_server.embedded.scheduling import homogeneous, learning, splitting
 from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function
 from pymw_server.embedded.scheduling.last_tasks import Outlook, Takeover
@@ -149,6 +149,7 @@ class _Offer:
     version: AppVersion
     task: Task
     is_alike: bool
+    calls: int
 
 
 class _Search:
@@ -325,7 +326,8 @@ class ResultQueue:
         if _has_enough_input(db, wanted.workload, workunit):
             return _Choice.LATER
         task = Task(workunit.delay_bound, run_time, width(workunit))
-        return _Offer(row["workunit"], workunit, version, task, is_alike=row["kind"] is not None)
+        is_alike = row["kind"] is not None
+        return _Offer(row["workunit"], workunit, version, task, is_alike=is_alike, calls=row["calls"])
 
     def start_again(self, host: int) -> None:
         """Forget a computer's position in the queue, because its assignments were rolled back."""
@@ -355,6 +357,8 @@ class ResultQueue:
         if isinstance(receiver, StayingWorker):
             db.execute(_STAY, (receiver.stay, result["id"]))
         workunit = offer.workunit.on(version.platform)
+        if splitting.pays(offer.calls, offer.task.seconds, search.wanted.latency):
+            workunit = splitting.split_if_moved(db, offer.workunit_id, workunit)
         name, nonce = result["name"], result["nonce"]
         search.taken.append(Assignment(name, nonce, deadline, workunit, version, search.card, result["id"]))
 

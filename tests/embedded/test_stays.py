@@ -249,6 +249,20 @@ def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
     assert project.hosts()[0].errors == 0
 
 
+def test_a_stay_waits_until_the_client_has_run_its_jobs_with_effects(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
+    submit("first", network=True)
+    submit("second", network=True)
+    client = new_client(ncpus=1)
+    first, second = start_workers(client)
+    assert first.finish().next == LEAVE
+    assert value_of(project, "first") == b"value"
+    assert client.ask().names("result_abort") == []
+    submit("guest", network=True)
+    assert second.finish().job.name == "guest_0"
+
+
 def test_the_guest_of_a_silent_worker_goes_to_others_and_does_not_count_as_failed(
     project: Project, stay: Stay, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -296,7 +296,7 @@ class ResultQueue:
             offer = self._offer(db, search, row, True, now)
             if not isinstance(offer, _Offer):
                 continue
-            is_costly = _may_have_effects(row, offer.version) or _repeats_download(row, offer, search.wanted)
+            is_costly = may_have_effects(row, offer.version) or _repeats_download(row, offer, search.wanted)
             if is_costly and not takeover.has_stalled_for_long:
                 continue
             if search.adds(offer):
@@ -363,7 +363,7 @@ class ResultQueue:
         search.taken.append(Assignment(name, nonce, deadline, workunit, version, search.card, result["id"]))
 
 
-def _may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
+def may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
     """Return whether a task may use the network. Programs of earlier releases don't say it."""
     return version.plan_class == "network" if row["network"] is None else bool(row["network"])
 

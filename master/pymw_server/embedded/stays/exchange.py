@@ -22,9 +22,9 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.scheduling import reports
 from pymw_server.embedded.scheduling.request import STDERR_LENGTH, ReportedResult, UploadedFile
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import Assignment
+from pymw_server.embedded.scheduling.work_choice import Assignment, may_have_effects
 from pymw_server.embedded.stays import fitting
-from pymw_server.embedded.stays.carriers import Carrier
+from pymw_server.embedded.stays.carriers import Carrier, Volunteer
 
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
 _MAKE_WAY_SECONDS = 20.0  # that a client takes to get a job after a stay has ended for it
@@ -32,7 +32,7 @@ _REMEMBERED = 10_000  # workunits that were given back, or for which a stay has 
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
 _HELD = f"""
 SELECT result.id, result.name, result.sent, result.started, workunit.name AS workunit, workunit.job,
-    workunit.error_mask != 0 OR workunit.canonical IS NOT NULL AS is_over
+    workunit.network, workunit.error_mask != 0 OR workunit.canonical IS NOT NULL AS is_over
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = ? AND result.card = ''"""
 _GUESTS = f"SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''"
@@ -90,9 +90,8 @@ class Exchange:
         if is_first:
             has_room = self._carriers.begin(carrier, address, now)
             carrier.volunteer.stays = has_room and self._takes_more(carrier, ask, now)
-            if not carrier.volunteer.stays:
+            if not carrier.volunteer.stays or not self._empty_queue(db, carrier, now):
                 return self._leave(db, carrier, now)
-            self._empty_queue(db, carrier, now)
         running = self._give_back(db, carrier, "" if wants_job(ask) else ask.job, now)
         if ask.job and not wants_job(ask):
             return NOTHING if running and not running["is_over"] else CANCEL
@@ -175,15 +174,28 @@ class Exchange:
                 _remember(self._returns, row["workunit"], self._returns.get(row["workunit"], 0) + 1)
         return kept
 
-    def _empty_queue(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> None:
-        """Take back the jobs that would wait in a client's queue until a stay ends."""
-        volunteer = carrier.volunteer
-        free = volunteer.request.computer.processors - volunteer.staying_cores
-        rows = db.execute(_HELD, (volunteer.host.id, "")).fetchall()
-        for row in sorted(rows, key=_start_order):
-            if free <= 0:
-                self._scheduler.take_back(db, row["id"], now)
-            free -= jobs.read(row["job"]).cores
+    def _empty_queue(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> bool:
+        """Take back the jobs that would wait in a client's queue until a stay ends; return whether it could.
+
+        A job with effects is not taken back, because the client may start it before it hears of that.
+        """
+        queued = _queued(db, carrier.volunteer)
+        if any(may_have_effects(row, carrier.own.version) for row in queued):
+            return False
+        for row in queued:
+            self._scheduler.take_back(db, row["id"], now)
+        return True
+
+
+def _queued(db: sqlite3.Connection, volunteer: Volunteer) -> list[sqlite3.Row]:
+    """Return the results of a client for which it has no free processor."""
+    free = volunteer.request.computer.processors - volunteer.staying_cores
+    queued = []
+    for row in sorted(db.execute(_HELD, (volunteer.host.id, "")), key=_start_order):
+        if free <= 0:
+            queued.append(row)
+        free -= jobs.read(row["job"]).cores
+    return queued
 
 
 def _start_order(row: sqlite3.Row) -> tuple[bool, float, int]:

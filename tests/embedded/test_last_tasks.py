@@ -494,6 +494,16 @@ def test_a_moved_job_is_split_if_that_pays(site, about, expected):
     assert site.row("result", "wu_0")["role"] == "moved"
 
 
+@pytest.mark.parametrize(("waiting_calls", "expected"), [(10, True), (100, False)])
+def test_the_calls_of_a_moved_job_are_not_sent_behind_a_long_queue(site, waiting_calls, expected):
+    submit_calls(site)
+    site.join().is_suspended = True
+    site.wait(1200)
+    site.submit("later", calls=waiting_calls)
+    reply = Client(site, 1).ask()
+    assert (reply.tasks()[0].name, is_split(reply)) == ("wu_1", expected)
+
+
 def test_a_first_attempt_stays_whole(site):
     submit_calls(site)
     assert not is_split(Client(site, 1).ask())

@@ -48,13 +48,17 @@ class Takeover:
 
 
 class Outlook:
-    """Answers, from one forecast, which tasks a computer should take over or leave."""
+    """Answers, from one forecast, which tasks a computer should take over or leave.
+
+    Attributes:
+        processors: Of all computers that compute.
+    """
 
     def __init__(self, forecast: Forecast, may_copy: bool) -> None:
         self.forecast = forecast
         self._may_copy = may_copy
         self._present = [each for each in forecast.computers.values() if each.stalled is None]
-        self._processors = sum(each.processors for each in self._present)
+        self.processors = sum(each.processors for each in self._present)
         self._fastest: dict[Function, list[Computer]] = {}
         self._taken: set[int] = set()  # workunits whose prospects have changed since the forecast
         stuck = [each for each in forecast.prospects if self._is_stuck(each)]
@@ -95,7 +99,7 @@ class Outlook:
             function, operations, created: Of the next unsent result.
         """
         unsent = tallies.tally(db).unsent
-        if unsent > _SCARCE * self._processors or function.on_card:
+        if unsent > _SCARCE * self.processors or function.on_card:
             return False
         seconds = self.forecast.seconds(self.forecast.computer(host), function, operations)
         limit = seconds / _CLEARLY_SOONER - _LEAST_GAIN

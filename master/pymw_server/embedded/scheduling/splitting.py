@@ -20,6 +20,11 @@ _LATENCIES = 4  # that the calls must save; the way back to the program and out 
 _IS_MOVED = f"""
 SELECT total(role = '{Role.MOVED.value}') > 0 AND total(state = {State.IN_PROGRESS:d}) = 1
 FROM result WHERE workunit = ?"""
+_MOST_COUNTED = 2000  # unsent results
+_WAITING = f"""
+SELECT count(*), total(calls) FROM (
+    SELECT calls FROM result CROSS JOIN workunit ON workunit.id = result.workunit
+    WHERE result.state = {State.UNSENT:d} AND result.card = '' LIMIT {_MOST_COUNTED})"""
 
 
 def pays(calls: int, seconds: float, latency: float) -> bool:
@@ -28,11 +33,23 @@ def pays(calls: int, seconds: float, latency: float) -> bool:
     return saved > _LATENCIES * latency
 
 
-def split_if_moved(db: sqlite3.Connection, workunit_id: int, workunit: Workunit) -> Workunit:
-    """Return a workunit for the computer that has just got one of its results."""
+def is_moved(db: sqlite3.Connection, workunit: int) -> bool:
+    """Return whether a workunit's only result in progress has the place of another computer's."""
+    return bool(db.execute(_IS_MOVED, (workunit,)).fetchone()[0])
+
+
+def outlasts_queue(db: sqlite3.Connection, calls: int, processors: int) -> bool:
+    """Return whether a job would still run when the processors have taken all waiting calls.
+
+    Otherwise it is better left whole, because the calls that it gives back go to the end of the queue.
+    """
+    results, waiting_calls = db.execute(_WAITING).fetchone()
+    return bool(results < _MOST_COUNTED and waiting_calls < calls * max(1, processors))
+
+
+def marked(workunit: Workunit) -> Workunit:
+    """Return a workunit that ends after one call, if it is of a kind that can."""
     if workunit.min_quorum > 1 or workunit.runtime or not workunit.inputs:
-        return workunit
-    if not db.execute(_IS_MOVED, (workunit_id,)).fetchone()[0]:
         return workunit
     # It names a file that the job has anyway, so that nothing is downloaded.
     mark = Input(workunit.inputs[0].file, names.SPLIT)

@@ -357,10 +357,18 @@ class ResultQueue:
         if isinstance(receiver, StayingWorker):
             db.execute(_STAY, (receiver.stay, result["id"]))
         workunit = offer.workunit.on(version.platform)
-        if splitting.pays(offer.calls, offer.task.seconds, search.wanted.latency):
-            workunit = splitting.split_if_moved(db, offer.workunit_id, workunit)
+        if _is_to_split(db, offer, search.wanted):
+            workunit = splitting.marked(workunit)
         name, nonce = result["name"], result["nonce"]
         search.taken.append(Assignment(name, nonce, deadline, workunit, version, search.card, result["id"]))
+
+
+def _is_to_split(db: sqlite3.Connection, offer: _Offer, wanted: WorkRequest) -> bool:
+    return (
+        splitting.pays(offer.calls, offer.task.seconds, wanted.latency)
+        and splitting.is_moved(db, offer.workunit_id)
+        and splitting.outlasts_queue(db, offer.calls, wanted.outlook.processors)
+    )
 
 
 def may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:

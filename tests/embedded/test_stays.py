@@ -244,8 +244,23 @@ def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
     assert (len(reply.names("result_abort")), reply.tasks()) == (len(queued) - 1, [])
     assert "job1_0" not in reply.names("result_abort"), "its files have arrived next, so it runs"
     assert client.ask().tasks() == [], "one processor has the stay, and the other a job"
-    first.ask(DROPPED, left=0)
+    first.ask(DONE, value=b"value", left=0)
     assert len(client.ask().tasks()) == 1
+    assert project.hosts()[0].errors == 0
+
+
+def test_a_client_that_has_stopped_a_worker_gets_no_job_until_that_one_has_ended(
+    project: Project, new_client: NewClient, submit: Submit
+) -> None:
+    submit("own")
+    client = new_client(ncpus=1)
+    (worker,) = start_workers(client)
+    submit("guest")
+    assert worker.finish().next == JOB
+    assert worker.ask(DROPPED, left=0).next == LEAVE
+    assert client.ask().tasks() == []
+    client.finish(worker.name)
+    assert [task.name for task in client.ask().tasks()] == ["guest_1"]
     assert project.hosts()[0].errors == 0
 
 

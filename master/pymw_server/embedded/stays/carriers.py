@@ -60,6 +60,7 @@ class Carrier:
         address: From which its worker asks.
         handed: When its worker got the last guest, unix time.
         began, last_ask, ended: Unix times of its stay; 0 until then.
+        was_interrupted: Whether its stay has ended in the middle of a guest.
     """
 
     secret: str
@@ -71,6 +72,7 @@ class Carrier:
     began: float = 0.0
     last_ask: float = 0.0
     ended: float = 0.0
+    was_interrupted: bool = False
 
     @property
     def is_staying(self) -> bool:
@@ -121,10 +123,13 @@ class Carriers:
             return request
         carriers = [each for each in volunteer.carriers.values() if each.began]
         hidden = {each.own.name for each in carriers if not each.ended or now < each.ended + _ENDING_SECONDS}
-        request = replace(request, others=request.others - hidden)
+        # A client that stops a worker is usually suspended, which its clocks show only later.
+        interrupted = {each.own.name for each in carriers if each.was_interrupted}
+        others = request.others - hidden
+        request = replace(request, others=others)
         if not volunteer.stays and not volunteer.staying_cores:
             return request
-        busy = volunteer.staying_cores + sum(_cores(volunteer, name) for name in request.others or ())
+        busy = volunteer.staying_cores + sum(_cores(volunteer, name) for name in others | interrupted)
         return replace(request, free_processors=max(0, request.computer.processors - busy))
 
     def invite(self, assigned: Sequence[Assignment], host: Host, now: float) -> list[Assignment]:

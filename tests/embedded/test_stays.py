@@ -257,7 +257,8 @@ def test_a_client_that_has_stopped_a_worker_gets_no_job_until_that_one_has_ended
     (worker,) = start_workers(client)
     submit("guest")
     assert worker.finish().next == JOB
-    assert worker.ask(DROPPED, left=0).next == LEAVE
+    worker.job = ""  # a farewell names no job
+    assert worker.ask(left=0).next == LEAVE
     assert client.ask().tasks() == []
     client.finish(worker.name)
     assert [task.name for task in client.ask().tasks()] == ["guest_1"]

@@ -92,7 +92,8 @@ class Exchange:
             carrier.volunteer.stays = has_room and self._takes_more(carrier, ask, now)
             if not carrier.volunteer.stays or not self._empty_queue(db, carrier, now):
                 return self._leave(db, carrier, now)
-        carrier.was_interrupted = ask.state == wire.DROPPED and ask.left <= 0
+        if wants_job(ask) and ask.left <= 0:  # its farewell
+            carrier.was_interrupted = bool(db.execute(_HELD, (host.id, carrier.own.name)).fetchall())
         running = self._give_back(db, carrier, "" if wants_job(ask) else ask.job, now)
         if ask.job and not wants_job(ask):
             return NOTHING if running and not running["is_over"] else CANCEL

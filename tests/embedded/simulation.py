@@ -303,8 +303,7 @@ class Simulation:
             client.hostid, client.seqno = int(hostid[1]), 0
         for name in _ABORT.findall(reply):
             client.end(name, ABORTED_BY_PROJECT)
-        new, idle = _TASK.findall(reply), max(0, client.model.processors - len(client.tasks))
-        for name, output in new[:idle] + sorted(new[idle:], key=lambda task: md5(task[0].encode())):
+        for name, output in sorted(_TASK.findall(reply), key=lambda task: md5(task[0].encode())):
             workunit = name.partition("_")[0]
             assert not any(held.startswith(f"{workunit}_") for held in client.tasks)
             client.tasks[name] = Task(output, self._sizes[int(workunit.removeprefix("wu"))])

@@ -1,5 +1,6 @@
 """The project's side of workers that stay, with simulated clients and workers."""
 
+import hashlib
 import random
 import socket
 from collections.abc import Callable, Iterator
@@ -231,18 +232,33 @@ def test_a_stay_takes_no_job_for_another_app_version(
     assert worker.ask().next == LEAVE
 
 
+def md5_of(name: str) -> bytes:
+    """Real clients start the results of a reply in this order, as far as their files have arrived."""
+    return hashlib.md5(name.encode()).digest()
+
+
+def test_files_arrive_in_the_order_in_which_the_client_starts_their_jobs(
+    project: Project, new_client: NewClient
+) -> None:
+    files = {f"job{number}": project.stage(bytes([number]), "arguments") for number in range(8)}
+    project.submit([Workunit(name=name, inputs=(Input(files[name], names.ARGUMENTS),)) for name in files])
+    reply = new_client(ncpus=8).ask()
+    listed = sorted(files, key=lambda name: reply.text.index(f"<name>{files[name]}</name>"))
+    assert listed == sorted(files, key=lambda name: md5_of(f"{name}_0")) != list(files)
+
+
 def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
     for number in range(30):
         submit(f"job{number}")
     client = new_client(ncpus=2)
-    first, *queued = start_workers(client)
+    first, *queued = sorted(start_workers(client), key=lambda worker: md5_of(worker.name))
     assert len(queued) > 3
     assert first.finish().next == JOB
     reply = client.ask()
     assert (len(reply.names("result_abort")), reply.tasks()) == (len(queued) - 1, [])
-    assert "job1_0" not in reply.names("result_abort"), "its files have arrived next, so it runs"
+    assert queued[0].name not in reply.names("result_abort"), "the client has started it"
     assert client.ask().tasks() == [], "one processor has the stay, and the other a job"
     first.ask(DONE, value=b"value", left=0)
     assert len(client.ask().tasks()) == 1

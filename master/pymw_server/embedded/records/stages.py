@@ -60,7 +60,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
     """Update the stages of a computer's results after its request. Call it in a transaction."""
     free = Counter(client.places)
     changes = []
-    for row in sorted(db.execute(_HELD, (host,)), key=lambda row: _order(row, client, now)):
+    for row in sorted(db.execute(_HELD, (host,)), key=lambda row: _order(row, client)):
         workunit = jobs.read(row["job"])
         has_place = free[row["card"]] > 0
         stage = _stage(row, workunit, client, has_place, now)
@@ -76,6 +76,11 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
         if values != tuple(row[column] for column in _COLUMNS):
             changes.append((*values, row["id"]))
     db.executemany(_CHANGE, changes)
+
+
+def order_in_reply(name: str) -> str:
+    """Return the key by which a client chooses among the results of one reply whose files have arrived."""
+    return hashlib.md5(name.encode(), usedforsecurity=False).hexdigest()
 
 
 def _stage(row: sqlite3.Row, workunit: jobs.Workunit, client: Client, has_place: bool, now: float) -> Stage:
@@ -116,17 +121,10 @@ def _worked(row: sqlite3.Row, client: Client) -> float:
     return float(row["worked"] + (client.attendance.computed if has_run else 0.0))
 
 
-def _order(row: sqlite3.Row, client: Client, now: float) -> tuple[bool, bool, float, int, str]:
-    """Sort results as a client runs them.
-
-    Idle processors start new ones as their files arrive, which is in the order of the reply. Those of one
-    reply that have had to wait are ordered by the MD5 of their names.
-    """
-    is_arriving = row["sent"] >= now or row["stage"] == Stage.DOWNLOADING.value
-    arrival = row["id"] if is_arriving else 0
-    name_hash = hashlib.md5(row["name"].encode(), usedforsecurity=False).hexdigest()
+def _order(row: sqlite3.Row, client: Client) -> tuple[bool, bool, float, str]:
+    """Sort results as a client runs them."""
     is_known_to_run = row["has_reported"] or _advances(row, client)
-    return not is_known_to_run, row["started"] is None, row["sent"], arrival, name_hash
+    return not is_known_to_run, row["started"] is None, row["sent"], order_in_reply(row["name"])
 
 
 def _is_downloading(workunit: jobs.Workunit, client: Client, is_new: bool) -> bool:

@@ -10,6 +10,7 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import block, element, escape
 from pymw_packager.names import APP
 
+from pymw_server.embedded.records import stages
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.input_files import Staged
 from pymw_server.embedded.scheduling.work_choice import Assignment
@@ -172,11 +173,14 @@ def work(
     parts, sent = [app(), app_files(versions.values(), urls)], set[str]()
     kinds = {(each.version.id, _plan_class(each)): each for each in assigned}
     parts += [app_version(kinds[kind], flops) for kind in sorted(kinds)]
-    for assignment in assigned:
+    # A client downloads files as they are listed, and an idle processor takes the first job that is complete.
+    # In this order that is the job which the client prefers anyway, so the project knows which ones run.
+    for assignment in sorted(assigned, key=lambda each: stages.order_in_reply(each.name)):
         for job_input in assignment.workunit.inputs:
             if job_input.file not in sent:
                 parts.append(input_file(staged[job_input.file], job_input.sticky, urls))
                 sent.add(job_input.file)
+    for assignment in assigned:
         parts += [workunit(assignment.workunit), result(assignment, secret, urls)]
     return "".join(parts)
 

@@ -17,7 +17,7 @@ from pymw.boinc.protocol.statuses import State
 from pymw_worker.stay import messages as wire
 
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import bans, messages
+from pymw_server.embedded.records import bans, messages, stages
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.scheduling import reports
 from pymw_server.embedded.scheduling.request import STDERR_LENGTH, ReportedResult, UploadedFile
@@ -200,9 +200,9 @@ def _queued(db: sqlite3.Connection, volunteer: Volunteer) -> list[sqlite3.Row]:
     return queued
 
 
-def _start_order(row: sqlite3.Row) -> tuple[bool, float, int]:
-    """Sort a client's results: first those that run, and then as their files arrive (records/stages.py)."""
-    return row["started"] is None, row["sent"], row["id"]
+def _start_order(row: sqlite3.Row) -> tuple[bool, float, str]:
+    """Sort a client's results as it starts them."""
+    return row["started"] is None, row["sent"], stages.order_in_reply(row["name"])
 
 
 def _report(carrier: Carrier, ask: wire.Ask, digests: Mapping[str, Digest], now: float) -> ReportedResult:

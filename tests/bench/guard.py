@@ -58,7 +58,10 @@ def watch(process: psutil.Process, report: str) -> None:
                     wait = SOON
                     continue
             last_check, wait = time.monotonic(), EVERY
-            tree = [process, *process.children(recursive=True)]
+            descendants = process.children(recursive=True)
+            if process.status() == psutil.STATUS_ZOMBIE:  # it has lost its children during this look
+                break
+            tree = [process, *descendants]
             size = memory_of(tree, memory) if name else 0
             if size > memory:
                 end(process, name, f"it took {size / 1e9:.1f} GB of memory", report)

@@ -3,10 +3,12 @@
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
 
+from tests.bench import guard
 from tests.bench.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -83,10 +85,18 @@ def test_nothing_stays_of_tests_that_are_killed(
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
     pytester.makeconftest('pytest_plugins = ["tests.bench.limits"]')
     pytester.makepyfile("""
-        import pathlib, subprocess, time
-        def test_it():
+        import fcntl, pathlib, subprocess, termios, time
+        from tests.bench.guard import EVERY
+        from tests.bench.limits import Limits
+        from tests.bench.waiting import wait_for
+        def test_it(pytestconfig):
             child = subprocess.Popen(["sleep", "1000"])
-            time.sleep(3)  # the guard looks twice a second
+            plugins = pytestconfig.pluginmanager.get_plugins()
+            (guard,) = [each._guard for each in plugins if isinstance(each, Limits)]
+            time.sleep(EVERY)  # from now on, it has seen the child before it reads a second message
+            for _ in range(2):
+                guard.allow(0)
+                wait_for(lambda: not any(fcntl.ioctl(guard._process.stdin, termios.FIONREAD, bytes(4))))
             pathlib.Path("new").write_text(str(child.pid))
             pathlib.Path("new").rename("pid")
             child.wait()
@@ -96,3 +106,23 @@ def test_nothing_stays_of_tests_that_are_killed(
         tests.kill()
     pid = int((pytester.path / "pid").read_text())
     wait_for(lambda: not psutil.pid_exists(pid))
+
+
+def test_nothing_stays_of_tests_that_are_killed_while_the_guard_looks(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    looks = []
+
+    class Dying(psutil.Process):
+        def children(self, recursive=False):
+            if looks:
+                self.kill()
+                wait_for(lambda: self.status() == psutil.STATUS_ZOMBIE)
+            looks.append(super().children(recursive))
+            return looks[-1]
+
+    monkeypatch.setattr(guard, "select", SimpleNamespace(select=lambda *_: ([], [], [])))
+    with subprocess.Popen(["sh", "-c", "sleep 100 & echo $!; wait"], stdout=subprocess.PIPE) as tests:
+        child = int(tests.stdout.readline())
+        guard.watch(Dying(tests.pid), "")
+    wait_for(lambda: not psutil.pid_exists(child))

@@ -87,19 +87,11 @@ class Exchange:
         carrier.last_ask = now
         if ask.job == carrier.held.name:
             self._take(db, carrier, ask, digests, now)
-        if is_first:
-            has_room = self._carriers.begin(carrier, address, now)
-            carrier.volunteer.stays = has_room and self._takes_more(carrier, ask, now)
-            if not carrier.volunteer.stays or not self._empty_queue(db, carrier, now):
-                return self._leave(db, carrier, now)
-        if wants_job(ask) and ask.left <= 0:  # its farewell
-            carrier.was_interrupted = bool(db.execute(_HELD, (host.id, carrier.own.name)).fetchall())
-        running = self._give_back(db, carrier, "" if wants_job(ask) else ask.job, now)
-        if ask.job and not wants_job(ask):
-            return NOTHING if running and not running["is_over"] else CANCEL
-        if not wants_job(ask):
-            return NOTHING if self._takes_more(carrier, ask, now) else self._leave(db, carrier, now)
-        return self.next_guest(db, carrier, ask, now)
+        if is_first and not self._begin(db, carrier, ask, address, now):
+            return self._leave(db, carrier, now)
+        if wants_job(ask):
+            return self._answer_free(db, carrier, ask, now)
+        return self._answer_occupied(db, carrier, ask, now)
 
     def next_guest(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
         """Return the next step of a worker that has no job."""
@@ -137,6 +129,32 @@ class Exchange:
         """Give the guests of an earlier server to others."""
         for row in db.execute(_GUESTS).fetchall():
             self._scheduler.take_back(db, row["id"], now)
+
+    def _begin(
+        self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, address: str, now: float
+    ) -> bool:
+        """Begin a stay; return False if it must end at once."""
+        has_room = self._carriers.begin(carrier, address, now)
+        carrier.volunteer.stays = has_room and self._takes_more(carrier, ask, now)
+        if not carrier.volunteer.stays:
+            return False
+        return self._empty_queue(db, carrier, now)
+
+    def _answer_free(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
+        """Answer a worker that has no job and is not suspended."""
+        is_farewell = ask.left <= 0
+        if is_farewell:
+            unfinished = db.execute(_HELD, (carrier.volunteer.host.id, carrier.own.name)).fetchall()
+            carrier.was_interrupted = bool(unfinished)
+        self._give_back(db, carrier, "", now)
+        return self.next_guest(db, carrier, ask, now)
+
+    def _answer_occupied(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
+        """Answer a worker that runs a guest or is suspended."""
+        running = self._give_back(db, carrier, ask.job, now)
+        if ask.job:
+            return NOTHING if running and not running["is_over"] else CANCEL
+        return NOTHING if self._takes_more(carrier, ask, now) else self._leave(db, carrier, now)
 
     def _takes_more(self, carrier: Carrier, ask: wire.Ask, now: float) -> bool:
         is_in_time = ask.left > 0 and now - carrier.began < self._scheduler.settings.stay_seconds

@@ -15,7 +15,9 @@ from pymw_worker import names
 
 from pymw_server.embedded.validation.transitions import Role
 
-_LATENCIES = 4  # that the calls must save; the way back to the program and out again costs about two
+# A split must save this many times the latency of a job. Sending the calls back to the program and out again
+# costs about two.
+_LATENCIES = 4
 # A copy is never split: it would win with its one call, and all that the original has done would be lost.
 _IS_MOVED = f"""
 SELECT total(role = '{Role.MOVED.value}') > 0 AND total(state = {State.IN_PROGRESS:d}) = 1

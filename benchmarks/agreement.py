@@ -138,7 +138,8 @@ def print_times() -> None:
     """Print how long a server compares two results, each the median of 20."""
     import numpy as np  # noqa: PLC0415  the digests need nothing but Python
     from pymw_server.comparison.process import Comparer  # noqa: PLC0415
-    from pymw_worker import outcome, values  # noqa: PLC0415
+    from pymw_worker.formats import outcome  # noqa: PLC0415
+    from pymw_worker.pickling import values  # noqa: PLC0415
 
     near = 1 + 1e-12
     results: dict[str, Callable[[float], object]] = {

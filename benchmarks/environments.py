@@ -24,7 +24,8 @@ from pymw_packager.app_version import Recipe
 from pymw_packager.layers import store
 from pymw_packager.progress import Progress
 from pymw_server.embedded.project import Project
-from pymw_worker import arguments, bundle, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import arguments, bundle, outcome
 
 LINUX = "x86_64-pc-linux-gnu"
 OTHER_PLATFORMS = sys.argv[1:] or ("windows_x86_64", "arm64-apple-darwin")

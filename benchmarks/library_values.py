@@ -34,8 +34,8 @@ from typing import Any
 from pymw import UntrustedResult
 from pymw.interfaces.volunteer_check import StateComparison
 from pymw.results import read_untrusted
-from pymw_worker import values
 from pymw_worker.errors import Unreturnable
+from pymw_worker.pickling import values
 
 SECONDS = 5  # seconds of processor time for the examples of a docstring
 EVERY = int(os.environ.get("EVERY", "1"))

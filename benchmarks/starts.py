@@ -31,7 +31,8 @@ from pymw_packager import app_version
 from pymw_packager.app_version import AppVersion, Recipe
 from pymw_packager.interpreters import freeze
 from pymw_packager.progress import Progress
-from pymw_worker import names, outcome
+from pymw_worker import names
+from pymw_worker.formats import outcome
 from pymw_worker.supervisor import environment
 from rich.console import Console
 from rich.table import Table

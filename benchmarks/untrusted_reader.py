@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pymw.results import untrusted_reader
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 ROWS = 50_000
 

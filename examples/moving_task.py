@@ -22,7 +22,8 @@ from pymw_packager.app_version import Recipe
 from pymw_packager.client_folder import Job
 from pymw_packager.errors import PackagerError
 from pymw_packager.trial import Trial
-from pymw_worker import names, outcome
+from pymw_worker import names
+from pymw_worker.formats import outcome
 
 # The files in the slot folder that let a task continue (docs/worker.md).
 KEPT = (names.STATE, names.SAVED, names.TASK_FOLDER)

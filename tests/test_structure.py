@@ -2,6 +2,7 @@
 
 import ast
 import functools
+import importlib
 import re
 import subprocess
 import sys
@@ -9,6 +10,7 @@ from graphlib import TopologicalSorter
 from pathlib import Path
 
 import pytest
+from pymw_worker import old_paths
 
 ROOT = Path(__file__).parent.parent
 
@@ -50,7 +52,40 @@ stock
 embedded
 comparison
 """
-LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS}
+WORKER_LAYERS = """
+embedded single_file browser.page
+__main__
+stay
+supervisor
+layers.choice
+layers.unpacking
+layers.folders
+supervisor.postponing supervisor.tidying
+supervisor.environment supervisor.live supervisor.workspace
+posix.forking wrappers
+task_process
+gpu.probe
+supervisor.process task_process.confinement
+browser checkpoint files gpu layers task_process.in_wasi
+boinc outputs task_api
+posix windows
+formats pickling
+system
+errors names old_paths permissions text
+"""
+LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS, "pymw_worker": WORKER_LAYERS}
+# Masters send the sources of these modules in bundles, also to workers that know only the old paths.
+TRAVELLING = (
+    "pymw_worker.files.",
+    "pymw_worker.task_process.call_checks",
+    "pymw_worker.task_process.contents",
+    "pymw_worker.task_process.library_settings",
+    "pymw_worker.task_process.program_state",
+    "pymw_worker.task_process.task_changes",
+    "pymw_worker.task_process.unsent",
+    "pymw_worker.wrappers.calls",
+    "pymw_worker.wrappers.command",
+)
 # What other Pythons' standard libraries have. Copies of cloudpickle travel with the worker.
 WORKER_MAY_IMPORT = {
     "__builtin__",
@@ -81,7 +116,12 @@ SOURCES = [
 
 @functools.cache
 def imports(module: str) -> list[str]:
-    """All modules that this one imports: for `from a import b`, a.b if that is a module, otherwise a."""
+    """All modules that this one imports, by their present paths."""
+    return [old_paths.MOVED.get(name, name) for name in written_imports(module)]
+
+
+def written_imports(module: str) -> list[str]:
+    """The imports as they are written: for `from a import b`, a.b if that is a module, otherwise a."""
     path = MODULES[module]
     package = module if path.name == "__init__.py" else module.rpartition(".")[0]
     names = []
@@ -94,7 +134,7 @@ def imports(module: str) -> list[str]:
             base = ".".join([*above, *filter(None, [node.module])])
             for alias in node.names:
                 whole = f"{base}.{alias.name}"
-                names.append(whole if whole in MODULES else base)
+                names.append(whole if whole in MODULES or whole in old_paths.MOVED else base)
     return names
 
 
@@ -131,6 +171,22 @@ def test_each_layer_imports_only_lower_ones(package: str) -> None:
         if layers[part(name)] <= layers[part(module)]
     ]
     assert wrong == []
+
+
+def test_only_the_modules_that_travel_import_the_old_paths_and_they_import_no_new_ones() -> None:
+    new_paths = {"pymw_worker.old_paths", *old_paths.MOVED.values()}
+    wrong = [
+        f"{module} imports {name}"
+        for module in MODULES
+        for name in written_imports(module)
+        if name in (new_paths if module.startswith(TRAVELLING) else old_paths.MOVED)
+    ]
+    assert wrong == []
+
+
+@pytest.mark.parametrize("old", old_paths.MOVED)
+def test_an_old_path_of_the_worker_imports_the_moved_module(old: str) -> None:
+    assert importlib.import_module(old) is importlib.import_module(old_paths.MOVED[old])
 
 
 def test_a_program_loads_no_server_until_it_names_a_directory() -> None:

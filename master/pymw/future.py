@@ -16,7 +16,8 @@ from concurrent.futures import CancelledError
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pymw_worker import reports, text
+from pymw_worker import text
+from pymw_worker.task_api import reports
 
 from pymw.errors import NotFinished
 from pymw.system import interrupts
@@ -421,7 +422,7 @@ class Reports:
         self._is_complete = False
 
     def more(self, records: bytes, read: Callable[[bytes], Any]) -> list[Any]:
-        """Add the new reports in `records` (pymw_worker/reports.py), and return all values."""
+        """Add the new reports in `records` (pymw_worker/task_api/reports.py), and return all values."""
         with self._lock:
             if records and not self._is_complete:
                 for number, data in reports.unpack(records, self._last):

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Any
 
-from pymw_worker import script
+from pymw_worker.wrappers import script
 
 from pymw import interfaces
 from pymw.dispatching.dispatcher import Dispatcher, Match

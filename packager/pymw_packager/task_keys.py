@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from pymw_worker import signatures
+from pymw_worker.formats import signatures
 
 from pymw_packager.errors import UsageError
 from pymw_packager.files import read_text

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_platforms import load, this_host
-from pymw_worker import arguments, bundle, log, names
+from pymw_worker import names
+from pymw_worker.formats import arguments, bundle, log
 
 from pymw_packager import launcher_config
 from pymw_packager.check import app_versions

@@ -42,7 +42,8 @@ def litter(names, steps):
     import time
 
     import pymw_worker
-    from pymw_worker import checkpoint, paths
+    from pymw_worker import checkpoint
+    from pymw_worker.system import paths
 
     folder = paths.whole(os.getcwd())
     first = checkpoint.load(0)

@@ -16,7 +16,8 @@ from pymw_packager.app_version import Recipe
 from pymw_packager.client_folder import Job
 from pymw_packager.launcher_config import Prefer
 from pymw_packager.progress import Progress
-from pymw_worker import log, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import log, outcome
 
 from tests.bench.once import once
 

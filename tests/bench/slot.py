@@ -11,7 +11,8 @@ from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw_packager import worker_archive
-from pymw_worker import log, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import log, outcome
 
 
 class Slot:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from pymw_packager.client_folder import Job
 from pymw_packager.trial import Trial
-from pymw_worker import log, outcome
+from pymw_worker.formats import log, outcome
 
 from tests.bench.chroot import Chroot
 from tests.bench.fake_client import is_all_read

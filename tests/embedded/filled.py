@@ -12,7 +12,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database, functions
-from pymw_worker import log as log_file
+from pymw_worker.formats import log as log_file
 
 HOSTILE = "<script>alert(1)</script>\x1b[31m\u202eevil\x00'\""
 PLATFORMS = ("windows_x86_64", "x86_64-pc-linux-gnu", "x86_64-pc-linux-gnu", "arm64-apple-darwin", "odd-one")

@@ -29,7 +29,8 @@ from pymw_server.embedded.records import hosts
 from pymw_server.embedded.records.job_queries import Failure, Finished, Success
 from pymw_server.embedded.scheduling import replies
 from pymw_server.embedded.volunteer import Volunteer
-from pymw_worker import container, names
+from pymw_worker import names
+from pymw_worker.formats import container
 
 from tests.bench.packages import log_facts, value_in
 from tests.embedded import work

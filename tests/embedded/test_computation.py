@@ -16,7 +16,7 @@ from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import database
 from pymw_server.embedded.web import timeline
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 
 from tests.bench.waiting import wait_for
 from tests.embedded.site import OWNER, read

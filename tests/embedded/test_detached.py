@@ -14,7 +14,8 @@ import pymw
 import pytest
 from pymw.runs import run_status
 from pymw_server.embedded.project import Project
-from pymw_worker import outcome, values
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import values
 
 from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer

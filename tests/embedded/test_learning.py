@@ -18,7 +18,7 @@ from pymw_server.embedded.records import database
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import learning
 from pymw_server.embedded.scheduling.learning import Estimates
-from pymw_worker import log
+from pymw_worker.formats import log
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project

@@ -2,7 +2,7 @@
 
 import pytest
 from pymw_server.embedded.scheduling import paces
-from pymw_worker import log
+from pymw_worker.formats import log
 
 
 @pytest.mark.parametrize(("said", "counted"), [("2", 2), (None, 6), ("0", 6), ("999", 6), ("-1", 6)])

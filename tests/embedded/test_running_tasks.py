@@ -18,8 +18,8 @@ from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import messages
-from pymw_worker import reports
 from pymw_worker.supervisor import live
+from pymw_worker.task_api import reports
 
 from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer

@@ -40,8 +40,8 @@ def doctor(client: Volunteer) -> None:
         members = {info: original.read(info) for info in original.infolist()}
     doctored = archive.with_name("doctored")
     changes = {
-        "pymw_worker/values.py": lambda source: source.replace(RIGHT, WRONG),
-        "pymw_worker/values.pyc": lambda code: bytes(len(code)),  # Python then uses the source
+        "pymw_worker/pickling/values.py": lambda source: source.replace(RIGHT, WRONG),
+        "pymw_worker/pickling/values.pyc": lambda code: bytes(len(code)),  # Python then uses the source
     }
     with zipfile.ZipFile(doctored, "w", zipfile.ZIP_STORED) as changed:
         for info, data in members.items():

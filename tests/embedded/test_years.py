@@ -27,7 +27,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import accounts, database, removal
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_waiting import change

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 from pymw_packager import native_programs
-from pymw_worker import outcome
 from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.formats import outcome
 
 from tests.launcher.application import Application
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw_packager import worker_archive
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.launcher.application import Application
 from tests.worker.job import Job

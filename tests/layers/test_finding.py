@@ -15,7 +15,7 @@ from pymw.tasks.options import HERE
 from pymw_packager.layers import needs
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.wanted import Request
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.layers.index import Index, came_from, install
 

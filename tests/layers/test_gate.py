@@ -15,7 +15,7 @@ from pymw.tasks.options import Options
 from pymw_packager import private_files
 from pymw_packager.private_files import IGNORED, OWN_KEY, SECRET, own_keys
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 OWNER_KEY = "5d1c0e7a9b3f42688e21c4d7f0a6b953"
 RANDOM = "Zx81kQp0Lm47TbVc92RdWe63YhGf50JsAn2U"  # made up, as all tokens here

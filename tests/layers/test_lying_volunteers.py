@@ -11,8 +11,8 @@ from pymw.dispatching.repairs import additions, repairer
 from pymw.interfaces import boinc
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
-from pymw_worker import lacks
-from pymw_worker.file_watch import MISSED
+from pymw_worker.files.file_watch import MISSED
+from pymw_worker.formats import missing_list
 
 from tests.bench.waiting import wait_for
 from tests.embedded.conftest import http, new_client, project  # noqa: F401
@@ -86,7 +86,7 @@ def complain(volunteer, modules=(), programs=(), files=(), tasks=()):
     entries = [f"module:{name}" for name in (*files, *modules)]
     entries += [f"program:{name}" for name in (*files, *programs)]
     lines = [f"{MISSED}{name}\nNo module named '{name}'\nsh: 1: {name}: not found" for name in files]
-    stderr = "\n".join([*lines, lacks.LINE + " ".join(entries), "pymw unloadable: module"])
+    stderr = "\n".join([*lines, missing_list.LINE + " ".join(entries), "pymw unloadable: module"])
     for name in [task.name for task in tasks] or list(volunteer.tasks):
         volunteer.fail(name, 206, stderr)
     volunteer.ask(seconds=0)
@@ -236,7 +236,7 @@ def test_a_failed_task_waits_for_the_index_but_not_for_ever(
     server.drops = 10**6
     (name,) = volunteer.tasks
     volunteer.fail(
-        name, 206, f"No module named 'wrapper'\n{lacks.LINE}module:wrapper\npymw unloadable: module"
+        name, 206, f"No module named 'wrapper'\n{missing_list.LINE}module:wrapper\npymw unloadable: module"
     )
     volunteer.ask(seconds=0)
     wait_for(lambda: master._dispatcher._repairer.holds(future), "the report", SOON, str)

@@ -10,7 +10,7 @@ from pymw.tasks.options import Options
 from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 
 from tests.layers.index import came_from, install
 

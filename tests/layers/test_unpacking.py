@@ -11,8 +11,8 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey, sign
 from pymw_packager.layers.plan import Environment, Plan
-from pymw_worker import bundle, outcome
 from pymw_worker.boinc.on_posix import Lock
+from pymw_worker.formats import bundle, outcome
 from pymw_worker.layers import folders, relocation
 
 from tests.bench.packages import log_facts, value_in

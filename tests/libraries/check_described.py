@@ -17,7 +17,7 @@ from pymw import UntrustedResult
 from pymw.interfaces.volunteer_check import StateComparison
 from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
-from pymw_worker import frames, values
+from pymw_worker.pickling import frames, values
 
 from tests.bench.soak import SOAKING, rounds
 

@@ -11,7 +11,8 @@ from typing import Any
 
 import pymw_worker
 from pymw.programs.code_bundle import CodeBundle
-from pymw_worker import names, outcome
+from pymw_worker import names
+from pymw_worker.formats import outcome
 
 START = names.START % "task_process.task"
 

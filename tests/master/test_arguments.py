@@ -14,7 +14,7 @@ from pymw.errors import ArgumentError, FunctionError
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs import code_bundle
 from pymw.programs.changes import fingerprint
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.master.programs import run, run_files, write
 

@@ -15,9 +15,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw.files import parcels
 from pymw.programs.bundles import older_workers
-from pymw_worker import bundle
-from pymw_worker import command as worker
-from pymw_worker import parcels as worker_parcels
+from pymw_worker.files import parcels as worker_parcels
+from pymw_worker.formats import bundle
+from pymw_worker.wrappers import command as worker
 
 SHOW = [sys.executable, "-c", "import sys; print(sys.argv[1:])"]
 

@@ -18,7 +18,8 @@ from hypothesis import strategies as st
 from pymw.tasks import agreement
 from pymw_server.comparison import results
 from pymw_server.comparison.process import Comparer
-from pymw_worker import container, outcome, values
+from pymw_worker.formats import container, outcome
+from pymw_worker.pickling import values
 
 from tests.bench.waiting import wait_for
 from tests.worker.job import alive

@@ -15,7 +15,7 @@ from pymw.future import Future, Owner
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
-from pymw_worker import file_watch
+from pymw_worker.files import file_watch
 
 from tests.master.test_in_place import SOON, task_of
 

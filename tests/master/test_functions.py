@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from pymw.errors import FunctionError
 from pymw.programs import code_bundle
-from pymw_worker import bundle, outcome
+from pymw_worker.formats import bundle, outcome
 
 from tests.master.programs import run, run_files, run_program
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 from pymw.programs import code_bundle
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 
 from tests.master.programs import run, run_files, run_program, write
 

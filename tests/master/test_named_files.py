@@ -19,8 +19,9 @@ from pymw.files.returning.wanted_files import Named
 from pymw.files.search import Search, endings_among
 from pymw.programs.own_modules import named_modules
 from pymw.tasks.options import Options
-from pymw_worker import moved_paths, names
-from pymw_worker import parcels as worker_parcels
+from pymw_worker import names
+from pymw_worker.files import moved_paths
+from pymw_worker.files import parcels as worker_parcels
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ import pytest
 from pymw.programs import code_bundle
 from pymw.programs.bundles import older_workers, oldest_python
 from pymw.programs.code_bundle import CodeBundle
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.master.programs import run_files
 

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from pymw.interfaces.pool import code
 from pymw.programs import code_bundle
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 PYTHON = "{}.{}".format(*sys.version_info[:2])
 

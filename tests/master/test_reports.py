@@ -6,7 +6,7 @@ from fractions import Fraction
 import pytest
 from pymw.future import Reports
 from pymw.results import untrusted_reader
-from pymw_worker import reports
+from pymw_worker.task_api import reports
 
 
 def records(*reported: tuple[int, object]) -> bytes:

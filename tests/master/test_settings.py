@@ -34,7 +34,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.settings import program_text, values
 from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.packing import PackedSettings
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 from pymw_worker.task_process import library_settings as in_tasks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place

@@ -12,7 +12,7 @@ from pymw.programs import code_bundle
 from pymw.programs.large_data import shared_arguments
 from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.large_data.stored_data import LEAST
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON

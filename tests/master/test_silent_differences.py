@@ -16,7 +16,7 @@ import pymw
 import pytest
 from pymw import results
 from pymw_packager import quiet_http
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.master.programs import write
 

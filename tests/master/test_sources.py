@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from tests.master.programs import run_files, run_program, write
 from tests.master.test_modules import sent

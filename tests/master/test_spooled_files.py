@@ -14,7 +14,7 @@ from pymw.programs import code_bundle
 from pymw.tasks import task_keys
 from pymw.tasks.options import Options
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 PHOTO, PHOTOS = 200_000, 200
 

@@ -8,7 +8,8 @@ import pymw_platforms
 from pymw.programs import code_bundle
 from pymw_packager import version_xml
 from pymw_packager.names import VERSION_XML
-from pymw_worker import names, outcome
+from pymw_worker import names
+from pymw_worker.formats import outcome
 
 
 def squares(count):

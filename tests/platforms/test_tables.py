@@ -4,9 +4,10 @@ import struct
 
 import pytest
 from pymw_platforms import all_platforms, this_host
-from pymw_worker import command, platforms
 from pymw_worker.posix import call_filter
 from pymw_worker.supervisor import portable
+from pymw_worker.system import platforms
+from pymw_worker.wrappers import command
 
 SYS_PLATFORM = {"linux": "linux", "windows": "win32", "macos": "darwin"}
 LINUX = [platform for platform in all_platforms() if platform.system == "linux"]
@@ -19,7 +20,7 @@ def name(platform):
 
 def test_the_worker_s_table_is_that_of_the_definitions():
     defined = {each.name: (each.system, each.bits, " ".join(each.machines)) for each in all_platforms()}
-    assert defined == platforms.TABLE, "change worker/pymw_worker/platforms.py"
+    assert defined == platforms.TABLE, "change worker/pymw_worker/system/platforms.py"
 
 
 def test_the_worker_and_the_master_agree_about_this_computer():
@@ -43,7 +44,7 @@ def test_another_system_is_not_taken_for_linux():
 def test_a_command_prefers_the_program_for_its_own_platform(platform, monkeypatch):
     monkeypatch.setattr(command.sys, "platform", SYS_PLATFORM[platform.system])
     monkeypatch.setattr(command.platform, "machine", lambda: platform.machines[0])
-    assert command._here()[:1] == [platform.name], "change worker/pymw_worker/command.py"
+    assert command._here()[:1] == [platform.name], "change worker/pymw_worker/wrappers/command.py"
 
 
 @pytest.mark.parametrize("platform", LINUX, ids=name)

@@ -19,7 +19,7 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import client_folder, task_keys
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
-from pymw_worker import reporting
+from pymw_worker.task_api import progress_file
 
 from tests.bench import old_tasks
 from tests.bench.old_tasks import ODD_NAMES
@@ -174,7 +174,7 @@ def test_suspension_and_abort(computer: Computer, reached: Reached, in_memory: b
         computer.order("suspend")
         computer.client.wait_for(lambda: computer.has_task_that_is(state), SECONDS, "suspend the task")
         computer.client.wait_for(lambda: _stands_still(progress), SECONDS, "stop the task")
-        before = reporting.read_progress(str(progress))
+        before = progress_file.read_progress(str(progress))
         computer.order("resume")
         computer.client.wait_for(lambda: _is_past(progress, before), SECONDS, "resume the task")
         computer.order("abort")
@@ -186,7 +186,7 @@ def test_suspension_and_abort(computer: Computer, reached: Reached, in_memory: b
 
 
 def _is_past(progress: Path, before: float) -> bool:
-    return (reporting.read_progress(str(progress)) or 0.0) > before
+    return (progress_file.read_progress(str(progress)) or 0.0) > before
 
 
 def _stands_still(progress: Path) -> bool:

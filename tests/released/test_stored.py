@@ -23,7 +23,8 @@ from pymw.programs import code_bundle
 from pymw.programs.bundles import several_calls
 from pymw.tasks.options import Options
 from pymw_packager.client_process import free_port
-from pymw_worker import arguments, bundle, log, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import arguments, bundle, log, outcome
 
 from tests.bench.archives import extract
 from tests.bench.packages import Packages

@@ -12,7 +12,8 @@ import sys
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from pymw_worker import arguments, bundle, log, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import arguments, bundle, log, outcome
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer, Output
 

@@ -6,7 +6,8 @@ import signal
 from pathlib import Path
 
 import pytest
-from pymw_worker import arguments, names, outcome
+from pymw_worker import names
+from pymw_worker.formats import arguments, outcome
 from pymw_worker.stay import messages
 
 from tests.stay.bench import RETURN, SECRET, log_in, value_in

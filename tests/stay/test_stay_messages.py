@@ -3,8 +3,8 @@
 import random
 
 import pytest
-from pymw_worker import container
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer, Ask, Job, Output
 

@@ -6,7 +6,8 @@ import sys
 import cloudpickle
 import pytest
 from pymw_packager import worker_archive
-from pymw_worker import bundle, names
+from pymw_worker import names
+from pymw_worker.formats import bundle
 from pymw_worker.stay import messages
 
 from tests.bench.soak import rounds

@@ -20,7 +20,8 @@ from pymw.interfaces.boinc import BOINCInterface, Manager
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.task_folder import TaskFolder, line_of
-from pymw_worker import outcome, values
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import values
 
 from tests.bench.waiting import wait_for
 from tests.stock.stock_project import StockProject

@@ -27,7 +27,8 @@ from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.setup import job_limit
 from pymw_server.stock.task_folder import TaskFolder
 from pymw_server.stock.xml_edit import XmlText
-from pymw_worker import outcome, values
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import values
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.stock.stock_project import StockProject, install_create_work

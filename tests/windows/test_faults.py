@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw_worker import outcome
 from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.formats import outcome
 
 from tests.bench import old_tasks
 from tests.bench.chroot import Chroot

@@ -17,7 +17,8 @@ from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.wanted import Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_server.embedded.volunteer import Volunteer
-from pymw_worker import bundle, names
+from pymw_worker import names
+from pymw_worker.formats import bundle
 
 from tests.bench.packages import Packages, value_in
 from tests.bench.soak import only_soaking

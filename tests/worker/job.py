@@ -11,8 +11,9 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from pymw_worker import arguments, bundle, log, names, outcome
+from pymw_worker import names
 from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.formats import arguments, bundle, log, outcome
 from pymw_worker.supervisor import environment
 
 from tests.bench.fake_client import FakeClient

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from pymw_worker import arguments, bundle, log, outcome, words
+from pymw_worker.formats import arguments, bundle, line_words, log, outcome
 
 from tests.worker.job import BOOT, ROOT
 
@@ -91,7 +91,7 @@ class Service:
 
     def ask(self, run: Run, *options: str) -> Run:
         """Request a run of the task in a slot."""
-        self.say(" ".join(words.escape(word) for word in ("run", str(run.slot), *options)))
+        self.say(" ".join(line_words.escape(word) for word in ("run", str(run.slot), *options)))
         return run
 
     def run(self, source: str | bytes, *args: object, options: tuple[str, ...] = (), slot: str = "") -> Run:

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw_worker.boinc import channels, client, init_data, slot
-from pymw_worker.clock import Clock
+from pymw_worker.system.clock import Clock
 
 from tests.bench.soak import rounds
 from tests.faults.plugin import Held

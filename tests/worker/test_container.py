@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from pymw_worker import bundle, container, log, manifest, outcome
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle, container, log, manifest, outcome
 
 pytestmark = pytest.mark.slow
 

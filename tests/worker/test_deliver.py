@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from pymw_worker import durable
+from pymw_worker.system import durable
 
 from tests.worker.job import BOOT, RETURN, Jobs
 

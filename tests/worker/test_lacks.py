@@ -3,7 +3,7 @@
 import random
 
 import pytest
-from pymw_worker import bundle, lacks
+from pymw_worker.formats import bundle, missing_list
 
 from tests.worker.job import Job, Jobs
 
@@ -48,7 +48,7 @@ def task():
 
 
 def lacking(job: Job) -> list[str]:
-    return job.log().facts.get(lacks.FACT, "").split()
+    return job.log().facts.get(missing_list.FACT, "").split()
 
 
 @pytest.mark.forks_too
@@ -72,7 +72,7 @@ def test_stderr_has_them_if_the_project_keeps_no_log(jobs: Jobs) -> None:
     )
     job = jobs(source)
     assert job.run() != 0
-    assert f"\n{lacks.LINE}module:no_module\n" in f"\n{job.stderr()}"
+    assert f"\n{missing_list.LINE}module:no_module\n" in f"\n{job.stderr()}"
 
 
 def test_a_program_among_the_files_starts_by_its_bare_name(jobs: Jobs) -> None:
@@ -89,10 +89,10 @@ def test_any_text_gives_only_a_few_names_that_are_not_paths() -> None:
     pieces = ["module:", "program:", " ", "\n", "a", "b.c", "..", "/", "\\", "~", ":", "\0", "é", "x" * 60]
     found = 0
     for _ in range(300):
-        entries = lacks.parse("".join(chance.choices(pieces, k=chance.choice([5, 50, 5000]))))
-        assert len(set(entries)) == len(entries) <= lacks.MAX_ENTRIES
+        entries = missing_list.parse("".join(chance.choices(pieces, k=chance.choice([5, 50, 5000]))))
+        assert len(set(entries)) == len(entries) <= missing_list.MAX_ENTRIES
         for _, name in entries:
-            assert name.isascii() and name[0].isalnum() and len(name) <= lacks.MAX_NAME
+            assert name.isascii() and name[0].isalnum() and len(name) <= missing_list.MAX_NAME
             assert not set(name) & set("/\\~: \n\0")
         found += len(entries)
     assert found

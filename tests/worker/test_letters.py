@@ -9,7 +9,8 @@ import pytest
 from pymw.files.task_folder import TaskFolders
 from pymw.programs import code_bundle
 from pymw.tasks.options import Options
-from pymw_worker import file_watch, outputs
+from pymw_worker import outputs
+from pymw_worker.files import file_watch
 
 from tests.bench import old_tasks
 from tests.bench.soak import more

@@ -4,10 +4,13 @@ import os
 from pathlib import Path
 
 import pytest
-from pymw_worker import durable, names, outcome, reporting, reports
+from pymw_worker import names
 from pymw_worker.boinc import init_data
+from pymw_worker.formats import outcome
 from pymw_worker.posix import landlock
 from pymw_worker.supervisor import workspace
+from pymw_worker.system import durable
+from pymw_worker.task_api import progress_file, reports
 
 from tests.worker.job import BOOT, RETURN, Job, Jobs
 
@@ -97,7 +100,7 @@ def test_files_that_are_read_while_the_task_runs(tmp_path: Path, secret: Path, i
     (tmp_path / "number").write_text("0.25")
     for name, target in (("progress", tmp_path / "number"), ("reports", secret), (init_data.NAME, secret)):
         plant(tmp_path / name, target if is_link else None)
-    assert reporting.read_progress(str(tmp_path / "progress")) is None
+    assert progress_file.read_progress(str(tmp_path / "progress")) is None
     assert reports.read(str(tmp_path / "reports")) == b""
     with pytest.raises(init_data.Unreadable):
         init_data.read(str(tmp_path))

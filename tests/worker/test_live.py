@@ -10,10 +10,11 @@ from types import SimpleNamespace
 import pytest
 from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw_worker import arguments, reports
 from pymw_worker.boinc.client import TRICKLE_UP_FILE
-from pymw_worker.clock import Clock
+from pymw_worker.formats import arguments
 from pymw_worker.supervisor import live
+from pymw_worker.system.clock import Clock
+from pymw_worker.task_api import reports
 
 from tests.bench.waiting import wait_for
 from tests.worker.job import Job, Jobs

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from pymw_worker import durable
 from pymw_worker.posix import landlock, private_tmp
+from pymw_worker.system import durable
 
 from tests.worker.job import BOOT, Job, Jobs
 

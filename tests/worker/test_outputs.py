@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 from hypothesis import given, seed, settings
 from hypothesis import strategies as st
-from pymw_worker import bundle, container, manifest, member_names, outcome, outputs
+from pymw_worker import outputs
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle, container, manifest, member_names, outcome
 
 
 def tree(folder: Path) -> Path:

@@ -4,7 +4,7 @@ import platform
 from pathlib import Path
 
 import pytest
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 from pymw_worker.posix import landlock
 
 from tests.worker.job import BOOT, Job, Jobs

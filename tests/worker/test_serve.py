@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from pymw_worker import words
+from pymw_worker.formats import line_words
 from pymw_worker.supervisor.serve import Master
 
 from tests.bench.waiting import PATIENCE, wait_for
@@ -205,11 +205,11 @@ def test_any_path_can_be_named(serve: Serve, name: str) -> None:
 
 def test_escaped_words_come_back_the_same() -> None:
     for word in ("", "%", "%41", "a b\r\n", "é", "\udcff", "/plain/path-1_2.txt"):
-        assert words.unescape(words.escape(word)) == word
-        assert " " not in words.escape(word) and words.escape(word).isprintable()
+        assert line_words.unescape(line_words.escape(word)) == word
+        assert " " not in line_words.escape(word) and line_words.escape(word).isprintable()
     for wrong in ("%", "%4", "%zz", "a%"):
         with pytest.raises(ValueError):
-            words.unescape(wrong)
+            line_words.unescape(wrong)
 
 
 @pytest.mark.parametrize(
@@ -234,7 +234,7 @@ def test_a_run_that_could_not_be_done_says_why_and_the_next_one_runs(serve: Serv
     service = serve()
     service.ask(Run(service.folder / "no such slot"))
     answer = service.answer()
-    assert answer.startswith("failed ") and "No such file" in words.unescape(answer.split(" ")[1])
+    assert answer.startswith("failed ") and "No such file" in line_words.unescape(answer.split(" ")[1])
     assert service.run(RETURN, 1).value() == (1,)
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw.tasks.task_keys import sign
-from pymw_worker import arguments, bundle, container, ed25519, manifest
+from pymw_worker.formats import arguments, bundle, container, ed25519, manifest
 
 pytest.importorskip("cryptography")
 from cryptography.exceptions import InvalidSignature
@@ -105,7 +105,7 @@ def test_a_byte_altered_anywhere_is_refused(jobs: Jobs, name: str, place: str) -
 def test_every_bit_of_a_signed_head_matters() -> None:
     data = sign(arguments.pack("0" * 64, "t", pickle.dumps(((), {}), 2)), OURS)
     end = data.index(b"\n\n", data.index(b"\n\n") + 2) + 2
-    from pymw_worker import signatures
+    from pymw_worker.formats import signatures
 
     keys = {OURS.id: OURS.public}
     assert signatures.signers(container.read(data, "arguments"), "arguments", keys) == [OURS.id]

@@ -11,7 +11,8 @@ from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.endings import Attempt, ending_of
 from pymw.boinc.protocol.statuses import Outcome
 from pymw.results.worker_files import read_ending
-from pymw_worker import arguments, bundle, calls
+from pymw_worker.formats import arguments, bundle
+from pymw_worker.wrappers import calls
 
 from tests.worker.job import Job, Jobs
 

@@ -4,7 +4,10 @@ For task authors: pymw_worker.progress(fraction), pymw_worker.report(value), and
 pymw_worker.checkpoint and pymw_worker.gpu.
 """
 
-from pymw_worker.reporting import progress
-from pymw_worker.reports import report
+from pymw_worker import old_paths
+from pymw_worker.task_api.progress_file import progress
+from pymw_worker.task_api.reports import report
 
 __all__ = ["progress", "report"]
+
+old_paths.follow()

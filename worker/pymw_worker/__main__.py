@@ -7,12 +7,12 @@ import sys
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
-from pymw_worker.clock import Clock
 from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
-from pymw_worker.stderr import open_stderr, say, say_unloadable
 from pymw_worker.supervisor import environment, options, supervise, tidying, workspace
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
+from pymw_worker.system.clock import Clock
+from pymw_worker.system.stderr import open_stderr, say, say_unloadable
 from pymw_worker.text import message_of
 
 _USAGE = """%prog [options]

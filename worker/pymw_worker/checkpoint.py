@@ -14,9 +14,11 @@ import pickle
 import sys
 import time
 
-from pymw_worker import container, names, reports, text
+from pymw_worker import names, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container
+from pymw_worker.task_api import reports
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
 COST = 20  # `every` waits for at least this many times the duration of the last `save`

@@ -4,7 +4,7 @@ import os
 import sys
 import time
 
-from pymw_worker.clock import Deadline
+from pymw_worker.system.clock import Deadline
 
 _DAMAGED = 1  # the launcher's exit status
 _TIMEOUT = 60.0  # seconds; some hundred MB are read

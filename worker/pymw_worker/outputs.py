@@ -10,19 +10,10 @@ import os
 import stat
 import sys
 
-from pymw_worker import (
-    bundle,
-    container,
-    digests,
-    durable,
-    manifest,
-    member_names,
-    names,
-    outcome,
-    paths,
-    text,
-)
+from pymw_worker import names, text
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle, container, digests, manifest, member_names, outcome
+from pymw_worker.system import durable, paths
 
 KIND = "files"
 NOTHING = digests.sha256_of("".encode("ascii"))  # the digest of no files

@@ -15,8 +15,8 @@ from typing import Any
 from pymw_packager import command
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.user_path import user_path
-from pymw_worker.command import EXACT
 from pymw_worker.gpu.cards import TITLES
+from pymw_worker.wrappers.command import EXACT
 
 from pymw.cli import map_arguments, table_file
 from pymw.cli.map_inputs import Inputs

@@ -9,8 +9,9 @@ import sys
 import tempfile
 from pathlib import Path
 
-from pymw_worker import arguments, bundle, log, names
+from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, bundle, log
 from pymw_worker.supervisor import environment
 from pymw_worker.task_process import self_check
 

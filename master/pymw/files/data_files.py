@@ -29,7 +29,7 @@ from weakref import WeakValueDictionary
 
 from pymw_packager import hashing, private_files
 from pymw_packager.private_files import own_keys
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files.file_names import name_in_home, relative_name

@@ -24,8 +24,8 @@ from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError

@@ -5,7 +5,7 @@
 A *parcel* is one file or folder that an argument of a function or a command names. A waiting call only
 refers to its parcels, or this map would need 50 GB of memory. A parcel that many calls have is a separate
 file of their jobs, which a volunteer downloads once. So are parcels that are too much for the job's
-arguments, which the program and the worker have in memory. pymw_worker/parcels.py unpacks them.
+arguments, which the program and the worker have in memory. pymw_worker/files/parcels.py unpacks them.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 
 from pymw_packager import hashing
 from pymw_packager.files import PROGRAM_STARTS
-from pymw_worker import parcels as worker
+from pymw_worker.files import parcels as worker
 
 from pymw.errors import ArgumentError
 from pymw.files import data_files

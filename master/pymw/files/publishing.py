@@ -22,7 +22,7 @@ from pymw_packager import private_files
 from pymw_packager.layers.plan import Plan
 from pymw_packager.private_files import own_keys
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 
 from pymw import terminal
 from pymw.boinc.protocol.waiting_reasons import size

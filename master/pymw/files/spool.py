@@ -2,7 +2,8 @@
 
     master.submit(measure, files=["photos/"])       # 2,000 photos of 5 MB
 
-Workers get the same bytes that pymw_worker.container.pack would give, and they read members piece by piece.
+Workers get the same bytes that pymw_worker.formats.container.pack would give, and they read members piece by
+piece.
 """
 
 from __future__ import annotations
@@ -16,7 +17,8 @@ from dataclasses import dataclass, field
 from functools import partial
 
 from pymw_packager import hashing
-from pymw_worker import container, manifest, text
+from pymw_worker import text
+from pymw_worker.formats import container, manifest
 
 
 @dataclass(frozen=True)

@@ -23,7 +23,7 @@ from pathlib import PurePath
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.names import names_of

@@ -1,4 +1,4 @@
-"""Decides where a task finds its program's files and folders; pymw_worker/places.py does it in the task.
+"""Decides where a task finds its program's files and folders; the worker's redirection.py does it.
 
     def convert(name):
         text = Path("data/raw", name).read_text()
@@ -22,7 +22,9 @@ from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
-from pymw_worker import bundle, container, file_watch, outputs, places
+from pymw_worker import outputs
+from pymw_worker.files import file_watch, redirection
+from pymw_worker.formats import bundle, container
 
 from pymw.errors import FunctionError
 from pymw.files import data_files, strings
@@ -107,7 +109,7 @@ class Unasked(NamedTuple):
 
 
 class _Layout(NamedTuple):
-    """The arguments of pymw_worker.places.Places, which documents them."""
+    """The arguments of pymw_worker.files.redirection.Places, which documents them."""
 
     links: list[tuple[str, str]]
     roots: dict[str, str]
@@ -340,14 +342,14 @@ def _absolute_paths(code: CodeBundle, layout: _Layout) -> list[str]:
 
 
 def _opens_files_unseen(code: CodeBundle) -> bool:
-    """Return whether a function may give paths to code that places.py cannot redirect, such as a shell."""
+    """Return whether a function may give paths to code that the worker cannot redirect, such as a shell."""
     return bool(_libraries(code) - _REDIRECTED_LIBRARIES) or strings.starts_programs(code)
 
 
 def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
     modules = [
         (module.__name__.rpartition(".")[2], module.VERSION, worker_source(module.__name__))
-        for module in (file_watch, places)
+        for module in (file_watch, redirection)
     ]
     setup = _SETUP.format(modules=modules, layout=tuple(layout))
     if layout.roots and _opens_files_unseen(code):

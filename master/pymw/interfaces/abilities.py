@@ -255,7 +255,7 @@ class ShowsProgress:
         return ""
 
     def records(self, task: Task) -> bytes:
-        """Return the records of a running task's reports so far (pymw_worker/reports.py)."""
+        """Return the records of a running task's reports so far (pymw_worker/task_api/reports.py)."""
         return b""
 
     def output(self, task: Task) -> tuple[str, str]:

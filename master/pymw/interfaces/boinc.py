@@ -19,7 +19,7 @@ from typing import Any
 from pymw_packager.layers.plan import Plan
 from pymw_packager.user_path import user_path
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker.arguments import Live
+from pymw_worker.formats.arguments import Live
 
 from pymw import results
 from pymw.boinc import servers

@@ -15,9 +15,9 @@ from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import manifest, signatures
-from pymw_worker.arguments import Live
-from pymw_worker.bundle import SOURCE
+from pymw_worker.formats import manifest, signatures
+from pymw_worker.formats.arguments import Live
+from pymw_worker.formats.bundle import SOURCE
 
 from pymw import results
 from pymw.boinc.protocol import project_facts

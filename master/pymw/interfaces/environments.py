@@ -20,7 +20,7 @@ from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Reported, Request
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.boinc.protocol.waiting_reasons import BUILDING, Reason
 from pymw.errors import InterfaceError, PyMWError

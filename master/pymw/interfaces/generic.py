@@ -25,7 +25,7 @@ from pymw_packager.layers.targets import of_this_computer
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.user_path import user_path
 from pymw_worker import names
-from pymw_worker.arguments import Live
+from pymw_worker.formats.arguments import Live
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, FunctionError, InterfaceError, ModuleMissing

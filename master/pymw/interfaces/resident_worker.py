@@ -8,8 +8,10 @@ import threading
 from collections.abc import Callable
 from pathlib import Path
 
-from pymw_worker import names, reporting, reports, words
+from pymw_worker import names
+from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process
+from pymw_worker.task_api import progress_file, reports
 
 from pymw.boinc.protocol import task_messages
 from pymw.system import forks
@@ -70,7 +72,7 @@ class ResidentWorker:
 
     def progress(self) -> float:
         """Return how much of its task is done, from 0 to 1."""
-        return float(reporting.read_progress(str(self._reports_in / names.PROGRESS)) or 0.0)
+        return float(progress_file.read_progress(str(self._reports_in / names.PROGRESS)) or 0.0)
 
     def records(self) -> bytes:
         """Return the records of its task's reports."""
@@ -100,7 +102,7 @@ class ResidentWorker:
 
     def _write(self, *line: str) -> None:
         assert self._process.stdin is not None
-        data = " ".join(words.escape(word) for word in line) + "\n"
+        data = " ".join(line_words.escape(word) for word in line) + "\n"
         self._process.stdin.write(data.encode("ascii"))
         self._process.stdin.flush()
 
@@ -113,7 +115,7 @@ class ResidentWorker:
         assert self._process.stdout is not None
         with self._process.stdout as answers:
             for line in answers:
-                answer = [words.unescape(word) for word in line.decode("ascii", "replace").split()]
+                answer = [line_words.unescape(word) for word in line.decode("ascii", "replace").split()]
                 if answer[:1] != ["ready"]:
                     self._answers += 1
                     if self._timer is not None:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 from pymw_packager import hashing
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers.wanted import Request
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.programs.bundles import mentions
 from pymw.programs.code_bundle import CodeBundle

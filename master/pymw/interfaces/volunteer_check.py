@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import states, tables
+from pymw_worker.pickling import state_comparison, tables
 
 from pymw import results
 from pymw.errors import UntrustedResult
@@ -39,7 +39,7 @@ _MOST_READ, _MOST_COMPARED = 16 << 20, 1 << 20  # bytes of a pickle: other resul
 _FREE_SECONDS, _SHARE = 5.0, 0.05  # processor time for checks: at first, and of the time that passes
 
 
-class StateComparison(states.Comparison):
+class StateComparison(state_comparison.Comparison):
     """Compares values by their attributes and by what their pickles have. It leaves out only
 
     * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
@@ -80,7 +80,11 @@ class StateComparison(states.Comparison):
 
         if type(state := parts.get("state")) in (dict, tuple):
             state = kept(state.items() if type(state) is dict else enumerate(state)) or None
-        return itself, parts and {**parts, "state": state, "": kept(states.attributes(value).items())}
+        return itself, parts and {
+            **parts,
+            "state": state,
+            "": kept(state_comparison.attributes(value).items()),
+        }
 
     def where(self, first: Any, second: Any) -> str | None:
         """Return the path to a part that differs, such as "value.tree_.state.12"; None if there is none."""

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pymw_worker.calls import load
+from pymw_worker.wrappers.calls import load
 
 from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied

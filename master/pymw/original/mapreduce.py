@@ -9,7 +9,7 @@ from itertools import accumulate, pairwise
 from typing import Any, Protocol
 
 from pymw_packager.user_path import user_path
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 
 from pymw.future import Owner
 from pymw.interfaces.original.task import PyMW_Task

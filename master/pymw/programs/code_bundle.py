@@ -17,8 +17,8 @@ from types import ModuleType
 from typing import Any
 
 import cloudpickle
-from pymw_worker import arguments, bundle, container
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, bundle, container
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, spool
@@ -296,7 +296,7 @@ class CodeBundle:
     ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        The arguments are those of pymw_worker.arguments.pack.
+        The arguments are those of pymw_worker.formats.arguments.pack.
         """
         options = run, compress, network, agreement, live, outputs, most, timeout, gpu
         return bytes(arguments.pack(self.digest, task, pickle, *options))

@@ -5,7 +5,7 @@
 
 A volunteer has none of these files. Those in the command line (sim, wing.msh) are sent in the code bundle,
 and those among the arguments (runs/a.dat) in a parcel of their call (files/parcels.py).
-pymw_worker/command.py runs the program there.
+pymw_worker/wrappers/command.py runs the program there.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from pymw_packager.user_path import user_path
-from pymw_worker import bundle
-from pymw_worker import command as worker
 from pymw_worker.errors import FormatError, ModuleMissing
+from pymw_worker.formats import bundle
+from pymw_worker.wrappers import command as worker
 
 from pymw.errors import FunctionError, LoadError
 from pymw.files import data_files
@@ -95,7 +95,7 @@ class _CommandBundle(CodeBundle):
 
 
 class _Definition(NamedTuple):
-    """The arguments of pymw_worker.command.Command, which documents them."""
+    """The arguments of pymw_worker.wrappers.command.Command, which documents them."""
 
     words: list[str]
     programs: dict[str, str]

@@ -36,7 +36,7 @@ class PackedCall(NamedTuple):
     """The arguments of one call, as they were when they were packed.
 
     Attributes:
-        item: Their pickle; from `pack_one`, the argument of pymw_worker.calls.load.
+        item: Their pickle; from `pack_one`, the argument of pymw_worker.wrappers.calls.load.
         modules: The modules that they need and the bundle lacks.
         dependencies: The functions and classes that they need, if the function does not reach them all.
     """

@@ -10,7 +10,9 @@ from collections.abc import Callable, Iterable
 from functools import cached_property
 from typing import Any
 
-from pymw_worker import outcome, raised, text
+from pymw_worker import text
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import raised
 
 from pymw import errors
 from pymw.tasks import ending

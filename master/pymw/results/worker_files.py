@@ -5,8 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_worker import log, outcome, outputs
+from pymw_worker import outputs
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import log, outcome
 
 from pymw.programs.own_modules import code_files
 from pymw.tasks import ending

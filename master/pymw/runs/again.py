@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.errors import RunError
 from pymw.future import Future

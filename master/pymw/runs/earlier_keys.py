@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, ClassVar
 
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 from pymw_worker.task_process.library_settings.place import Place
 
 from pymw.programs import syntax

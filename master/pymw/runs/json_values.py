@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import PurePath, PurePosixPath
 from typing import Any
 
-from pymw_worker import raised
+from pymw_worker.pickling import raised
 
 from pymw.results.untrusted import stand_ins
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from math import inf
 from typing import Any
 
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 
 from pymw.tasks import checks
 

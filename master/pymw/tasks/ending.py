@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import outcome
+from pymw_worker.formats import outcome
 
 VALUE: str = outcome.VALUE
 EXCEPTION: str = outcome.EXCEPTION
@@ -45,7 +45,7 @@ class Ending:
         value, error: the value (with data None) or the exception itself, where an interface in this process
             has it.
         elapsed: the task's run time in seconds, if `facts` lacks it or has a client's.
-        records: the task's reports (pymw_worker/reports.py).
+        records: the task's reports (pymw_worker/task_api/reports.py).
         files: paths of the output files by their names in the task's folder.
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets a package that this one lacked.

@@ -20,8 +20,8 @@ from typing import Any, Literal, TypedDict
 
 from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
-from pymw_worker import bundle
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle
 from pymw_worker.gpu.cards import TITLES
 
 from pymw.files import file_names

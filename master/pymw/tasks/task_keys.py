@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING
 import platformdirs
 from pymw_packager.files import decoded
 from pymw_packager.private_files import own_keys
-from pymw_worker import arguments, bundle, container, manifest, signatures
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, bundle, container, manifest, signatures
 
 from pymw.errors import KeyFileError
 

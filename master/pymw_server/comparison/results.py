@@ -5,8 +5,8 @@ from __future__ import annotations
 from pathlib import Path
 
 from pymw.tasks import agreement
-from pymw_worker import container, outcome
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container, outcome
 
 
 def agree(first: Path, second: Path) -> bool:

@@ -34,7 +34,7 @@ from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.system.files import error_context
 from pymw_packager import locks
-from pymw_worker import reports
+from pymw_worker.task_api import reports
 
 JOURNAL, BUNDLES, LOCK = "ended.jsonl", "bundles", ".lock"
 _LOCK_MODE = 0o666  # all users who can enter TASK_DIR can lock it

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 from pymw_worker.layers import listing
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from pymw_platforms import PlatformError
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw_packager.errors import (
     IncompleteError,

@@ -26,7 +26,7 @@ import pymw
 import pytest
 from pymw import errors
 from pymw.interfaces.base import Interface
-from pymw_worker import arguments
+from pymw_worker.formats import arguments
 
 from tests.bench.waiting import wait_for
 from tests.master.interfaces.apart import Apart

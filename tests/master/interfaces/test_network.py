@@ -8,7 +8,7 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw_server.embedded.project import Project
-from pymw_worker import arguments
+from pymw_worker.formats import arguments
 
 from tests.bench.waiting import wait_for
 

@@ -20,9 +20,11 @@ from pymw.interfaces.packing.job import each_agrees
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
-from pymw_worker import bundle, calls, values
+from pymw_worker.formats import bundle
+from pymw_worker.pickling import values
 from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
+from pymw_worker.wrappers import calls
 
 from tests.bench.waiting import wait_for
 

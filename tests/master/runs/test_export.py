@@ -23,7 +23,7 @@ import pytest
 from pymw.interfaces.pool import returned
 from pymw.runs import json_values
 from pymw.runs.export import Export
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.master.runs.conftest import MakeMaster
 

@@ -16,7 +16,7 @@ from pymw.errors import KeyFileError
 from pymw.programs import code_bundle
 from pymw.tasks import task_keys
 from pymw.tasks.task_keys import TaskKey
-from pymw_worker import arguments, bundle, container, signatures
+from pymw_worker.formats import arguments, bundle, container, signatures
 
 
 def add(a: int, b: int) -> int:

@@ -25,8 +25,8 @@ from typing import Any
 from pymw.errors import UntrustedResult
 from pymw.results import untrusted_reader
 from pymw.results.untrusted.interpreter import OPCODES
-from pymw_worker import arguments, bundle, log, outcome, signatures
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, bundle, log, outcome, signatures
 
 SEEDS = Path(__file__).parent / "seeds"
 MEMORY = 2_000_000_000

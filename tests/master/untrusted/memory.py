@@ -30,7 +30,7 @@ from pymw.errors import UntrustedResult
 from pymw.results import untrusted
 from pymw.results.untrusted import exceptions
 from pymw.results.untrusted.limits import Limits
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW, INSTANCES, RECORDS

@@ -8,7 +8,7 @@ import sys
 import pytest
 from pymw import errors, results
 from pymw.tasks.ending import Ending
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 
 class Coded(Exception):

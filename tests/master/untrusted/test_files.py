@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 from pymw.results import worker_files
-from pymw_worker import container, outcome, values
+from pymw_worker.formats import container, outcome
+from pymw_worker.pickling import values
 
 pytestmark = pytest.mark.slow
 

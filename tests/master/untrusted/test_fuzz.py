@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import untrusted_reader
 from pymw.results.untrusted.interpreter import OPCODES
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 from pymw.results import untrusted_reader
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.bench.soak import rounds
 from tests.master.untrusted.values import ALLOW, Colour, Failed, Level, Pair, Plain, Point, Slotted

@@ -34,7 +34,8 @@ from pymw.tasks import ending
 from pymw.tasks.agreement import Close
 from pymw.tasks.ending import Ending
 from pymw_server.comparison.values import are_close
-from pymw_worker import outcome, values
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import values
 
 from tests.bench.soak import only_soaking, rounds
 

@@ -10,7 +10,7 @@ import pytest
 from pymw import UntrustedResult
 from pymw.results import read_untrusted
 from pymw.runs import json_values
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 np = pytest.importorskip("numpy")
 

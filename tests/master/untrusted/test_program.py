@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import read_untrusted
 from pymw.results.untrusted import program_classes as program
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 ran = []
 

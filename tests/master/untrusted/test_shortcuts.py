@@ -12,7 +12,7 @@ import pytest
 from pymw import UntrustedResult
 from pymw.results import untrusted_reader
 from pymw.results.untrusted import hashing
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.bench.soak import rounds
 

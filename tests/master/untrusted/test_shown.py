@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from pymw import errors
 from pymw.results import read_untrusted
-from pymw_worker import values as worker_values
+from pymw_worker.pickling import values as worker_values
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult
 from pymw.results import read_trusted, read_untrusted
-from pymw_worker import tables, values
+from pymw_worker.pickling import tables, values
 
 from tests.bench.soak import rounds
 from tests.master.untrusted.test_whole import Call

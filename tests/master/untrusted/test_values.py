@@ -10,7 +10,7 @@ import pytest
 from pymw import UntrustedResult, results
 from pymw.results import read_untrusted
 from pymw.tasks.ending import Ending
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from tests.master.untrusted.values import ALLOW, ERRORS, INSTANCES, PLAIN, RECORDS, Plain
 

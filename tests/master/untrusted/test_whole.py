@@ -15,7 +15,7 @@ from pymw import UntrustedResult
 from pymw.interfaces.volunteer_check import StateComparison, VolunteerCheck
 from pymw.results import read_trusted, read_untrusted
 from pymw.results.untrusted import libraries
-from pymw_worker import instances, tables, values
+from pymw_worker.pickling import instances, tables, values
 
 
 class Call:

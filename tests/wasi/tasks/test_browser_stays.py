@@ -15,8 +15,8 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_platforms import BROWSER
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import database
-from pymw_worker import container
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container
 from pymw_worker.stay import messages
 
 from tests.bench.packages import Packages

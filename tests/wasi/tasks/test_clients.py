@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pymw
 from pymw_packager.trial import Trial
-from pymw_worker import log
+from pymw_worker.formats import log
 
 from tests.bench.packages import Packages, job_of, value_in
 from tests.bench.waiting import wait_for

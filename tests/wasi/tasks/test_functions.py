@@ -13,7 +13,8 @@ from pymw.programs import code_bundle
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.own_modules.shipped_modules import needs_compiled
 from pymw_packager.wasi.facts import PYTHON
-from pymw_worker import names, reporting
+from pymw_worker import names
+from pymw_worker.task_api import progress_file
 
 
 def test_a_program_s_definitions_work_in_the_runtime() -> None:
@@ -98,10 +99,10 @@ def test_arguments_may_need_numpy() -> None:
 
 def test_each_call_of_a_map_moves_the_progress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(names.SLOT_VARIABLE, str(tmp_path))
-    monkeypatch.setattr(reporting, "sys", SimpleNamespace(platform="wasi"))
-    monkeypatch.setattr(reporting, "reports", mock.Mock(host=lambda: None))
-    monkeypatch.setattr(reporting, "_part", [0, 1])
-    monkeypatch.setattr(reporting, "_last_write", [None])
+    monkeypatch.setattr(progress_file, "sys", SimpleNamespace(platform="wasi"))
+    monkeypatch.setattr(progress_file, "reports", mock.Mock(host=lambda: None))
+    monkeypatch.setattr(progress_file, "_part", [0, 1])
+    monkeypatch.setattr(progress_file, "_last_write", [None])
     for number in range(4):
-        reporting.begin_part(number, 4)
-        assert reporting.read_progress(tmp_path / names.PROGRESS) == number / 4
+        progress_file.begin_part(number, 4)
+        assert progress_file.read_progress(tmp_path / names.PROGRESS) == number / 4

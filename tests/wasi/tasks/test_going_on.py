@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw_worker.arguments import Live
+from pymw_worker.formats.arguments import Live
 
 from tests.bench.soak import only_soaking, rounds
 from tests.bench.waiting import wait_for

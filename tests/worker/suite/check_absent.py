@@ -5,7 +5,8 @@ import unittest
 
 import check_pickled
 import running
-from pymw_worker import bundle, errors, outcome, text
+from pymw_worker import errors, text
+from pymw_worker.formats import bundle, outcome
 
 # The scientist's computer has modules that the task's computer lacks.
 LACKING = (

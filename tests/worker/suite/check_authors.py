@@ -7,7 +7,9 @@ import unittest
 
 import pymw_worker
 import running
-from pymw_worker import checkpoint, durable, names, reporting, text
+from pymw_worker import checkpoint, names, text
+from pymw_worker.system import durable
+from pymw_worker.task_api import progress_file
 
 
 class Durable(running.FolderCase):
@@ -48,7 +50,7 @@ class SlotCase(running.FolderCase):
     def setUp(self):
         running.FolderCase.setUp(self)
         os.environ[names.SLOT_VARIABLE] = self.folder
-        reporting._last_write[0] = None
+        progress_file._last_write[0] = None
 
     def tearDown(self):
         os.environ.pop(names.SLOT_VARIABLE, None)
@@ -57,12 +59,12 @@ class SlotCase(running.FolderCase):
 
 class Progress(SlotCase):
     def told(self, fraction):
-        reporting._last_write[0] = None
+        progress_file._last_write[0] = None
         pymw_worker.progress(fraction)
-        return reporting.read_progress(self.path(names.PROGRESS))
+        return progress_file.read_progress(self.path(names.PROGRESS))
 
     def test_the_supervisor_reads_the_progress_of_the_task(self):
-        self.assertEqual(reporting.read_progress(self.path(names.PROGRESS)), None)
+        self.assertEqual(progress_file.read_progress(self.path(names.PROGRESS)), None)
         self.assertEqual([self.told(x) for x in (0, 0.25, 1)], [0.0, 0.25, 1.0])
 
     def test_numbers_out_of_range_are_clamped_and_nan_is_ignored(self):
@@ -76,7 +78,7 @@ class Progress(SlotCase):
             pymw_worker.progress(i / 200000.0)
         used = sum(os.times()[:2]) - started
         self.assertTrue(used < 4.0, used)
-        self.assertTrue(reporting.read_progress(self.path(names.PROGRESS)) is not None)
+        self.assertTrue(progress_file.read_progress(self.path(names.PROGRESS)) is not None)
 
     def test_a_file_that_cannot_be_written_is_not_an_error(self):
         os.mkdir(self.path(names.PROGRESS))
@@ -87,7 +89,7 @@ class Progress(SlotCase):
             stream = open(self.path(names.PROGRESS), "w")
             stream.write(garbage)
             stream.close()
-            self.assertEqual(reporting.read_progress(self.path(names.PROGRESS)), None)
+            self.assertEqual(progress_file.read_progress(self.path(names.PROGRESS)), None)
 
 
 class Checkpoints(SlotCase):

@@ -6,8 +6,9 @@ import subprocess
 import sys
 
 import running
-from pymw_worker import clock, names, paths, text
+from pymw_worker import names, text
 from pymw_worker.boinc import channels, client, init_data, shared_memory, slot
+from pymw_worker.system import clock, paths
 
 SECRET = "0123456789abcdef"
 INIT_DATA = (

@@ -6,9 +6,12 @@ import unittest
 
 import pymw_worker
 import running
-from pymw_worker import bundle, durable, names, outcome, reporting, text
+from pymw_worker import names, text
+from pymw_worker.formats import bundle, outcome
+from pymw_worker.system import durable
+from pymw_worker.task_api import progress_file
 
-SOURCE = os.path.join(os.path.dirname(os.path.abspath(pymw_worker.__file__)), "calls.py")
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(pymw_worker.__file__)), "wrappers", "calls.py")
 HEAD = "import os, pymw_calls, pymw_worker\nfrom pymw_worker import checkpoint\n"
 NOTE = (
     "def note(word):\n"
@@ -110,7 +113,7 @@ class Calls(running.TaskCase):
             "    return reporting.read_progress('../pymw_progress')\n"
         )
         self.assertEqual(self.run_calls(source, range(4))[0], [0.125, 0.375, 0.625, 0.875])
-        self.assertTrue(reporting.read_progress(self.path(names.PROGRESS)) is not None)
+        self.assertTrue(progress_file.read_progress(self.path(names.PROGRESS)) is not None)
 
 
 if __name__ == "__main__":

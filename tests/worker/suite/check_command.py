@@ -9,7 +9,11 @@ import tempfile
 import unittest
 
 import running
-from pymw_worker import command, container, durable, errors, parcels, text
+from pymw_worker import errors, text
+from pymw_worker.files import parcels
+from pymw_worker.formats import container
+from pymw_worker.system import durable
+from pymw_worker.wrappers import command
 
 SHOW = "import sys; sys.stdout.write(repr(sys.argv[1:])); sys.stderr.write('careful')"
 FAIL = "import sys; sys.stderr.write('the reason'); sys.exit(3)"

@@ -3,8 +3,9 @@
 import unittest
 
 import running
-from pymw_worker import bundle, container, log, manifest, outcome, text
+from pymw_worker import text
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle, container, log, manifest, outcome
 
 EMPTY = "".encode("ascii")
 

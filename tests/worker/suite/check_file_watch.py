@@ -4,7 +4,8 @@ import errno
 import sys
 import unittest
 
-from pymw_worker import file_watch, text
+from pymw_worker import text
+from pymw_worker.files import file_watch
 
 FOLDER = "/gr\xc3\xb6sse"  # bytes in Python 2
 

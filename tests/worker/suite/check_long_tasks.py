@@ -7,7 +7,9 @@ import unittest
 
 import pymw_worker
 import running
-from pymw_worker import checkpoint, names, reports, text, values
+from pymw_worker import checkpoint, names, text
+from pymw_worker.pickling import values
+from pymw_worker.task_api import reports
 
 
 class SlotCase(running.FolderCase):
@@ -128,7 +130,7 @@ class Checkpoints(SlotCase):
     def test_a_checkpoint_of_an_older_worker_is_loaded(self):
         import pickle
 
-        from pymw_worker import container
+        from pymw_worker.formats import container
 
         state = pickle.dumps({"i": 7}, pickle.HIGHEST_PROTOCOL)
         container.write(self.path(names.CHECKPOINT), checkpoint.KIND, {}, {"state": state})

@@ -3,7 +3,8 @@
 import os
 
 import running
-from pymw_worker import bundle, digests, names, outcome, outputs, text
+from pymw_worker import names, outputs, text
+from pymw_worker.formats import bundle, digests, outcome
 
 LEAVE = """
 import os

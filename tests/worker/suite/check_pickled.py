@@ -7,7 +7,8 @@ import sys
 import unittest
 
 import running
-from pymw_worker import bundle, names, outcome, text
+from pymw_worker import names, text
+from pymw_worker.formats import bundle, outcome
 
 
 class PickledCase(running.TaskCase):

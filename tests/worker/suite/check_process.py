@@ -8,8 +8,8 @@ import time
 import unittest
 
 import running
-from pymw_worker import clock
 from pymw_worker.supervisor import process
+from pymw_worker.system import clock
 
 PRELUDE = (
     "import os, subprocess, sys, time\nPRINT = lambda x: (sys.stdout.write(x + '\\n'), sys.stdout.flush())\n"

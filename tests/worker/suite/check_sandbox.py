@@ -6,10 +6,11 @@ import sys
 import unittest
 
 import running
-from pymw_worker import durable, names, text
+from pymw_worker import names, text
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.posix import landlock, seatbelt
 from pymw_worker.supervisor import workspace
+from pymw_worker.system import durable
 
 WORK = """
 import os, sys

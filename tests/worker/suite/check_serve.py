@@ -8,7 +8,8 @@ import time
 import unittest
 
 import running
-from pymw_worker import arguments, bundle, names, outcome, text, words
+from pymw_worker import names, text
+from pymw_worker.formats import arguments, bundle, line_words, outcome
 
 START = names.START % "__main__"
 TIMEOUT = 20.0  # seconds; computers that test are busy
@@ -34,7 +35,7 @@ class Serve(running.FolderCase):
         running.FolderCase.tearDown(self)
 
     def say(self, *line):
-        self.worker.stdin.write(text.to_bytes(" ".join([words.escape(word) for word in line]) + "\n"))
+        self.worker.stdin.write(text.to_bytes(" ".join([line_words.escape(word) for word in line]) + "\n"))
         self.worker.stdin.flush()
 
     def answer(self):

@@ -4,8 +4,8 @@ import binascii
 import sys
 import unittest
 
-from pymw_worker import arguments, bundle, container, ed25519, manifest, signatures
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import arguments, bundle, container, ed25519, manifest, signatures
 from pymw_worker.supervisor import trust
 
 # RFC 8032, 7.1: public key, message, signature.

@@ -5,7 +5,8 @@ import pickle
 import unittest
 
 import running
-from pymw_worker import bundle, names, outcome, text
+from pymw_worker import names, text
+from pymw_worker.formats import bundle, outcome
 
 
 class FormsOfFunctions(running.TaskCase):

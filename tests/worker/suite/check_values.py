@@ -6,8 +6,9 @@ import hashlib
 import pickle
 import unittest
 
-from pymw_worker import text, values
+from pymw_worker import text
 from pymw_worker.errors import Unreturnable
+from pymw_worker.pickling import values
 
 try:
     import numpy

@@ -11,7 +11,8 @@ import threading
 import unittest
 import zipfile
 
-from pymw_worker import arguments, bundle, names, outcome, text
+from pymw_worker import names, text
+from pymw_worker.formats import arguments, bundle, outcome
 
 START = names.START % "task_process.task"
 CLOUDPICKLE = os.environ.get("PYMW_TEST_CLOUDPICKLE")  # the folder of the cloudpickle package

@@ -3,11 +3,11 @@
 import os
 import sys
 
-from pymw_worker import durable
 from pymw_worker.boinc import channels, init_data, shared_memory
 from pymw_worker.boinc.init_data import InitData
 from pymw_worker.boinc.shared_memory import NoSharedMemory, host
-from pymw_worker.stderr import say
+from pymw_worker.system import durable
+from pymw_worker.system.stderr import say
 
 # A client's requests. GONE is not sent: the worker notices that the client is dead or silent.
 SUSPEND, RESUME, QUIT, ABORT, GONE = "suspend", "resume", "quit", "abort", "gone"

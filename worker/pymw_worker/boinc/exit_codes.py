@@ -2,8 +2,8 @@
 
 import re
 
-from pymw_worker import outcome
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import outcome
 
 OK = 0
 ABORTED_BY_CLIENT = 194

@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-from pymw_worker import durable
+from pymw_worker.system import durable
 from pymw_worker.text import reason
 
 NAME = "init_data.xml"

@@ -7,9 +7,10 @@ import sys
 import time
 
 import pymw_worker
-from pymw_worker import durable, names
+from pymw_worker import names
 from pymw_worker.boinc import init_data
-from pymw_worker.clock import Deadline
+from pymw_worker.system import durable
+from pymw_worker.system.clock import Deadline
 from pymw_worker.text import to_bytes
 
 if os.name == "nt":

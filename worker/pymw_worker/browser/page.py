@@ -8,12 +8,12 @@ import os
 import sys
 
 from pymw_worker import __main__ as worker
-from pymw_worker import durable
 from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.browser.process import FOLDER
-from pymw_worker.stderr import say
 from pymw_worker.supervisor.interruption import Interruption
+from pymw_worker.system import durable
+from pymw_worker.system.stderr import say
 
 # Lines of MD5 and name: for the inputs, from the server; for all files that are left, from here.
 _GIVEN, _MADE = FOLDER + "given", FOLDER + "made"

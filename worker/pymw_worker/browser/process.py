@@ -7,8 +7,9 @@ import binascii
 import hashlib
 import time
 
-from pymw_worker import arguments, durable
-from pymw_worker.log import KEPT, Tail
+from pymw_worker.formats import arguments
+from pymw_worker.formats.log import KEPT, Tail
+from pymw_worker.system import durable
 
 FOLDER = "/page/"
 _COMMAND = FOLDER + "command"  # what to start: the words of the runtime's command line, with NUL between

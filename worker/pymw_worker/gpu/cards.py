@@ -1,7 +1,7 @@
 """Describes graphics cards, and names them as a BOINC client does: by a type and a number."""
 
-from pymw_worker import words
 from pymw_worker.errors import NoCard
+from pymw_worker.formats import line_words
 
 OPENCL, WEBGPU, CUDA = "opencl", "webgpu", "cuda"
 TITLES = {OPENCL: "OpenCL", WEBGPU: "WebGPU", CUDA: "CUDA"}
@@ -37,7 +37,7 @@ class Card(object):
         """Serialize the card as one line of ASCII, for `parse`."""
         parts = ["card", self.type, "%d" % self.number, "%d" % self.memory, self.name, self.driver]
         parts += ["%s=%s" % pair for pair in sorted(self.variables.items())]
-        return " ".join([words.escape(part) for part in parts])
+        return " ".join([line_words.escape(part) for part in parts])
 
     def facts(self):
         """Return the entries about this card for a task's log."""
@@ -48,7 +48,7 @@ class Card(object):
 def parse(line):
     """Return the Card of a line; None for any other text, such as what a driver has printed."""
     try:
-        parts = [words.unescape(part) for part in line.rstrip("\r\n").split(" ")]
+        parts = [line_words.unescape(part) for part in line.rstrip("\r\n").split(" ")]
         if parts[0] == "card":
             variables = dict([part.split("=", 1) for part in parts[6:]])
             return Card(parts[1], int(parts[2]), int(parts[3]), parts[4], parts[5], variables)

@@ -8,8 +8,8 @@ import os
 import re
 import subprocess
 
-from pymw_worker import durable
 from pymw_worker.boinc.init_data import decode
+from pymw_worker.system import durable
 
 # The Python's RPATH leads to its own copies, so these must be loaded before it looks for them.
 _LIBRARIES = (

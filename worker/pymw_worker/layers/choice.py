@@ -3,10 +3,11 @@
 import os
 import sys
 
-from pymw_worker import names, platforms
+from pymw_worker import names
 from pymw_worker.errors import Unloadable
 from pymw_worker.layers import folders, listing
 from pymw_worker.supervisor import environment, process, workspace
+from pymw_worker.system import platforms
 
 _IN_SLOT = "pymw_layers"
 _OLDEST = (3, 8)

@@ -9,8 +9,9 @@ import os
 import time
 from operator import attrgetter
 
-from pymw_worker import digests, durable, paths
+from pymw_worker.formats import digests
 from pymw_worker.supervisor import tidying, workspace
+from pymw_worker.system import durable, paths
 
 NOTE, LOCK, TEMPORARY = ".note", ".lock", ".tmp"
 

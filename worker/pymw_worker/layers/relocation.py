@@ -6,8 +6,8 @@ import re
 import subprocess
 import sys
 
-from pymw_worker import durable, paths
 from pymw_worker.errors import Unloadable
+from pymw_worker.system import durable, paths
 
 LIST = "pymw_relocated.txt"  # in the layer: the paths of these files, one a line
 # Programs have room for a folder of this length. Conda's own placeholders have 255 characters.

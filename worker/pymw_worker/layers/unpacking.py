@@ -14,12 +14,14 @@ import subprocess
 import sys
 import time
 
-from pymw_worker import digests, durable, names, outcome, outputs, paths, text
+from pymw_worker import names, outputs, text
 from pymw_worker.boinc.slot import host
-from pymw_worker.clock import Deadline
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import digests, outcome
 from pymw_worker.layers import folders, relocation
 from pymw_worker.supervisor import postponing, process, workspace
+from pymw_worker.system import durable, paths
+from pymw_worker.system.clock import Deadline
 
 _LOCK_TIMEOUT = 600.0  # seconds for another process to unpack a layer; the client may have suspended it
 # A package may carry files for other versions of Python, which do not compile, or broken links.

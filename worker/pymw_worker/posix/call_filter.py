@@ -9,7 +9,7 @@ import os
 import struct
 import sys
 
-from pymw_worker import durable
+from pymw_worker.system import durable
 
 # prctl
 _SET_SECCOMP = 22

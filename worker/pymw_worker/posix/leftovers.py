@@ -7,8 +7,8 @@ processes.
 
 import os
 
-from pymw_worker import durable
 from pymw_worker.posix import census
+from pymw_worker.system import durable
 
 _FOLDER = "/dev/shm"
 _SEGMENTS = "/proc/sysvipc/shm"

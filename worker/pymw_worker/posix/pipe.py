@@ -5,8 +5,8 @@ import os
 import select
 import sys
 
+from pymw_worker.formats.line_words import Splitter
 from pymw_worker.posix import descriptors
-from pymw_worker.words import Splitter
 
 _PIECE = 1 << 16
 

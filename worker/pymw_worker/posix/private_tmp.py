@@ -9,7 +9,8 @@ All this happens in namespaces that only the task has (mount_namespaces(7), user
 import os
 import struct
 
-from pymw_worker import durable, text
+from pymw_worker import text
+from pymw_worker.system import durable
 
 TMP, SHARED_MEMORY = "/tmp", "/dev/shm"
 

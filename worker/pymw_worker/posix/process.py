@@ -12,10 +12,10 @@ import sys
 import time
 
 from pymw_worker import names
-from pymw_worker.clock import LONGEST_STEP, Clock, Deadline
-from pymw_worker.log import KEPT, PIECE, Tail
+from pymw_worker.formats.log import KEPT, PIECE, Tail
 from pymw_worker.posix import census, children
 from pymw_worker.posix.guard import Guard
+from pymw_worker.system.clock import LONGEST_STEP, Clock, Deadline
 
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 _CHASES = 20  # looks for processes that a task starts faster than they are stopped

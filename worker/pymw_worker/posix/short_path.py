@@ -9,7 +9,8 @@ import os
 import re
 import sys
 
-from pymw_worker import digests, text
+from pymw_worker import text
+from pymw_worker.formats import digests
 
 _FOLDER = "/tmp"  # shared by all users: each can remove only their own files
 _PLAIN = re.compile("[A-Za-z0-9/._-]{1,64}\\Z")  # multiprocessing adds some 33 characters

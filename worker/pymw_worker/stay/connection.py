@@ -9,9 +9,9 @@ import sys
 import threading
 import time
 
-from pymw_worker.clock import Deadline
 from pymw_worker.stay import messages
 from pymw_worker.supervisor import environment
+from pymw_worker.system.clock import Deadline
 from pymw_worker.text import message_of
 
 _CONNECT_TIMEOUT = 3.0  # seconds; a firewall that drops packets delays the job's result by this much

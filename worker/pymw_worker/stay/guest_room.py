@@ -10,12 +10,13 @@ import shlex
 import stat
 import sys
 
-from pymw_worker import durable, names
+from pymw_worker import names
 from pymw_worker.boinc import init_data
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.stay import messages
 from pymw_worker.supervisor import options, workspace
 from pymw_worker.supervisor.options import NotUnderstood
+from pymw_worker.system import durable
 from pymw_worker.text import message_of
 
 FOLDER = "pymw_stay"

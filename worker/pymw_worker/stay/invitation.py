@@ -3,9 +3,10 @@
 import os
 import sys
 
-from pymw_worker import arguments, durable
 from pymw_worker.boinc import init_data
+from pymw_worker.formats import arguments
 from pymw_worker.stay import messages
+from pymw_worker.system import durable
 
 OLDEST = (3, 6)  # the oldest Python that stays
 

@@ -3,8 +3,8 @@
 import time
 
 from pymw_worker.boinc import client as clients
-from pymw_worker.clock import Stopwatch
 from pymw_worker.stay.settings import Forbidden
+from pymw_worker.system.clock import Stopwatch
 
 LENGTH = 300.0  # seconds for which a stay takes new jobs, on average
 WAIT = 20.0  # seconds for which it waits for a job

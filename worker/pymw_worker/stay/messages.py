@@ -5,8 +5,9 @@ Both sides use this module, and neither trusts the other: whatever is read has t
 
 import re
 
-from pymw_worker import container, text
+from pymw_worker import text
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container
 
 ROUTE = "stay"  # below the project's URL
 

@@ -7,8 +7,8 @@ its slot. So a field that occurs twice is not believed, and a stay ends when its
 import os
 import re
 
-from pymw_worker import durable
 from pymw_worker.boinc import init_data
+from pymw_worker.system import durable
 
 _STATE = "client_state.xml"
 _MOST_STATE = 64 << 20  # bytes

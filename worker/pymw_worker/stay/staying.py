@@ -12,7 +12,6 @@ import os
 import sys
 import time
 
-from pymw_worker import durable
 from pymw_worker.boinc.slot import SlotLost
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import messages, uploads, warm
@@ -21,8 +20,9 @@ from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.manners import Manners, Over
 from pymw_worker.stay.settings import Forbidden, Settings
-from pymw_worker.stderr import say
 from pymw_worker.supervisor.supervise import POLL_PERIOD
+from pymw_worker.system import durable
+from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of
 
 _HEARTBEAT_TIMEOUT = 5.0  # seconds; a client sends one every second

@@ -9,11 +9,12 @@ import os
 import signal
 import sys
 
-from pymw_worker import arguments, bundle, names
-from pymw_worker.clock import Clock
+from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, bundle
 from pymw_worker.supervisor import environment
 from pymw_worker.supervisor.supervise import POLL_PERIOD
+from pymw_worker.system.clock import Clock
 
 if sys.platform.startswith("linux"):
     from pymw_worker.posix import census, children, descriptors, process

@@ -8,7 +8,8 @@ reserved: nothing listens there, and so no other program can be reached by mista
 import os
 import re
 
-from pymw_worker import durable, names
+from pymw_worker import names
+from pymw_worker.system import durable
 
 FILE = "pymw_decoy"
 DEMAND = "--full-sandbox"  # in the volunteer's app_config.xml

@@ -4,11 +4,14 @@ import os
 import sys
 import time
 
-from pymw_worker import durable, lacks, log, names, outcome, outputs, reports
+from pymw_worker import names, outputs
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
-from pymw_worker.stderr import say, say_unloadable, write
+from pymw_worker.formats import log, missing_list, outcome
 from pymw_worker.supervisor import environment, process
+from pymw_worker.system import durable
+from pymw_worker.system.stderr import say, say_unloadable, write
+from pymw_worker.task_api import reports
 from pymw_worker.task_process import self_check
 from pymw_worker.text import to_bytes, to_text
 
@@ -92,9 +95,9 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
     facts.update(_call_time(workspace, run))
-    lacking = lacks.read(workspace.path(names.LACKS))
+    lacking = missing_list.read(workspace.path(names.LACKS))
     if lacking:
-        facts[lacks.FACT] = lacking
+        facts[missing_list.FACT] = lacking
     stopped = _stopped(workspace)
     if stopped:
         facts[self_check.FACT] = stopped
@@ -127,9 +130,9 @@ def explain(workspace, delivered, run):
         for title, text in (("stderr", to_text(run.stderr[0])), ("traceback", _traceback(workspace))):
             if text.strip():
                 write("--- the task's %s ---\n%s\n" % (title, text[-MAX_QUOTED // 2 :].rstrip()))
-        lacking = lacks.read(workspace.path(names.LACKS))
+        lacking = missing_list.read(workspace.path(names.LACKS))
         if lacking:
-            write("%s%s\n" % (lacks.LINE, lacking))
+            write("%s%s\n" % (missing_list.LINE, lacking))
     stopped = _stopped(workspace)
     if stopped:
         write("%s%s\n" % (self_check.LINE, stopped))

@@ -3,8 +3,8 @@
 import os
 import sys
 
-from pymw_worker import container
 from pymw_worker.errors import FormatError, Unloadable
+from pymw_worker.formats import container
 from pymw_worker.supervisor import tidying
 
 

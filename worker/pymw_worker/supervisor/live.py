@@ -7,7 +7,10 @@ and reports from the slot itself, and the output from the file names.PRINTED the
 import binascii
 import time
 
-from pymw_worker import arguments, durable, names, reports, text
+from pymw_worker import names, text
+from pymw_worker.formats import arguments
+from pymw_worker.system import durable
+from pymw_worker.task_api import reports
 
 # Bytes of records in a message. A stock server cuts messages off at 256 KiB, and base64 adds a third.
 MOST_REPORTED = 1 << 17

@@ -6,8 +6,9 @@ again only if the server tells it to, which the server does after the error that
 
 import os
 
-from pymw_worker import names, paths
+from pymw_worker import names
 from pymw_worker.errors import Unloadable
+from pymw_worker.system import paths
 
 
 def refusal(slot, options):

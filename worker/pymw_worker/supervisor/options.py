@@ -3,9 +3,11 @@
 import optparse
 import sys
 
-from pymw_worker import member_names, names, paths
+from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import member_names
 from pymw_worker.supervisor import decoys, trust
+from pymw_worker.system import paths
 from pymw_worker.text import message_of
 
 _RUNTIME = "--runtime"

@@ -4,8 +4,9 @@ Libraries choose their code by the processor, and FMA is enough to change the la
 and BLAS. These variables make them use slower code that every processor of the architecture supports.
 """
 
-from pymw_worker import arguments, outcome, platforms
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import arguments, outcome
+from pymw_worker.system import platforms
 
 # Libraries ignore unknown names in their lists.
 _VARIABLES = {

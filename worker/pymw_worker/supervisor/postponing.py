@@ -7,9 +7,9 @@ errors that can pass by themselves postpone a job, and only a few times. Then it
 import errno
 import os
 
-from pymw_worker import durable
 from pymw_worker.errors import Unloadable
 from pymw_worker.supervisor import live
+from pymw_worker.system import durable
 from pymw_worker.text import message_of
 
 AT_ONCE = 1  # seconds

@@ -3,9 +3,10 @@
 import os
 import sys
 
-from pymw_worker import names, outcome
-from pymw_worker.arguments import ask_for_network, gpu
+from pymw_worker import names
 from pymw_worker.boinc import exit_codes, init_data
+from pymw_worker.formats import outcome
+from pymw_worker.formats.arguments import ask_for_network, gpu
 from pymw_worker.supervisor import decoys, environment, portable, workspace
 
 

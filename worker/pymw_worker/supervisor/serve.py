@@ -7,15 +7,16 @@ import os
 import signal
 import sys
 
-from pymw_worker import durable, words
 from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.client import ABORT, GONE
 from pymw_worker.boinc.slot import Slot
-from pymw_worker.clock import Clock
-from pymw_worker.stderr import say
+from pymw_worker.formats import line_words
 from pymw_worker.supervisor import environment, options, supervise
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.supervisor.options import NotUnderstood
+from pymw_worker.system import durable
+from pymw_worker.system.clock import Clock
+from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of
 
 _BAD_REQUEST = 2  # exit status
@@ -171,7 +172,7 @@ class Master(object):
 
     def answer(self, *answer):
         """Write one line."""
-        line = " ".join([words.escape(word) for word in answer]) + "\n"
+        line = " ".join([line_words.escape(word) for word in answer]) + "\n"
         try:
             os.write(self._answers, line.encode("ascii"))
         except OSError:  # the master is gone
@@ -186,7 +187,7 @@ class Master(object):
 def _parse(line):
     """Return the words of a line. Raises NotUnderstood."""
     try:
-        request = [words.unescape(word) for word in str(line.decode("ascii")).split(" ")]
+        request = [line_words.unescape(word) for word in str(line.decode("ascii")).split(" ")]
     except ValueError:
         raise NotUnderstood("cannot read the line %s: %s" % (_quoted(line), sys.exc_info()[1]))
     if request[0] == "run" and len(request) > 1 or request == ["cancel"]:

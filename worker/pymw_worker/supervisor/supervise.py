@@ -26,12 +26,11 @@ import os
 import sys
 import time
 
-from pymw_worker import arguments, names, outcome, outputs, reporting
+from pymw_worker import names, outputs
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
-from pymw_worker.clock import Stopwatch
+from pymw_worker.formats import arguments, outcome
 from pymw_worker.posix.leftovers import Leftovers
-from pymw_worker.stderr import say, say_unloadable, write
 from pymw_worker.supervisor import (
     deliver,
     job_layers,
@@ -46,6 +45,9 @@ from pymw_worker.supervisor import (
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.postponing import AT_ONCE, LATER, SOON, Postponed
 from pymw_worker.supervisor.workspace import can_be_sealed
+from pymw_worker.system.clock import Stopwatch
+from pymw_worker.system.stderr import say, say_unloadable, write
+from pymw_worker.task_api import progress_file
 from pymw_worker.text import message_of
 
 if os.name == "nt":
@@ -339,7 +341,7 @@ class Supervisor(object):
             self._checkpoint_cpu = cpu = max(cpu, self._checkpoint_cpu + CLOCK_TICK)
             self._workspace.state.kills = 0
             self._remember(cpu)
-        fraction = reporting.read_progress(self._workspace.path(names.PROGRESS))
+        fraction = progress_file.read_progress(self._workspace.path(names.PROGRESS))
         if fraction is not None:
             self._fraction = fraction
         self._client.report(cpu, self._checkpoint_cpu, self._fraction)

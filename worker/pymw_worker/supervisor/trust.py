@@ -8,8 +8,10 @@ import os
 import re
 import sys
 
-from pymw_worker import arguments, bundle, container, member_names, paths, permissions, signatures, text
+from pymw_worker import permissions, text
 from pymw_worker.errors import FormatError, Unloadable, Untrusted
+from pymw_worker.formats import arguments, bundle, container, member_names, signatures
+from pymw_worker.system import paths
 
 _ID = re.compile("[0-9a-f]{16}\\Z")
 

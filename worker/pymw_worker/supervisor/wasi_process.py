@@ -6,11 +6,13 @@ of the computer. The program can save the task's whole state to a file, a snapsh
 
 import os
 
-from pymw_worker import checkpoint, durable, names, outcome, text
+from pymw_worker import checkpoint, names, text
 from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.checkpoint import COST, PERIOD
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats import outcome
 from pymw_worker.supervisor import environment, process, workspace
+from pymw_worker.system import durable
 
 TIMEOUT = 40.0  # seconds for a last snapshot; clients wait for 60
 

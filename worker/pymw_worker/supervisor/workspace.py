@@ -7,9 +7,11 @@ import stat
 import sys
 import time
 
-from pymw_worker import container, durable, names, outcome, paths
+from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import container, outcome
 from pymw_worker.posix import seals
+from pymw_worker.system import durable, paths
 
 _FOLDERS = (names.TASK_FOLDER, names.SAVED)
 _FILES = (

@@ -4,8 +4,10 @@ import errno
 import os
 import sys
 
-from pymw_worker import arguments, durable, names
+from pymw_worker import names
 from pymw_worker.boinc import init_data
+from pymw_worker.formats import arguments
+from pymw_worker.system import durable
 from pymw_worker.task_process import in_wasi
 
 try:

@@ -11,9 +11,10 @@ import re
 import stat
 import sys
 
-from pymw_worker import durable, names, text
+from pymw_worker import names, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import NoCard, Unloadable
+from pymw_worker.system import durable
 
 # The disk is broken, full or read-only; too many open files on the whole computer.
 _BROKEN = [

@@ -5,8 +5,10 @@ import pickle
 import sys
 import types
 
-from pymw_worker import arguments, bundle, durable, names, paths, text
+from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
+from pymw_worker.formats import arguments, bundle
+from pymw_worker.system import durable, paths
 from pymw_worker.task_process import in_wasi, leaving, lookups
 from pymw_worker.task_process.loading import Loader
 

@@ -3,9 +3,10 @@
 import os
 import sys
 
-from pymw_worker import durable, names, text
+from pymw_worker import names, text
 from pymw_worker.errors import NoCard
 from pymw_worker.gpu import cards, probe
+from pymw_worker.system import durable
 
 
 def find(kind, memory, paths):

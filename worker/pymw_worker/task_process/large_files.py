@@ -4,9 +4,11 @@ import errno
 import os
 import sys
 
-from pymw_worker import digests, names, outputs, paths
+from pymw_worker import names, outputs
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import Unloadable, Untrusted
+from pymw_worker.formats import digests
+from pymw_worker.system import paths
 
 _paths = []  # real paths of the files that must not be changed
 _hooks = []

@@ -1,4 +1,4 @@
-"""Notes each module, package and program that the task looks for in vain (lacks.py has the format).
+"""Notes each module, package and program that the task looks for in vain (missing_list.py has the format).
 
     table.to_parquet("out.parquet")     # pandas catches the ImportError, and raises its own
     if not shutil.which("mafft"):       # no exception at all
@@ -12,7 +12,8 @@ import os
 import re
 import sys
 
-from pymw_worker import lacks, names
+from pymw_worker import names
+from pymw_worker.formats import missing_list
 
 _MAX_NOTED = 1000  # in one process
 # Python's own modules try these: those of other systems, and Jython's.
@@ -50,11 +51,11 @@ def probe(find, name, *arguments):
 
 
 def _note(kind, name):
-    if (kind, name) in _noted or len(_noted) >= _MAX_NOTED or not lacks.is_valid(kind, name):
+    if (kind, name) in _noted or len(_noted) >= _MAX_NOTED or not missing_list.is_valid(kind, name):
         return
     _noted.add((kind, name))
     try:
-        lacks.append(_files[0], kind, name)
+        missing_list.append(_files[0], kind, name)
     except EnvironmentError:  # the list is only a help, and must not fail the task
         pass
 
@@ -95,8 +96,8 @@ class _LastFinder(object):
         """Note a module, unless a finder has it that a library has appended since, as six does."""
         spec = _found_after(self, name, path, target)
         if spec is None and name not in _probed and name.split(".")[0] not in _OF_PYTHON:
-            _note(lacks.MODULE, name)
-            _note(lacks.MODULE, _whole_name(name, sys._getframe(1)))
+            _note(missing_list.MODULE, name)
+            _note(missing_list.MODULE, _whole_name(name, sys._getframe(1)))
         return spec
 
     def find_distributions(self, context=None):
@@ -105,7 +106,7 @@ class _LastFinder(object):
         others = [finder for finder in sys.meta_path if not isinstance(finder, _LastFinder)]
         searches = [finder.find_distributions for finder in others if hasattr(finder, "find_distributions")]
         if name and not [search for search in searches if list(search(context))]:
-            _note(lacks.PACKAGE, str(name))
+            _note(missing_list.PACKAGE, str(name))
         for nothing in ():
             yield nothing
 
@@ -157,9 +158,9 @@ def _watch_which(shutil):
     def which(cmd, *args, **kwargs):
         path = original(cmd, *args, **kwargs)
         if path is None:
-            _note(lacks.PROGRAM, str(cmd))
+            _note(missing_list.PROGRAM, str(cmd))
         else:
-            _note_found(lacks.FOUND_PROGRAM, cmd)
+            _note_found(missing_list.FOUND_PROGRAM, cmd)
         return path
 
     shutil.which = _in_place_of(original, which)  # novm
@@ -170,7 +171,7 @@ def _watch_metadata(metadata):
 
     def from_name(cls, name):
         distribution = original(cls, name)
-        _note_found(lacks.FOUND_PACKAGE, name)
+        _note_found(missing_list.FOUND_PACKAGE, name)
         return distribution
 
     metadata.Distribution.from_name = classmethod(_in_place_of(original, from_name))
@@ -185,7 +186,7 @@ def _watch_popen(subprocess):
         if options.get("shell"):  # the shell itself starts, and its complaint may be captured
             for program in re.findall(_COMMANDS, _first_word(args)):
                 if not _is_in_path(program, options.get("env") or os.environ):
-                    _note(lacks.PROGRAM, program)
+                    _note(missing_list.PROGRAM, program)
         try:
             original(self, args, *more, **options)
         except FileNotFoundError:  # novm
@@ -193,7 +194,7 @@ def _watch_popen(subprocess):
             if os.name == "nt" and isinstance(args, str):  # a whole command line
                 program = program.split(" ")[0]
             if not _is_in_path(program, options.get("env") or os.environ):  # or its folder is missing
-                _note(lacks.PROGRAM, program)
+                _note(missing_list.PROGRAM, program)
             raise
 
     subprocess.Popen.__init__ = _in_place_of(original, start)
@@ -213,7 +214,7 @@ def _is_in_path(program, variables):
         suffixes += os.environ.get("PATHEXT", ".EXE").split(os.pathsep)
     for folder in os.get_exec_path(variables):  # novm
         for suffix in suffixes:
-            # Not by os.stat, which places.py takes for the task's search for a data file.
+            # Not by os.stat, which redirection.py takes for the task's search for a data file.
             if os.access(os.path.join(folder, program + suffix), os.X_OK):
                 return True
     return False

@@ -6,8 +6,8 @@ import re
 import sys
 import types
 
-from pymw_worker import durable
 from pymw_worker.errors import ModuleMissing
+from pymw_worker.system import durable
 
 _PYTHON = re.compile("(python|pypy)[0-9.]*(\\.exe)?\\Z")
 _SHEBANG = re.compile("#!.*python".encode("ascii"))

@@ -7,8 +7,9 @@ import errno
 import os
 import sys
 
-from pymw_worker import durable, names
+from pymw_worker import names
 from pymw_worker.errors import Unloadable
+from pymw_worker.system import durable
 
 READING, WRITING, NETWORK = "reading", "writing", "network"
 EVERYTHING = [READING, WRITING, NETWORK]

@@ -10,8 +10,11 @@ import sys
 import time
 import types
 
-from pymw_worker import arguments, durable, names, outcome, reporting, text
+from pymw_worker import names, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
+from pymw_worker.formats import arguments, outcome
+from pymw_worker.system import durable
+from pymw_worker.task_api import progress_file
 from pymw_worker.task_process import confinement, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
@@ -19,9 +22,8 @@ MAX_TRACEBACK = 1 << 18  # bytes
 # What nearly every task needs.
 _COMMON = (
     "pymw_worker.task_process.function",
-    "pymw_worker.values",
+    "pymw_worker.pickling.values",
     "pymw_worker.checkpoint",
-    "pymw_worker.reporting",
     "hashlib",
     "random",
     "zlib",
@@ -92,7 +94,7 @@ def run(preloaded, card=None):
 
 def _run(bundle_path, arguments_path, slot, preloaded, card):
     """Run the task with the card from graphics.find; return keyword arguments for outcome.write."""
-    from pymw_worker import reports
+    from pymw_worker.task_api import reports
     from pymw_worker.task_process import function
 
     folder = os.getcwd()
@@ -145,7 +147,7 @@ def _note_time(slot, seconds):
     """
     if sys.platform == "wasi":  # its clocks are not real
         return
-    line = "%.6f %d" % (seconds, reporting.parts_begun())
+    line = "%.6f %d" % (seconds, progress_file.parts_begun())
     try:
         durable.write_in_place(os.path.join(slot, names.CALL_TIME), line.encode("ascii"))
     except EnvironmentError:
@@ -153,7 +155,7 @@ def _note_time(slot, seconds):
 
 
 def _returned(value):
-    from pymw_worker import values
+    from pymw_worker.pickling import values
 
     try:
         return dict(status=outcome.VALUE, value_bytes=values.dumps(value))
@@ -165,7 +167,7 @@ def _returned(value):
 
 def _raised(slot, folder):
     """Return the outcome for the exception that is being handled."""
-    from pymw_worker import values
+    from pymw_worker.pickling import values
     from pymw_worker.task_process import function
 
     error = sys.exc_info()[1]
@@ -187,7 +189,7 @@ def _raised(slot, folder):
 
 def _unloadable(error):
     """Return the outcome for an Unloadable, with the exception behind it if that is the program's own."""
-    from pymw_worker import values
+    from pymw_worker.pickling import values
 
     result = dict(status=outcome.UNLOADABLE, type=error.kind, message=text.message_of(error))
     if error.kind == Unloadable.PROGRAM:

@@ -17,8 +17,10 @@ import os
 import pickle
 import sys
 
-from pymw_worker import bundle, durable, names
+from pymw_worker import names
+from pymw_worker.formats import bundle
 from pymw_worker.posix import descriptors
+from pymw_worker.system import durable
 from pymw_worker.task_process import leaving, task
 
 LIBRARIES = ("numpy", "scipy", "pandas")

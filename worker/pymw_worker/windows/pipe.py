@@ -5,8 +5,8 @@ import msvcrt
 import os
 import threading
 
+from pymw_worker.formats.line_words import Splitter
 from pymw_worker.windows import functions
-from pymw_worker.words import Splitter
 
 _PIECE = 1 << 16
 _HANDLE_FLAG_INHERIT = 1

@@ -10,8 +10,8 @@ import subprocess
 import threading
 import time
 
-from pymw_worker.clock import Deadline
-from pymw_worker.log import KEPT, PIECE, Tail
+from pymw_worker.formats.log import KEPT, PIECE, Tail
+from pymw_worker.system.clock import Deadline
 from pymw_worker.windows import functions
 from pymw_worker.windows.functions import BOOL, DWORD, HANDLE, declare
 

@@ -7,7 +7,7 @@ them for a user.
 import ctypes
 import os
 
-from pymw_worker import durable
+from pymw_worker.system import durable
 from pymw_worker.windows.functions import BOOL, DWORD, HANDLE, declare
 
 _crypt32 = ctypes.windll.crypt32

@@ -9,7 +9,8 @@ import secrets
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from pymw_worker import manifest, names
+from pymw_worker import names
+from pymw_worker.formats import manifest
 from pymw_worker.layers import listing
 
 from pymw.boinc.protocol import job_names

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 
 from pymw_packager.layers import targets
 from pymw_packager.layers.targets import Target
-from pymw_worker import bundle
-from pymw_worker.bundle import check_python
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle
+from pymw_worker.formats.bundle import check_python
 
 from pymw.boinc.protocol.job_defaults import MOST_CORES
 from pymw.errors import ProjectError

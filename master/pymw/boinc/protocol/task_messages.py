@@ -8,8 +8,8 @@ from __future__ import annotations
 import binascii
 from dataclasses import dataclass
 
-from pymw_worker import reports
 from pymw_worker.supervisor import live
+from pymw_worker.task_api import reports
 
 from pymw.boinc.protocol.markup import Fields, element
 
@@ -22,7 +22,7 @@ class TaskMessages:
 
     Attributes:
         progress: from 0 to 1.
-        records: of new reports (pymw_worker/reports.py).
+        records: of new reports (pymw_worker/task_api/reports.py).
         stdout, stderr: the end of the task's output, if the program asked for it.
         suspended: seconds since the volunteer suspended the task; 0 if it runs.
         postponed: why the worker has ended, to try again later; "" if it has not.

@@ -9,7 +9,7 @@ from collections.abc import Sequence, Set
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from pymw_worker import lacks
+from pymw_worker.formats import missing_list
 
 from pymw.dispatching.repairs.reports import PLUG_IN, Lack
 from pymw.programs.own_modules import module_origin, named_modules
@@ -56,11 +56,11 @@ class ThisComputer:
     def causes(self, reported: Sequence[Lack], present: Set[str]) -> Causes:
         """Return those of the reported things that exist here, in their order, except `present` packages."""
         causes = Causes()
-        modules = [lack.name for lack in reported if lack.kind == lacks.MODULE]
+        modules = [lack.name for lack in reported if lack.kind == missing_list.MODULE]
         for kind, name in reported:
-            if kind == lacks.PROGRAM:
+            if kind == missing_list.PROGRAM:
                 self._add_program(causes, name)
-            elif kind == lacks.PACKAGE:
+            elif kind == missing_list.PACKAGE:
                 causes.packages += self.catalogue.with_name(name)
             elif kind == PLUG_IN:
                 causes.packages += self.catalogue.with_plug_in(name, present)

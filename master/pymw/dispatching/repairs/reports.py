@@ -6,27 +6,27 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from pymw_worker import lacks
+from pymw_worker.formats import missing_list
 
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 PLUG_IN = "plug-in"  # a kind of Lack that the worker does not know
 
-_FOUND = {lacks.FOUND_PACKAGE: lacks.PACKAGE, lacks.FOUND_PROGRAM: lacks.PROGRAM}
+_FOUND = {missing_list.FOUND_PACKAGE: missing_list.PACKAGE, missing_list.FOUND_PROGRAM: missing_list.PROGRAM}
 _SEARCHED = 20_000  # characters at the end of each text
 _WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
-_IN_STDERR = re.compile(rf"^{re.escape(lacks.LINE)}(.*)", re.MULTILINE)
+_IN_STDERR = re.compile(rf"^{re.escape(missing_list.LINE)}(.*)", re.MULTILINE)
 # The worker cannot watch other programs, such as a shell or a second Python, and older workers watch nothing.
 _MESSAGES = (
-    (lacks.MODULE, re.compile(r"No module named '?(\w+(?:\.\w+)*)")),
-    (lacks.PROGRAM, re.compile(r": ([\w.+-]+): (?:command )?not found")),
-    (lacks.PROGRAM, re.compile(r"env: \W?([\w.+-]+)\W?: No such file")),
+    (missing_list.MODULE, re.compile(r"No module named '?(\w+(?:\.\w+)*)")),
+    (missing_list.PROGRAM, re.compile(r": ([\w.+-]+): (?:command )?not found")),
+    (missing_list.PROGRAM, re.compile(r"env: \W?([\w.+-]+)\W?: No such file")),
 )
 
 
 class Lack(NamedTuple):
-    """Something that a task has not found. `kind` is PLUG_IN, or one of pymw_worker.lacks."""
+    """Something that a task has not found. `kind` is PLUG_IN, or one of pymw_worker.formats.missing_list."""
 
     kind: str
     name: str
@@ -34,19 +34,21 @@ class Lack(NamedTuple):
 
 def of(end: Ending) -> list[Lack]:
     """Return what an attempt has lacked, the latest first: that is the likeliest cause of a failure."""
-    if not (end.stderr or lacks.FACT in end.facts or has_failed(end)):  # the quick way for most tasks
+    if not (end.stderr or missing_list.FACT in end.facts or has_failed(end)):  # the quick way for most tasks
         return []
     text = _all_text(end)
-    entries = [end.facts.get(lacks.FACT, ""), *_IN_STDERR.findall(text)]
+    entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    noted = [Lack(*entry) for entry in reversed(lacks.parse(" ".join(entries))) if entry[0] not in _FOUND]
+    noted = [
+        Lack(*entry) for entry in reversed(missing_list.parse(" ".join(entries))) if entry[0] not in _FOUND
+    ]
     return [*noted, *_possible_plug_ins(end)]
 
 
 def found_by(end: Ending) -> list[Lack]:
     """Return the programs and packages that an attempt has asked for and found."""
-    entries = lacks.parse(end.facts.get(lacks.FACT, ""))
+    entries = missing_list.parse(end.facts.get(missing_list.FACT, ""))
     return [Lack(_FOUND[kind], name) for kind, name in entries if kind in _FOUND]
 
 
@@ -63,7 +65,7 @@ def _possible_plug_ins(end: Ending) -> list[Lack]:
         return []
     last_line = end.traceback[-_SEARCHED:].rstrip().rpartition("\n")[2]
     words = dict.fromkeys(_WORD.findall(f"{end.message[:_SEARCHED]} {last_line}"))
-    return [Lack(PLUG_IN, word) for word in list(words)[: lacks.MAX_ENTRIES]]
+    return [Lack(PLUG_IN, word) for word in list(words)[: missing_list.MAX_ENTRIES]]
 
 
 def packages_of(end: Ending) -> set[str]:

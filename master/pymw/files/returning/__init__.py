@@ -1,7 +1,7 @@
 """What comes back from a task: its output files, and its report of what it has asked and done.
 
     unasked.py       turns the places that a call names for writing into outputs, with files=True
-    file_report.py   reads the task's report, which pymw_worker/file_watch.py writes
+    file_report.py   reads the task's report, which pymw_worker/files/file_watch.py writes
     output_files.py  keeps the outputs of each task in a folder of its own
     in_place.py      puts outputs into the program's folder, and never loses a file that is there
     withheld.py      recognizes the outputs that a tool would run

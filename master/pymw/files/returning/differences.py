@@ -20,7 +20,8 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import file_watch, outputs
+from pymw_worker import outputs
+from pymw_worker.files import file_watch
 
 from pymw.errors import LoadError
 from pymw.files import companions

@@ -7,8 +7,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pymw_worker import bundle, file_watch
-from pymw_worker.moved_paths import MISMATCH
+from pymw_worker.files import file_watch
+from pymw_worker.files.moved_paths import MISMATCH
+from pymw_worker.formats import bundle
 
 from pymw.files.file_names import relative_name
 from pymw.future import Future
@@ -21,7 +22,7 @@ _WRITTEN = (file_watch.ANEW, file_watch.APPENDED, file_watch.UPDATED, file_watch
 
 
 class Writing(NamedTuple):
-    """How a task has written a file: one of pymw_worker.file_watch's kinds, and the size before appending."""
+    """How a task has written a file: one of the kinds in file_watch.py, and the size before appending."""
 
     kind: str
     size_before: int = 0

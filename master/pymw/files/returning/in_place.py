@@ -29,7 +29,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from weakref import ref
 
-from pymw_worker import file_watch, outcome, outputs
+from pymw_worker import outputs
+from pymw_worker.files import file_watch
+from pymw_worker.formats import outcome
 
 from pymw import terminal
 from pymw.files import companions

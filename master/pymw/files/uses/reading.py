@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.files.uses import sources, values
 from pymw.files.uses.evaluation import Evaluation

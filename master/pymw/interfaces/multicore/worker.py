@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from pymw_packager.temporary_folder import TemporaryFolder
-from pymw_worker import bundle, container
+from pymw_worker.formats import bundle, container
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task

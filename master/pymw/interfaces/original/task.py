@@ -3,7 +3,7 @@
 User-written interfaces start `python task._executable_name task._input_arg task._output_arg` and call
 task.task_finished(). The three files are in the folder `tasks` of the current folder, as in the original, and
 are written when their names are first read, because most interfaces never use them. The program is a zip
-file that any Python can run (pymw_worker/program.py).
+file that any Python can run (pymw_worker/single_file.py).
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ from typing import Any
 
 import cloudpickle
 from pymw_packager import worker_archive
-from pymw_worker import durable, names, program
+from pymw_worker import names, single_file
+from pymw_worker.system import durable
 
 from pymw.errors import FunctionError, InterfaceError, TaskError, VersionMismatch
 from pymw.future import FINISHED, RUNNING, Future
@@ -31,7 +32,7 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 FOLDER = "tasks"
-_MAIN = "from pymw_worker import program\n\nprogram.main()\n"
+_MAIN = "from pymw_worker import single_file\n\nsingle_file.main()\n"
 
 _lock = threading.Lock()
 
@@ -54,12 +55,12 @@ class Files:
 
 def log_of(output: Path) -> Path:
     """Return the log file that the program leaves beside its output."""
-    return output.with_name(output.name + program.LOG_SUFFIX)
+    return output.with_name(output.name + single_file.LOG_SUFFIX)
 
 
 def read(output: Path) -> Ending:
     """Return how a task ended, from its program's output."""
-    mark = program.STREAM_MARK.encode()
+    mark = single_file.STREAM_MARK.encode()
     with contextlib.suppress(OSError), output.open("rb") as stream:
         first = stream.readline(100)
         if first.startswith(mark):  # the program wrote to its stdout, including its log

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from pymw_worker import values
+from pymw_worker.pickling import values
 
 from pymw import results
 from pymw.future import Future, Owner
@@ -114,7 +114,7 @@ def each_agrees(agree: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]
 
 
 def _is_result(value: Any) -> bool:
-    """Return whether an untrusted value has the form of pymw_worker.calls' results, with some calls made."""
+    """Return whether an untrusted value has the form of the results of calls.py, with some calls made."""
     if type(value) is not tuple or list(map(type, value[:2])) != [list, dict] or not value[0]:
         return False
     return all(type(failure) is tuple and len(failure) == 3 for failure in value[1].values())

@@ -12,8 +12,12 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from pymw_worker import durable, file_watch, outcome, text, values
+from pymw_worker import text
 from pymw_worker.errors import FormatError, Unreturnable
+from pymw_worker.files import file_watch
+from pymw_worker.formats import outcome
+from pymw_worker.pickling import values
+from pymw_worker.system import durable
 from pymw_worker.task_process import function
 
 from pymw.interfaces.pool import code as codes

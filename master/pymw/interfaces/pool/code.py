@@ -19,8 +19,9 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, NoReturn
 
-from pymw_worker import bundle, container, names, text
+from pymw_worker import names, text
 from pymw_worker.errors import FormatError, Unloadable
+from pymw_worker.formats import bundle, container
 from pymw_worker.supervisor import workspace
 from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader

@@ -9,8 +9,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Protocol
 
-from pymw_worker import reporting, reports
-from pymw_worker.reports import Reporter
+from pymw_worker.task_api import progress_file, reports
+from pymw_worker.task_api.reports import Reporter
 
 from pymw.interfaces.pool import returned
 
@@ -30,7 +30,7 @@ class Listener(Protocol):
 
 
 class TaskFeedback:
-    """The progress and reports of the task that runs here: its host, for pymw_worker.reports.
+    """The progress and reports of the task that runs here: its host, for pymw_worker.task_api.reports.
 
     Attributes:
         progress: From 0 to 1.
@@ -47,7 +47,7 @@ class TaskFeedback:
 
     @property
     def records(self) -> bytes:
-        """Return the records of its reports (pymw_worker/reports.py)."""
+        """Return the records of its reports (pymw_worker/task_api/reports.py)."""
         return bytes(self._records) if self._records else b""
 
     def begin(self) -> None:
@@ -107,7 +107,7 @@ class Files:
     @property
     def progress(self) -> float:
         """Return the progress, from 0 to 1."""
-        return float(reporting.read_progress(str(self._progress)) or 0.0)
+        return float(progress_file.read_progress(str(self._progress)) or 0.0)
 
     @progress.setter
     def progress(self, fraction: float) -> None:

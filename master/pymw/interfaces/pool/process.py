@@ -14,7 +14,8 @@ import threading
 from functools import partial
 from typing import IO, Any
 
-from pymw_worker import durable, names
+from pymw_worker import names
+from pymw_worker.system import durable
 
 from pymw.interfaces.pool import batch, frames, variables
 from pymw.interfaces.pool.live import TaskFeedback

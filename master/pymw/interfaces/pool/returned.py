@@ -17,7 +17,7 @@ from enum import EnumMeta
 from typing import Any
 
 import cloudpickle
-from pymw_worker import raised, values
+from pymw_worker.pickling import raised, values
 from pymw_worker.task_process import program_state
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.

@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Iterator
 from typing import IO, Any
 
-from pymw_worker.reports import MOST
+from pymw_worker.task_api.reports import MOST
 
 IDLE = -1
 NO_LIMIT = (1 << 62) - 1
@@ -89,7 +89,7 @@ class SharedState:
 
     @property
     def records(self) -> bytes:
-        """Return the records of the task (pymw_worker/reports.py)."""
+        """Return the records of the task (pymw_worker/task_api/reports.py)."""
         return self._map[_RECORDS : _RECORDS + self._numbers[_REPORTED]]
 
     def keep_record(self, record: bytes, position: int) -> None:

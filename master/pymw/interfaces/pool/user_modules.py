@@ -17,7 +17,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from pymw_worker.bundle import MODULES, Bundle
+from pymw_worker.formats.bundle import MODULES, Bundle
 
 _sets: list[weakref.ref[UserModules]] = []
 _current: list[UserModules] = []  # the one whose modules are in sys.modules

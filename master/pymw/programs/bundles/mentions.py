@@ -15,7 +15,7 @@ from functools import lru_cache
 from types import CodeType, FunctionType
 
 from pymw_packager import private_files
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.programs.graph.program import Program
 

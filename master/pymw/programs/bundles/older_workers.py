@@ -16,6 +16,7 @@ from collections.abc import Iterable, Sequence
 from functools import cache
 from types import ModuleType
 
+from pymw_worker import old_paths
 from pymw_worker.task_process import (
     call_checks,
     contents,
@@ -69,7 +70,7 @@ if getattr(module, "VERSION", None) != {version}:
     for name in {order!r}:
         exec(sources[name], sys.modules[name].__dict__)
 """
-PARCELS = "pymw_parcels"  # the name of pymw_worker.parcels in a bundle
+PARCELS = "pymw_parcels"  # the name of pymw_worker.files.parcels in a bundle
 
 
 def adapted(source: str, python: str) -> str:
@@ -139,8 +140,8 @@ def _statements_to_provide(module: ModuleType) -> str:
 
 
 def worker_source(module: str) -> str:
-    """Return the source text of one of the worker's modules."""
-    package, _, last = module.rpartition(".")
+    """Return the source text of one of the worker's modules, which may be named by its old path."""
+    package, _, last = old_paths.MOVED.get(module, module).rpartition(".")
     return (pkgutil.get_data(package, f"{last}.py") or b"").decode()
 
 

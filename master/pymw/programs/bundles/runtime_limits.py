@@ -13,8 +13,8 @@ from __future__ import annotations
 import re
 
 from pymw_packager.wasi.facts import PACKAGES
-from pymw_worker import bundle as bundles
-from pymw_worker import container
+from pymw_worker.formats import bundle as bundles
+from pymw_worker.formats import container
 
 from pymw.errors import ModuleMissing
 from pymw.programs.code_bundle import CodeBundle

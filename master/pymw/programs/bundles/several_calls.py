@@ -3,7 +3,7 @@
     master.map(square, range(1_000_000))
 
 A job for each of these calls would cost far more than the call. So the function is wrapped in one that takes
-a list of calls: pymw_worker/calls.py, which is sent with it because older workers lack it.
+a list of calls: pymw_worker/wrappers/calls.py, which is sent with it because older workers lack it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Any
 
-from pymw_worker import bundle, calls
+from pymw_worker.formats import bundle
+from pymw_worker.wrappers import calls
 
 from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.code_bundle import CodeBundle
@@ -30,7 +31,7 @@ class SeveralCalls:
         self.__name__ = getattr(function, "__name__", type(function).__name__)
 
     def __call__(self, arguments: list[Any], seconds: float | None = None, stops: bool | None = None) -> Any:
-        """Make the calls in this process, for threads. The arguments are those of pymw_worker.calls."""
+        """Make the calls in this process, for threads. The arguments are those of calls.Calls."""
         if stops is None:
             stops = self.stops
         return calls.Calls(self.function, is_sent=False)(arguments, seconds, stops)
@@ -39,7 +40,7 @@ class SeveralCalls:
 def making_calls(single: CodeBundle) -> CodeBundle:
     """Return a bundle whose function takes a list of CodeBundle.pack's results, and makes all these calls.
 
-    pymw_worker.calls documents its return value.
+    pymw_worker.wrappers.calls documents its return value.
     """
     entry = single.entry
     if single.form == bundle.SOURCE:  # the function keeps its name, because it may call itself

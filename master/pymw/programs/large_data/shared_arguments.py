@@ -23,7 +23,7 @@ from dataclasses import replace
 from typing import NamedTuple
 from weakref import WeakValueDictionary
 
-from pymw_worker import bundle
+from pymw_worker.formats import bundle
 
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.stored_data import LEAST

@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import NamedTuple
 from zipimport import zipimporter
 
-from pymw_worker import member_names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import member_names
 
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_extension

@@ -16,7 +16,7 @@ from itertools import chain, pairwise
 from types import CodeType
 from typing import Any
 
-from pymw_worker import states
+from pymw_worker.pickling import state_comparison
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import libraries
@@ -30,7 +30,7 @@ _COPIED = 16  # bytes of memory that are made in the time in which one is copied
 _ABSENT = type("Absent", (), {})
 
 
-class _Comparison(states.Comparison):
+class _Comparison(state_comparison.Comparison):
     exact = False  # the sender may have another processor, or another release of the library
 
     def __init__(self, budget: Budget) -> None:
@@ -89,7 +89,7 @@ def new(build: Function, cls: type, args: tuple[Any, ...], options: Mapping[str,
 def _arguments(made: Any) -> tuple[str, dict[Any, Any]]:
     """Return what an object's own pickle calls, and with what; nothing if it needs its state to tell."""
     try:
-        maker, args, *_ = made.__reduce_ex__(states.PROTOCOL)
+        maker, args, *_ = made.__reduce_ex__(state_comparison.PROTOCOL)
     except (AttributeError, TypeError):  # the second if it is a class
         return "", {}
     if maker.__name__ == "__newobj_ex__":
@@ -107,11 +107,11 @@ def complete(
     """
 
     def own() -> Iterator[Any]:
-        attributes = states.attributes(made)  # mostly enough, and found without running anything
+        attributes = state_comparison.attributes(made)  # mostly enough, and found without running anything
         yield attributes | {"__dict__": {n: v for n, v in attributes.items() if n not in slots_of(cls)}}
         defaults = {name: static(cls, name) for name in sent if definer(cls, name) and name not in attributes}
-        yield {name: value for name, value in defaults.items() if type(value) in states.ATOMS}
-        yield _parts(split([*made.__reduce_ex__(states.PROTOCOL), None][2]), str in map(type, sent))
+        yield {name: value for name, value in defaults.items() if type(value) in state_comparison.ATOMS}
+        yield _parts(split([*made.__reduce_ex__(state_comparison.PROTOCOL), None][2]), str in map(type, sent))
 
     cls = type(made)
     with checking(name_of(cls)):
@@ -162,7 +162,9 @@ def _pay_for_containers(parts: Iterable[Any], budget: Budget) -> None:
 
 def check_set(made: Any, method: str) -> None:
     """Raise UntrustedResult if an instance lacks an attribute that the skipped `method` would have set."""
-    if (wanted := set_by(type(made), method)) and (missing := wanted - states.attributes(made).keys()):
+    if (wanted := set_by(type(made), method)) and (
+        missing := wanted - state_comparison.attributes(made).keys()
+    ):
         raise refusal(
             name_of(type(made)), f"with {min(missing)}, which only its {method} computes", checked=True
         )
@@ -186,7 +188,7 @@ def _set_by(cls: type, method: str) -> frozenset[str]:
         if method in code.co_names:
             waiting += _overridden_by(function, cls, method)
     # A subclass may hide a slot behind a constant, which then is the attribute's default.
-    slots = {name for name in slots_of(cls) if type(static(cls, name)) not in states.ATOMS}
+    slots = {name for name in slots_of(cls) if type(static(cls, name)) not in state_comparison.ATOMS}
     return frozenset(name for name in assigned if name in slots or definer(cls, name) is None)
 
 

@@ -17,7 +17,7 @@ from importlib.util import find_spec
 from types import FunctionType, GetSetDescriptorType, MappingProxyType
 from typing import Any
 
-from pymw_worker import raised
+from pymw_worker.pickling import raised
 
 from pymw.results.untrusted import accounting, exceptions, libraries, program_classes
 from pymw.results.untrusted.hashing import Hashing

@@ -14,7 +14,7 @@ from pathlib import PurePath
 from types import FunctionType, GetSetDescriptorType, MemberDescriptorType
 from typing import Any
 
-from pymw_worker import raised
+from pymw_worker.pickling import raised
 
 from pymw.errors import CommandFailed
 from pymw.results.untrusted.limits import OBJECT, Budget, size_of
@@ -68,7 +68,7 @@ def complete(error: BaseException, state: Any) -> None:
 
 
 def builders(find: Callable[[Key], type | None]) -> dict[Key, Callable[..., Any]]:
-    """Return what builds the exceptions that workers write (pymw_worker.raised), by the called name.
+    """Return what builds the exceptions that workers write (pymw_worker.pickling.raised), by the called name.
 
     find: returns a class of the program by module and name, or None.
     """

@@ -10,11 +10,11 @@ from itertools import chain
 from types import MemberDescriptorType, MethodType, SimpleNamespace
 from typing import Any
 
-from pymw_worker import raised, states
+from pymw_worker.pickling import raised, state_comparison
 
 from pymw.results.untrusted.limits import Budget, too_much
 
-ATOMS = frozenset({*states.ATOMS, bytearray, range})  # values that contain no other value
+ATOMS = frozenset({*state_comparison.ATOMS, bytearray, range})  # values that contain no other value
 
 Contents = Callable[[Any], Iterable[Any]]
 

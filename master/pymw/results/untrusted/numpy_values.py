@@ -14,7 +14,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
-from pymw_worker import arrays
+from pymw_worker.pickling import arrays
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import accounting, libraries
@@ -197,7 +197,7 @@ class Arrays:
         return dtype
 
     def _described_dtype(self, described: Any) -> Any:
-        """The dtype of a worker's description (pymw_worker.arrays.describe)."""
+        """The dtype of a worker's description (pymw_worker.pickling.arrays.describe)."""
         self._budget.spend(10 * OBJECT)
         if type(described) is str:
             return _dtype_of_text(described)

@@ -11,7 +11,7 @@ from fractions import Fraction
 from importlib.util import find_spec
 from typing import Any
 
-from pymw_worker import tables as worker_tables
+from pymw_worker.pickling import tables as worker_tables
 
 from pymw.results.untrusted import accounting, libraries, numpy_values
 from pymw.results.untrusted.limits import OBJECT, Budget
@@ -35,7 +35,7 @@ _MEMORY = 8000, 1000  # bytes that a table, or a time, takes besides its content
 
 
 def builders(budget: Budget) -> dict[Key, Build]:
-    """Return what builds each thing that workers write (pymw_worker.tables), by the called name."""
+    """Return what builds each thing that workers write (pymw_worker.pickling.tables), by the called name."""
     if numpy_values.numpy is None:
         return {}
 

@@ -27,7 +27,7 @@ from types import (
 )
 from typing import Any
 
-from pymw_worker.values import name_with_fields
+from pymw_worker.pickling.values import name_with_fields
 
 from pymw.programs.own_modules.module_origin import Owner, origin_of
 from pymw.results.untrusted import libraries

@@ -18,7 +18,7 @@ from fractions import Fraction
 from functools import lru_cache, partial
 from typing import Any
 
-from pymw_worker import forms as worker_forms
+from pymw_worker.pickling import reducers as worker_forms
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted.classes import is_special

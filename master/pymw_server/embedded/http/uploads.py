@@ -20,8 +20,8 @@ from pymw.boinc.protocol.markup import Fields
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw_packager import hashing
-from pymw_worker import log as logs
-from pymw_worker import manifest, outcome
+from pymw_worker.formats import log as logs
+from pymw_worker.formats import manifest, outcome
 
 from pymw_server.embedded.layout import Layout
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.protocol.task_messages import TaskMessages
-from pymw_worker import reports
+from pymw_worker.task_api import reports
 
 _FIND = """
 SELECT id, workunit FROM result WHERE name = ? AND host = ? AND state = ?"""

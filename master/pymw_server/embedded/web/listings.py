@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.statuses import State
-from pymw_worker import log as log_file
 from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import log as log_file
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import bans, problems

@@ -21,7 +21,8 @@ from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.errors import ProjectError
 from pymw.system import files
-from pymw_worker import durable, names
+from pymw_worker import names
+from pymw_worker.system import durable
 
 from pymw_server.stock import task_folder
 from pymw_server.stock.assimilator import outputs

@@ -1,10 +1,10 @@
-"""polars: columns as workers write them (pymw_worker.frames), and types."""
+"""polars: columns as workers write them (pymw_worker.pickling.frames), and types."""
 
 from decimal import Decimal
 from typing import Any
 
 import polars
-from pymw_worker import frames
+from pymw_worker.pickling import frames
 
 from pymw.results.untrusted.nesting import ATOMS
 from pymw.results.untrusted.standard_types import zones

@@ -1,8 +1,10 @@
-"""rdkit: molecules as workers write them (pymw_worker.molecules). Its own reader crashes on altered bytes."""
+"""rdkit: molecules as workers write them (pymw_worker.pickling.molecules).
+
+Its own reader crashes on altered bytes."""
 
 from typing import Any
 
-from pymw_worker import molecules
+from pymw_worker.pickling import molecules
 from rdkit import Chem
 
 _MOST_ATOMS = 10_000  # rdkit looks for rings with a function that calls itself for each atom

@@ -1,0 +1,479 @@
+"""Records what a task asks about files and does to them, where the program's computer may differ.
+
+    if os.path.exists("done.txt"):      # the task is told "no", but the program may have this file
+        return
+    open("log.txt", "a").write(line)    # the program's log.txt must keep its old lines
+
+redirection.py shows it each call of Python's functions for files. What compiled code has written is found by
+comparing the task's folder before and after the call. The report consists of lines of stderr, which
+pymw/files/returning/file_report.py takes out. A path in it is a name in the task's folder, or begins with
+"~/", "../" or the root.
+
+The master sends this file with the function, so that app versions of any age can run it.
+"""
+
+import errno
+import fnmatch
+import os
+import posixpath
+import re
+import stat
+import sys
+
+from pymw_worker import names, text
+
+__name__ = "pymw_worker.file_watch"  # its name in workers of any age
+
+VERSION = 1  # a worker that has another one uses the file that comes with the function
+MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
+LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
+
+ANEW = "anew"  # written from its start, whatever it held
+APPENDED = "appended"  # only appended to; the number is its size before
+UPDATED = "updated"  # written after the task had read it or asked for it, or opened without being emptied
+CHANGED = "changed"  # created or changed by code that cannot be watched; a folder's name ends in a slash
+MORE_ANEW = "more-anew"  # all written files without a line of their own are ANEW
+REMOVED = "removed"
+UNSENT = "unsent"  # written, but too large to be sent back, or with a name that cannot be sent
+UNWRITTEN = "unwritten"  # not written, because the task lacks its folder
+LISTED = "listed"  # a pattern; the number says how many inputs match it
+ALLOWED, DENIED = "allowed", "denied"  # the answer of os.access for an input; the number is its mode
+READ_OUTSIDE = "read-outside"  # found outside of the task's folder, so perhaps only on this computer
+WRITTEN_OUTSIDE = "written-outside"
+
+MAX_MISSED = 20
+MAX_LINES = 2000  # of one kind
+_MAX_ANEW = 200
+_MAX_NOTED = 1000
+
+_NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
+_READ, _ASK, _LIST, _REMOVE = "read", "ask", "list", "remove"
+_USES = {"stat": _ASK, "chdir": _ASK, "exists": _ASK, "isfile": _ASK, "isdir": _ASK}
+_USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})
+_USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _REMOVE, "rmdir": _REMOVE})
+# These only pass on their caller's question.
+_HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
+_LINK = (0, "link")  # the state of each symbolic link
+_PLACES = "pymw_worker.places"
+_GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
+_RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
+_NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
+_OF_KERNEL = ("/dev", "/proc", "/sys")
+_OF_SYSTEM = ("/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr", "/var", "/System", "/Library", "C:/Windows")
+_REDIRECTION = re.compile(r"""(>>?)\s*(?:'([^']+)'|"([^"]+)"|([^\s'";|&()<>]+))""")
+_WILDCARD = re.compile(r"[*?[]")
+
+reports = []  # of the tasks in a process pool, which shows their stderr at once
+
+
+def fits(name, pattern):
+    """Return whether a whole path matches a pattern, in which ** stands for any number of folders."""
+    parts = name.split("/")
+    reached = set([0])  # how many parts the pattern can have matched so far
+    for wanted in pattern.split("/"):
+        if wanted == "**":
+            reached = reached and set(range(min(reached), len(parts) + 1))
+        else:
+            inside = [count for count in reached if count < len(parts)]
+            reached = set([count + 1 for count in inside if fnmatch.fnmatchcase(parts[count], wanted)])
+    return len(parts) in reached
+
+
+def is_listed(name):
+    """Return whether a path counts when two listings are compared: hidden files and modules do not."""
+    return "/." not in "/" + name and not _NOT_DATA.search(name)
+
+
+def escaped(name):
+    """Return the pattern that matches only this name."""
+    return _WILDCARD.sub(r"[\g<0>]", name)
+
+
+def slashed(path):
+    """Return a path with / between its parts."""
+    return path.replace("\\", "/")
+
+
+def is_absolute(path):
+    """Return whether a slashed path is absolute, on any system."""
+    return path.startswith("/") or path[1:3] == ":/"
+
+
+def below(path, folders):
+    """Return a slashed path's name in one of these folders, or None."""
+    for folder in folders:
+        if (path + "/").startswith(folder.rstrip("/") + "/"):
+            return path[len(folder) :].lstrip("/") or "."
+    return None
+
+
+class Watch(object):
+    """Watches one call. Create it before Python's functions are replaced. All paths are slashed.
+
+    Args:
+        folder: The task's folder.
+        homes: The program's current folder, with and without links in its path.
+        user_home: The task's home folder; None if it is not worth watching.
+        ours: The folders of the worker, of Python and of the BOINC client.
+    """
+
+    def __init__(self, folder, homes, user_home, ours):
+        self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
+        self._listdir, self._lstat = os.listdir, os.lstat
+        self._stderr = sys.stderr  # the task may replace it
+        self._before = {}
+        self._asked = {}  # whether the task has found a name in its folder
+        self._written = {}  # kind and number, by name
+        self._missed, self._incomplete, self._removed = [], set(), set()
+        self._permissions = set()
+        self._patterns, self._outside, self._unwritten = set(), set(), set()
+
+    def begin(self):
+        """Note the state of the folder, when the call has all its inputs."""
+        self._before = self._states()
+
+    def use(self, function, path, mode, error):
+        """Note a call of one of Python's functions.
+
+        Args:
+            function: Its name.
+            path: Its first argument.
+            mode: The mode or the flags, if it has any.
+            error: The number of its error; None if it has succeeded.
+        """
+        use, name = _USES.get(function) or _use_of_open(function, mode), self._name(path)
+        if use is None or name is None or (error is not None and error not in _NOT_FOUND):
+            return
+        if _is_from_worker():
+            if use == _REMOVE:  # a command removes its inputs before the call ends
+                self._before.pop(name, None)
+            return
+        if use == _ASK and _is_from_resolving():
+            return
+        if function in ("lstat", "access") and not self._is_from_program():
+            return  # libraries search PATH and walk folders with these
+        if use == _LIST and name == "." and is_absolute(path) and not self._is_from_program():
+            return  # libraries list the task's folder by this path, because it is in sys.path
+        if name.startswith(("~/", "../")) or is_absolute(name):
+            self._use_outside(use, name, error is None)
+        elif function == "access" and name in self._before and name not in self._written:
+            self._use_inside(use, name, True)
+            _add(self._permissions, (error is None and ALLOWED or DENIED, mode, name))
+        else:
+            self._use_inside(use, name, error is None)
+        if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
+            self._incomplete.add(name)  # it can read what it takes for the whole file
+
+    def _use_inside(self, use, name, is_found):
+        if use in (_READ, _ASK, _LIST):
+            self._ask(use, name, is_found)
+        elif use == _REMOVE:
+            self._removed.add(name)
+            self._write(ANEW, name)  # the old contents no longer matter to what follows
+        elif is_found:
+            self._write(use, name)
+        elif use == UPDATED:  # as with "r+"
+            self._ask(_READ, name, False)
+        else:
+            _add(self._unwritten, name)
+
+    def glob(self, pattern):
+        """Note a search with a pattern."""
+        name = self._name(pattern)
+        if name and not name.startswith("~/") and not is_absolute(name):
+            _add(self._patterns, name)
+
+    def redirections(self, command):
+        """Return the path and the mode, as for `use`, of each file that a line for the shell writes."""
+        redirections = _REDIRECTION.findall(command)
+        # Other parts of the line may write the same file, so >> proves less than the mode "a".
+        return [("".join(each[1:]), each[0] == ">" and "w" or "r+") for each in redirections]
+
+    def _ask(self, use, name, is_found):
+        if not is_found:
+            self._missed.append(name)
+            del self._missed[:-_MAX_NOTED]
+        elif use == _LIST and not (self._patterns and _is_from_glob()):
+            _add(self._patterns, posixpath.normpath(escaped(name) + "/*"))
+        # Libraries test for a file before they overwrite it; a program that does so may want to keep it.
+        if use == _LIST or (use == _ASK and not self._is_from_program()):
+            return
+        if self._written.get(name) == (APPENDED, 0):
+            self._incomplete.add(name)
+        elif name not in self._written:
+            self._asked.setdefault(name, is_found)
+
+    def _write(self, kind, name):
+        earlier = self._written.get(name, (None, 0))[0]
+        if earlier in (ANEW, UPDATED) or earlier == kind:
+            return
+        size = 0
+        if kind == APPENDED and self._asked.get(name, True):
+            size = (_state(self._lstat, self._place(name)) or (0,))[0]
+        elif name in self._asked or name in self._incomplete:
+            kind = UPDATED
+        self._written[name] = kind, size
+
+    def _use_outside(self, use, name, is_found):
+        if below(name, _OF_KERNEL) or (below(name, _OF_SYSTEM) and not self._is_from_program()):
+            return
+        if use not in (_READ, _ASK, _LIST):
+            if is_found and not _is_from_import():  # libraries write their caches then
+                _add(self._outside, (WRITTEN_OUTSIDE, name))
+            elif not is_found and use != _REMOVE and not name.startswith("~/"):
+                _add(self._unwritten, below(name, self._homes) or name)
+        elif not is_found:
+            self._missed.append(name)
+            del self._missed[:-_MAX_NOTED]
+        elif use == _LIST and self._is_from_program():
+            _add(self._outside, (READ_OUTSIDE, name.rstrip("/") + "/"))
+        elif use == _READ or self._is_from_program():
+            _add(self._outside, (READ_OUTSIDE, name))
+
+    def _name(self, path):
+        """Return a normalized path as the report has it; None if it is of no interest."""
+        whole = path
+        if not is_absolute(path):
+            whole = posixpath.normpath(posixpath.join(_current_folder(self._folder), path))
+        name = below(whole, [self._folder])
+        if name is None and not is_absolute(path) and below(_current_folder(self._folder), [self._folder]):
+            name = _from_folder(whole, self._folder)
+        elif name is None:
+            in_home = self._user_home and below(whole, [self._user_home])
+            if self._user_home and below(self._user_home, self._ours) and in_home:  # a volunteer's
+                name = "~/" + in_home
+            elif not below(whole, self._ours):
+                name = whole
+        if name is None or "\n" in name or "\r" in name:
+            return None
+        return name
+
+    def _place(self, name):
+        if name.startswith("~/"):
+            return posixpath.join(self._user_home, name[2:])
+        return is_absolute(name) and name or posixpath.join(self._folder, name)
+
+    def _is_from_program(self):
+        """Return whether the program's own code makes the present call, rather than a library."""
+        module = _asker()[0]
+        path = str(getattr(sys.modules.get(module), "__file__", None) or "")
+        if not isinstance(self._folder, str):  # Python 2 on Windows has all other paths as text
+            path = path.decode(sys.getfilesystemencoding() or "ascii", "replace")
+        path = slashed(path)
+        is_own = below(path, [self._folder] + self._homes) and "-packages/" not in path
+        return module == "__main__" or not path or bool(is_own)
+
+    def _states(self):
+        """Return the state of each file in the task's folder, and None for each folder, by name."""
+        states = {}
+        prefixes = [""]
+        while prefixes:
+            prefix = prefixes.pop()
+            try:
+                entries = self._listdir(self._place(prefix))
+            except EnvironmentError:
+                entries = []
+            for name in [prefix + entry for entry in entries if entry not in ("__pycache__", names.MAIN)]:
+                states[name] = _state(self._lstat, self._place(name))
+                if states[name] is None:
+                    prefixes.append(name + "/")
+        return states
+
+    def changes(self):
+        """Return the kind and number of each file that the call has written or removed, by name."""
+        after = self._states()
+        parents = set([posixpath.dirname(name) for name in after])
+        changes = {}
+        for name, state in after.items():
+            before = self._before.get(name)
+            if state is None:
+                if name not in self._before and name not in parents:
+                    changes[name + "/"] = CHANGED, 0
+            elif before is _LINK:  # to a large input, of which a command gets a copy
+                continue
+            elif state != before or (name in self._written and self._written[name][0] == ANEW):
+                changes[name] = self._written.get(name) or (name in self._asked and UPDATED or CHANGED, 0)
+                if before and state[:2] == before[:2]:  # renamed to it; it must not pass for the input
+                    _touch(self._place(name))
+        for name in set([name for name in self._before if self._before[name]]) | self._removed:
+            if name not in after:
+                changes[name] = REMOVED, 0
+        for name in self._unwritten:
+            changes.setdefault(name, (UNWRITTEN, 0))
+        for name in self._written:  # a shell does not tell us that its redirection has failed
+            folder = posixpath.dirname(name)
+            if folder and folder not in after and folder not in self._removed:
+                changes.setdefault(name, (UNWRITTEN, 0))
+        return changes
+
+    def report(self, changes, aliases, is_worker):
+        """Tell the master what has happened; only the master knows what exists on its computer.
+
+        Args:
+            changes: As the method `changes` returns them.
+            aliases: The second names of inputs, which the program's folder lacks.
+            is_worker: Whether this is the volunteers' worker.
+        """
+        entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
+        entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions)
+        lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
+        if not is_worker:
+            reports[:] = ["".join(lines)]
+        elif lines:
+            self._stderr.write(text.PYTHON_3 and "".join(lines) or text.to_bytes("".join(lines)))
+
+    def _listings(self, aliases):
+        if not self._patterns:
+            return []
+        inputs = [name for name in self._before if is_listed(name) and not below(name, aliases)]
+        entries = []
+        for pattern in sorted(self._patterns):
+            entries.append((LISTED, len([name for name in inputs if fits(name, pattern)]), pattern))
+        return entries
+
+    def _uses_outside(self):
+        # A volunteer's files are none of the master's business, and the task has filled its home itself.
+        has_users_home = self._user_home and not below(self._user_home, self._ours)
+        entries = []
+        for kind, name in sorted(self._outside):
+            if (has_users_home or name.startswith("../")) and not _NOT_DATA.search(name):
+                entries.append((kind, 0, name))
+        return entries
+
+    def _still_missed(self):
+        """Return the paths that the task has lacked; the last ones are the likely cause of an exception."""
+        missed = sorted(self._incomplete)
+        for name in self._missed[::-1]:
+            if len(missed) >= MAX_MISSED:
+                break
+            if name in missed or _NOT_DATA.search(name):
+                continue
+            # An absolute path may exist although the sandbox has refused it.
+            if is_absolute(name) or not os.path.lexists(self._place(name)):
+                missed.append(is_absolute(name) and below(name, self._homes) or name)
+        return missed
+
+
+def _lines(entries):
+    """Return the lines for triples of kind, number and path: a limited number of each kind."""
+    counts = {}
+    lines = []
+    for kind, number, name in entries:
+        counts[kind] = counts.get(kind, 0) + 1
+        if counts[kind] <= (kind == ANEW and _MAX_ANEW or MAX_LINES):
+            lines.append("%s%s %d %s\n" % (LINE, kind, number, name.replace("\n", "?")))
+    has_more_anew = counts.pop(ANEW, 0) > _MAX_ANEW
+    if has_more_anew and max(list(counts.values()) + [0]) <= MAX_LINES:
+        lines.insert(0, "%s%s 0 .\n" % (LINE, MORE_ANEW))  # first, so that it is lost if others are cut off
+    return lines
+
+
+def _use_of_open(function, mode):
+    """Return what a function does to a file, given its mode or flags; None if it opens none."""
+    if function == "connect":  # of sqlite3
+        return UPDATED
+    if "open" not in function:
+        return None
+    if function == "_dlopen":
+        return _READ
+    if not isinstance(mode, (str, text.TEXT)):
+        mode = _mode_of_flags(mode)
+    for letter, use in (("w", ANEW), ("a", APPENDED), ("+", UPDATED), ("x", UPDATED)):
+        if letter in mode:
+            return use
+    return _READ
+
+
+def _mode_of_flags(flags):
+    for flag, mode in ((os.O_TRUNC, "w"), (os.O_APPEND, "a"), (os.O_WRONLY | os.O_RDWR, "+")):
+        if flags & flag:
+            return mode
+    return "r"
+
+
+def _callers():
+    """Yield the module and the function of each frame that has led to this call, the last one first."""
+    frame = sys._getframe(1)
+    while frame is not None and frame.f_globals.get("__name__") in (__name__, _PLACES):
+        frame = frame.f_back
+    while frame is not None:
+        yield str(frame.f_globals.get("__name__")), frame.f_code.co_name
+        frame = frame.f_back
+
+
+def _asker():
+    """Return the first of the _callers that does not only pass on a question."""
+    for module, function in _callers():
+        if module.split(".")[0] not in _HELPERS:
+            return module, function
+    return "", ""
+
+
+def _is_from_worker():
+    """Return whether the present call only serves to put the task's files in place."""
+    module, function = _asker()
+    return module == "pymw_parcels" or (module == _PLACES and function != "call")
+
+
+def _is_from_import():
+    return bool([True for module, _ in _callers() if "importlib._bootstrap" in module or "frozen" in module])
+
+
+def _is_from_glob():
+    """Return whether the present listing serves a pattern, which has been noted instead."""
+    for module, function in _callers():
+        if module.split(".")[0] not in _HELPERS:
+            return False
+        if module == "glob" or function in _GLOBBING:
+            return True
+    return False
+
+
+def _is_from_resolving():
+    """Return whether the present call only serves to follow the links in a path."""
+    for module, function in _callers():
+        if module.split(".")[0] not in _HELPERS:
+            return False
+        if function in _RESOLVING:
+            return True
+    return False
+
+
+def _add(noted, entry):
+    if len(noted) < _MAX_NOTED:
+        noted.add(entry)
+
+
+def _current_folder(default):
+    try:
+        return slashed(isinstance(default, str) and os.getcwd() or vars(os)["getcwdu"]())
+    except EnvironmentError:  # the task has removed it
+        return default
+
+
+def _from_folder(path, folder):
+    """Return the path that leads from a folder up to another one."""
+    steps = ""
+    while not below(path, [folder]) and posixpath.dirname(folder) != folder:
+        folder, steps = posixpath.dirname(folder), steps + "../"
+    return steps + (below(path, [folder]) or ".")
+
+
+def _state(lstat, path):
+    """Return what changes whenever a file does; None for a folder, and for a file that has gone."""
+    try:
+        status = lstat(path)
+    except EnvironmentError:
+        return None
+    if stat.S_ISDIR(status.st_mode):
+        return None
+    if stat.S_ISLNK(status.st_mode):
+        return _LINK
+    return status.st_size, status.st_mtime, status.st_ino
+
+
+def _touch(path):
+    try:
+        os.utime(path, None)
+    except EnvironmentError:
+        pass

@@ -1,0 +1,1 @@
+"""The formats of the files that master and worker exchange (docs/formats.md), and their signatures."""

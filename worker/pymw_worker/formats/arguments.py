@@ -1,0 +1,184 @@
+"""Writes and reads the arguments of one task."""
+
+from pymw_worker import text
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import container, outcome
+
+KIND = "arguments"
+
+_YES = "yes"
+_TIMEOUT = "timeout"
+_WITH_OUTPUT = " output"
+_ARGUMENTS = "arguments"
+_OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
+_GPU = "gpu"  # likewise: they would run it without a card
+
+
+class Arguments(object):
+    """The contents of an arguments file.
+
+    Attributes:
+        bundle: SHA-256 of the manifest of the code bundle that they belong to.
+        task, run: the master's names of the task and of its run.
+        pickle: bytes of the pickled pair (args, kwargs).
+        network: whether the task may use the network on a volunteer's computer.
+        agreement: when two results agree; "" if they must be equal. The result repeats it.
+        live: a Live if the program wants messages while the task runs, or None.
+    """
+
+    def __init__(self, bundle, task, pickle, run="", network=False, agreement="", live=None):
+        self.bundle = bundle
+        self.task = task
+        self.run = run
+        self.pickle = pickle
+        self.network = network
+        self.agreement = agreement
+        self.live = live
+
+
+class Live(object):
+    """The messages that the program wants from a running task: its reports, and perhaps its output.
+
+    Attributes:
+        period: seconds between two messages from a volunteer's computer; 0 if the project accepts none.
+        output: whether messages include the end of stdout and stderr.
+    """
+
+    def __init__(self, period=0, output=False):
+        self.period = period
+        self.output = output
+
+
+def pack(
+    bundle,
+    task,
+    pickle,
+    run="",
+    compress=False,
+    network=False,
+    agreement="",
+    live=None,
+    outputs=(),
+    most=None,
+    timeout=None,
+    gpu=None,
+):
+    """Return the bytes of an arguments file. See Arguments and container.pack for the other parameters.
+
+    Args:
+        outputs: patterns of the output files to return.
+        most: the limit on their size in bytes; None for no limit.
+        timeout: seconds that the task may run; None for no limit.
+        gpu: as the function `gpu` returns it.
+    """
+    facts = {"bundle": bundle, "task": task}
+    if run:
+        facts["run"] = run
+    if network:
+        facts["network"] = _YES
+    if agreement:
+        facts[outcome.AGREEMENT] = agreement
+    if timeout is not None:
+        facts[_TIMEOUT] = repr(float(timeout))
+    if live:
+        facts["live"] = "%d%s" % (live.period, live.output and _WITH_OUTPUT or "")
+    members = {_ARGUMENTS: pickle}
+    if outputs:
+        members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (most or 0)] + list(outputs)))
+    if gpu:
+        members[_GPU] = text.to_bytes("%s %d" % gpu)
+    return container.pack(KIND, facts, members, compress)
+
+
+def read(source):
+    """Read an arguments file (path or bytes) and check all of it; returns Arguments. Raises FormatError."""
+    box = container.read(source, KIND)
+    required = [name for name in box.members if name not in (_OUTPUTS, _GPU)]
+    if required != [_ARGUMENTS] or "bundle" not in box.facts:
+        raise FormatError("the arguments file lacks its arguments or its code bundle, or has other members")
+    facts = box.facts
+    return Arguments(
+        facts["bundle"],
+        facts.get("task", ""),
+        box.read(_ARGUMENTS),
+        facts.get("run", ""),
+        _network(box),
+        facts.get(outcome.AGREEMENT, ""),
+        _live(box),
+    )
+
+
+def agreement(source):
+    """Return the agreement of an arguments file: when two results agree. Raises FormatError."""
+    return container.read(source, KIND).facts.get(outcome.AGREEMENT, "")
+
+
+def outputs(source):
+    """Return the patterns of the output files to return, and the most bytes that these may have.
+
+    None instead of the bytes means no limit. Raises FormatError.
+    """
+    box = container.read(source, KIND)
+    if _OUTPUTS not in box.members:
+        return [], None
+    lines = text.to_text(box.read(_OUTPUTS)).split("\n")
+    try:
+        return lines[1:], int(lines[0]) or None
+    except ValueError:
+        raise FormatError("the arguments file does not say how large the output files may be")
+
+
+def ask_for_files(path):
+    """Return whether the arguments in a file ask for output files."""
+    try:
+        return _OUTPUTS in container.read(path, KIND).members
+    except FormatError:
+        return False
+
+
+def timeout(path):
+    """Return the time limit of the task in seconds from an arguments file; None for no limit."""
+    try:
+        seconds = float(container.read(path, KIND).facts.get(_TIMEOUT, ""))
+    except ValueError:  # includes FormatError, which the task's process reports
+        return None
+    if seconds > 0:
+        return seconds
+    return None
+
+
+def ask_for_network(path):
+    """Return whether the arguments in a file ask for the network."""
+    try:
+        return _network(container.read(path, KIND))
+    except FormatError:
+        return False  # the task will not run at all
+
+
+def gpu(path):
+    """Return the kind of graphics card that a task needs, and its least bytes of memory; None for no card."""
+    try:
+        box = container.read(path, KIND)
+        if _GPU not in box.members:
+            return None
+        kind, _, memory = str(box.read(_GPU).decode("ascii", "ignore")).partition(" ")
+    except FormatError:
+        return None  # the task will not run at all
+    return kind, memory.isdigit() and int(memory) or 0
+
+
+def live(source):
+    """Return the Live of an arguments file; None if it has none, or cannot be read."""
+    try:
+        return _live(container.read(source, KIND))
+    except FormatError:
+        return None
+
+
+def _live(box):
+    period = box.facts.get("live", "").replace(_WITH_OUTPUT, "")
+    return period.isdigit() and Live(int(period), box.facts["live"].endswith(_WITH_OUTPUT)) or None
+
+
+def _network(box):
+    return box.facts.get("network") == _YES

@@ -1,0 +1,96 @@
+"""Writes and reads a task's log, which may differ between replicas, and which validation ignores.
+
+The log keeps only the last bytes of stdout and stderr: see Tail.
+"""
+
+from collections import deque
+
+from pymw_worker import text
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import container
+
+KIND = "log"
+MEMBERS = ["stderr", "stdout", "traceback"]
+REPORTS = "reports"  # present only if the arguments ask for it: older masters would reject it
+
+
+KEPT = 1 << 20  # bytes of each stream
+PIECE = 1 << 16
+
+
+class Log(object):
+    """The contents of a log file.
+
+    Attributes:
+        facts: a dictionary of text by name.
+        stdout, stderr: bytes.
+        traceback: text.
+        reports: the bytes of records (reports.py).
+    """
+
+    def __init__(self, facts, stdout, stderr, traceback, reports=None):
+        self.facts = facts
+        self.stdout = stdout
+        self.stderr = stderr
+        self.traceback = traceback
+        self.reports = reports or "".encode("ascii")
+
+
+def write(path, facts, stdout, stderr, traceback, reports=None):
+    """Write a log file durably; the arguments are Log's. Raises OSError or IOError."""
+    members = {"stdout": stdout, "stderr": stderr, "traceback": text.to_bytes(traceback)}
+    if reports:
+        members[REPORTS] = reports
+    container.write(path, KIND, facts, members, compress=True)
+
+
+def read(source, limit=None):
+    """Read a log file (path or bytes) and check all of it; returns a Log.
+
+    Raises FormatError.
+
+    Args:
+        limit: bytes that its members may have together; None for no limit.
+    """
+    box = container.read(source, KIND, limit)
+    has_reports = REPORTS in box.members
+    if sorted(box.members) != (has_reports and [REPORTS] or []) + MEMBERS:
+        raise FormatError("the log must have the members %s" % ", ".join(MEMBERS))
+    return Log(
+        box.facts,
+        box.read("stdout"),
+        box.read("stderr"),
+        text.to_text(box.read("traceback")),
+        has_reports and box.read(REPORTS) or None,
+    )
+
+
+class Tail(object):
+    """Keeps only the last bytes of a stream."""
+
+    def __init__(self, kept=KEPT):
+        self._kept = kept
+        self._pieces = deque()
+        self._size = 0
+        self._total = 0
+
+    def add(self, piece):
+        """Add more bytes."""
+        self._pieces.append(piece)
+        self._size += len(piece)
+        self._total += len(piece)
+        while self._size - len(self._pieces[0]) >= self._kept:
+            self._size -= len(self._pieces.popleft())
+
+    def last(self, size):
+        """Return the last bytes, at most this many."""
+        pieces, length = [], 0
+        while length < size and len(pieces) < len(self._pieces):
+            pieces.insert(0, self._pieces[-1 - len(pieces)])
+            length += len(pieces[0])
+        return "".encode("ascii").join(pieces)[-size:]
+
+    def read(self):
+        """Return (last bytes, number of bytes cut before them)."""
+        data = "".encode("ascii").join(self._pieces)[-self._kept :]
+        return data, self._total - len(data)

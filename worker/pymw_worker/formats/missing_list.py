@@ -1,0 +1,68 @@
+"""Writes and reads the list of the modules, packages and programs that a task has looked for in vain.
+
+The task appends a line to a file in the slot for each, at once: it may crash later, or be one of several
+processes. The supervisor puts the last ones into the log's fact `lacks`, and into a failed job's stderr.
+
+    module:scipy program:mafft
+"""
+
+import os
+import re
+
+from pymw_worker import text
+from pymw_worker.system import durable
+
+MODULE, PROGRAM = "module", "program"
+PACKAGE = "package"  # whose metadata the task has asked for
+# The program's own code has asked for these with success. On generic, that proves nothing for volunteers.
+FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
+FACT = "lacks"
+LINE = "pymw lacks: "  # begins a line of the worker's stderr
+MAX_ENTRIES = 50
+MAX_NAME = 100  # characters
+
+_MAX_LINE = 1500  # characters; the master reads only the end of a failed job's stderr
+_MAX_FILE = 1 << 20  # bytes
+# Never a path: a name has no slash, colon or tilde, and does not begin with a dot.
+_NAMES = {
+    MODULE: re.compile(r"[A-Za-z_][A-Za-z0-9_]*(\.[A-Za-z0-9_]+)*\Z"),
+    PACKAGE: re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*\Z"),
+    PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
+}
+_NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM]})
+
+
+def is_valid(kind, name):
+    """Return whether a text can be the name of a module, a package or a program."""
+    return kind in _NAMES and len(name) <= MAX_NAME and bool(_NAMES[kind].match(name))
+
+
+def append(path, kind, name):
+    """Add an entry to the file. Raises EnvironmentError."""
+    stream = open(path, "ab")
+    try:
+        stream.write(text.to_bytes("%s:%s\n" % (kind, name)))
+    finally:
+        stream.close()
+
+
+def parse(line):
+    """Return the last valid entries of any text, each once, as pairs of kind and name."""
+    entries = []
+    for word in line[-_MAX_FILE:].split()[::-1]:
+        kind, _, name = word.partition(":")
+        if is_valid(kind, name) and (kind, name) not in entries:
+            entries.insert(0, (kind, name))
+        if len(entries) == MAX_ENTRIES:
+            break
+    return entries
+
+
+def read(path):
+    """Return the file's last entries as one line; "" if there is no such file."""
+    if not os.path.isfile(path):
+        return ""
+    words = ["%s:%s" % entry for entry in parse(text.to_text(durable.read_plain(path, _MAX_FILE)))]
+    while len(" ".join(words)) > _MAX_LINE:
+        del words[0]
+    return " ".join(words)

@@ -1,0 +1,142 @@
+"""Gives one pickled form to types that versions of Python and of libraries would pickle differently.
+
+Replicas are compared by their bytes, and programs read pickles of other versions. Types that are not listed
+here have the same pickles everywhere, or define their own.
+
+Nothing is imported here: a value's module is loaded already, and the files of an unpacked Python may have
+been removed while the task ran.
+"""
+
+import pickle
+import sys
+import types
+
+from pymw_worker import old_paths, text
+from pymw_worker.pickling import arrays, frames, instances, molecules, raised, tables, zones
+
+__name__ = old_paths.name_in_pickles(__name__)
+
+_PATHS = ("PurePosixPath", "PosixPath", "PureWindowsPath", "WindowsPath")
+# Immutable types: each occurrence is written, whether or not two are the same object.
+_VALUES = (
+    "datetime.date datetime.datetime datetime.time datetime.timedelta datetime.timezone decimal.Decimal "
+    "uuid.UUID zoneinfo.ZoneInfo fractions.Fraction"
+).split()
+_BUILT_IN = (types.BuiltinFunctionType, types.ModuleType, type(len), type(range(0)), slice, type(Ellipsis))
+_CHANGEABLE = arrays.CHANGEABLE + tuple(tables.CHANGEABLE) + frames.CHANGEABLE + molecules.CHANGEABLE
+
+
+class Forms(object):
+    """The canonical reducers (forms) for the types in one pickle.
+
+    Attributes:
+        table: the reducers by class, as in a pickler's dispatch_table.
+        copies: the instances.Copies on which reducers try classes' code; None if it must not run.
+
+    Args:
+        can_pickle: as in raised.by_name.
+        restore: as in values.dumps.
+    """
+
+    def __init__(self, can_pickle=None, restore=True):
+        self.table = pickle.dispatch_table  # that of copyreg; Python 2's pickler in C has no other
+        if text.PYTHON_3:
+            self.table = self.table.copy()
+        self.has_errors = False
+        self._can_pickle = can_pickle
+        self.copies = restore and instances.Copies() or None
+
+    def learn(self, kind):
+        """Add a class to the table if it has a form; return whether its objects are mutable."""
+        # A class that is made at run time may have none, and the class of Cython's functions a descriptor.
+        if not isinstance(kind.__module__, (str, text.TEXT)):
+            return True
+        reducer = self._reducer(kind)
+        is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
+        is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)
+        if reducer is None and not is_value:
+            reducer = instances.reducer(kind, self.copies)
+        if reducer is not None:
+            self.table[kind] = reducer
+        return is_mutable or issubclass(kind, BaseException)
+
+    def _reducer(self, kind):
+        if raised.has_form(kind):
+            self.has_errors = True
+            return lambda error: raised.by_name(error, self._can_pickle)
+        return _standard_reducer(kind) or _library_reducer(kind)
+
+
+def _standard_reducer(kind):
+    """Return the form for a class of the standard library, or for an enumeration; None for others."""
+    if kind.__module__ == "datetime" and kind.__name__ in ("datetime", "time"):
+        return _moment if text.PYTHON_3 else None
+    if kind.__module__.startswith("pathlib") and kind.__name__ in _PATHS:
+        return _path
+    if kind.__module__ == "fractions" and kind.__name__ == "Fraction":
+        return _fraction
+    if kind is types.MethodType:
+        return _method if text.PYTHON_3 else None
+    if kind is types.ModuleType:
+        return instances.by_name
+    enum = sys.modules.get("enum")
+    if enum is not None and issubclass(kind, getattr(enum, "Enum", ())):
+        return _member
+    return None
+
+
+def _library_reducer(kind):
+    for library in (arrays, tables, frames, molecules, zones):
+        reducer = library.reducer(kind)
+        if reducer is not None:
+            return reducer
+    return None
+
+
+def _moment(moment):
+    """Reduce a time with protocol 4: protocol 3 loses `fold`, which marks the repeated hour in autumn."""
+    return moment.__reduce_ex__(4)
+
+
+def _method(method):
+    """Reduce a method to its name, as pickle does; to its function if the name leads to another method."""
+    owner, name = method.__self__, method.__name__
+    if isinstance(owner, type):
+        is_found = getattr(owner, name, None) == method
+    else:
+        is_found = getattr(type(owner), name, None) is method.__func__
+    if is_found:
+        return method.__reduce__()
+    if type(method.__func__) is not types.FunctionType:
+        raise pickle.PicklingError("the method %s is not part of its object's class" % name)
+    return method.__func__.__get__, (owner,)  # as after `result.copy = MethodType(f, result)`
+
+
+def _fraction(fraction):
+    return fraction.__class__, (fraction.numerator, fraction.denominator)
+
+
+def _path(path):
+    return make_path, (path.__class__.__name__, str(path))
+
+
+def _member(member):
+    """Reduce a member of an enumeration to its value if that is plain, else to its name."""
+    cls, value = member.__class__, member._value_
+    if type(value) in (int, text.TEXT) or cls.__members__.get(member._name_) is not member:
+        return cls, (value,)
+    return getattr, (cls, member._name_)
+
+
+# Pickles call this function: its name and parameters are part of the format.
+
+
+def make_path(kind, path):
+    """Return a path; a pure one if it belongs to another system."""
+    import pathlib  # novm: pickles with paths come only from Pythons that have it
+
+    if kind not in _PATHS:
+        raise ValueError("%s is not a kind of path" % kind)
+    pure = "Windows" in kind and pathlib.PureWindowsPath or pathlib.PurePosixPath
+    here = pathlib.Path().__class__
+    return (not kind.startswith("Pure") and issubclass(here, pure) and here or pure)(path)

@@ -1,0 +1,1 @@
+"""The computer: its clock, its files and paths, its platform, and stderr."""

@@ -51,7 +51,7 @@ def save(state, name=""):
     if not path:
         return
     began = time.time()
-    facts, members = _job["call"] and {"call": _job["call"]} or {}, {}
+    facts, members = {"call": _job["call"]} if _job["call"] else {}, {}
     reporter = reports.current()
     if reporter is not None:
         facts["reports"] = "%d %d" % (reporter.calls, reporter.size)
@@ -73,7 +73,7 @@ def save(state, name=""):
 def load(default=None, name=""):
     """Return the last saved state, or `default` if there is none or it cannot be read."""
     path = _path()
-    return _load(path and name and _named_path(path, name) or path, "state", default)
+    return _load(_named_path(path, name) if path and name else path, "state", default)
 
 
 def every(seconds=0, name=""):
@@ -92,7 +92,7 @@ def every(seconds=0, name=""):
     slot = os.environ.get(names.SLOT_VARIABLE)
     if not slot:
         return False
-    pause = max(seconds, period_of_client(slot, not seconds and PERIOD or 0), COST * _took[0])
+    pause = max(seconds, period_of_client(slot, PERIOD if not seconds else 0), COST * _took[0])
     _due[name] = now + pause, pause
     return due > 0.0
 
@@ -145,7 +145,7 @@ def _ended():
     if _job["pickled"] is None and _job["ended"] is not None:
         pickler = sys.modules.get("cloudpickle", pickle)
         _job["pickled"] = pickler.dumps(_job["ended"], pickle.HIGHEST_PROTOCOL)
-    return _job["pickled"] and {"ended": _job["pickled"]} or {}
+    return {"ended": _job["pickled"]} if _job["pickled"] else {}
 
 
 def _path():

@@ -30,7 +30,7 @@ def _be_independent():
 
     This must be done before anything loads OpenSSL, which reads its settings once.
     """
-    scripts = os.path.join(sys.prefix, os.name == "nt" and "Scripts" or "bin")
+    scripts = os.path.join(sys.prefix, "Scripts" if os.name == "nt" else "bin")
     folders = [os.path.dirname(sys.executable), scripts, os.environ.get("PATH") or os.defpath]
     os.environ["PATH"] = os.pathsep.join(folders)
     os.environ["OPENSSL_CONF"] = os.devnull

@@ -66,7 +66,8 @@ def missed(folder, bundle_path, data=()):
     # First one file of each folder and type, from which the master writes the option that returns all.
     firsts, others, kinds = [], [], set()
     for name in sorted([name for name in left if "/." not in "/" + name]):
-        kind = "/" in name and name.split("/")[0] or os.path.splitext(name)[1] or name
+        folder = name.split("/")[0] if "/" in name else ""
+        kind = folder or os.path.splitext(name)[1] or name
         (firsts, others)[kind in kinds].append(name)
         kinds.add(kind)
     return (firsts + others[: max(0, _SHOWN - len(firsts))])[:_MAX_KINDS]
@@ -199,7 +200,7 @@ def _add(stream, name, path):
     copy(path, add)
     for packer in packers:
         stream.write(packer.flush())
-    encoding = packers and "zlib" or "none"
+    encoding = "zlib" if packers else "none"
     return manifest.Member(digest.hexdigest(), sum(sizes), stream.tell() - start, encoding, name)
 
 

@@ -175,7 +175,9 @@ class Client(object):
         now = self._clock.now()
         self._silence += min(1.0, now - self._polled)
         self._polled = now
-        heartbeat = self._heartbeat is not None and self._heartbeat.receive() or ""
+        heartbeat = ""
+        if self._heartbeat is not None:
+            heartbeat = self._heartbeat.receive() or ""
         if "<heartbeat/>" in heartbeat:
             self._silence = 0.0
             self.has_network = "<network_suspended/>" not in heartbeat

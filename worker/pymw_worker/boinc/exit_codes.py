@@ -39,4 +39,4 @@ def of(delivered):
 def true_status(reported, stderr):
     """Return a job's real exit code: the worker may exit with 0 and state a failure in stderr."""
     stated = not reported and re.search("\n%s([0-9]{3})" % STATED, stderr[-STATED_WITHIN:])
-    return stated and int(stated.group(1)) or reported
+    return int(stated.group(1)) if stated else reported

@@ -99,7 +99,7 @@ class InitData(object):
                     nested = tag
             elif line.startswith("<%s>" % tag) and line.endswith(end) and tag not in _SECRET:
                 value = line[len(tag) + 2 : -len(end)].strip()
-                self._fields[tag] = tag not in self._fields and value or None
+                self._fields[tag] = value if value and tag not in self._fields else None
         self._fields = dict([item for item in self._fields.items() if item[1] is not None])
 
     def text(self, tag, default=""):

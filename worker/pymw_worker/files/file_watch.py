@@ -158,7 +158,7 @@ class Watch(object):
             self._use_outside(use, name, error is None)
         elif function == "access" and name in self._before and name not in self._written:
             self._use_inside(use, name, True)
-            _add(self._permissions, (error is None and ALLOWED or DENIED, mode, name))
+            _add(self._permissions, (ALLOWED if error is None else DENIED, mode, name))
         else:
             self._use_inside(use, name, error is None)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
@@ -187,7 +187,7 @@ class Watch(object):
         """Return the path and the mode, as for `use`, of each file that a line for the shell writes."""
         redirections = _REDIRECTION.findall(command)
         # Other parts of the line may write the same file, so >> proves less than the mode "a".
-        return [("".join(each[1:]), each[0] == ">" and "w" or "r+") for each in redirections]
+        return [("".join(each[1:]), "w" if each[0] == ">" else "r+") for each in redirections]
 
     def _ask(self, use, name, is_found):
         if not is_found:
@@ -251,7 +251,7 @@ class Watch(object):
     def _place(self, name):
         if name.startswith("~/"):
             return posixpath.join(self._user_home, name[2:])
-        return is_absolute(name) and name or posixpath.join(self._folder, name)
+        return name if is_absolute(name) else posixpath.join(self._folder, name)
 
     def _is_from_program(self):
         """Return whether the program's own code makes the present call, rather than a library."""
@@ -292,7 +292,7 @@ class Watch(object):
             elif before is _LINK:  # to a large input, of which a command gets a copy
                 continue
             elif state != before or (name in self._written and self._written[name][0] == ANEW):
-                changes[name] = self._written.get(name) or (name in self._asked and UPDATED or CHANGED, 0)
+                changes[name] = self._written.get(name) or (UPDATED if name in self._asked else CHANGED, 0)
                 if before and state[:2] == before[:2]:  # renamed to it; it must not pass for the input
                     _touch(self._place(name))
         for name in set([name for name in self._before if self._before[name]]) | self._removed:
@@ -320,7 +320,7 @@ class Watch(object):
         if not is_worker:
             reports[:] = ["".join(lines)]
         elif lines:
-            self._stderr.write(text.PYTHON_3 and "".join(lines) or text.to_bytes("".join(lines)))
+            self._stderr.write("".join(lines) if text.PYTHON_3 else text.to_bytes("".join(lines)))
 
     def _listings(self, aliases):
         if not self._patterns:
@@ -350,7 +350,8 @@ class Watch(object):
                 continue
             # An absolute path may exist although the sandbox has refused it.
             if is_absolute(name) or not os.path.lexists(self._place(name)):
-                missed.append(is_absolute(name) and below(name, self._homes) or name)
+                relative = below(name, self._homes) if is_absolute(name) else None
+                missed.append(relative or name)
         return missed
 
 
@@ -360,7 +361,7 @@ def _lines(entries):
     lines = []
     for kind, number, name in entries:
         counts[kind] = counts.get(kind, 0) + 1
-        if counts[kind] <= (kind == ANEW and _MAX_ANEW or MAX_LINES):
+        if counts[kind] <= (_MAX_ANEW if kind == ANEW else MAX_LINES):
             lines.append("%s%s %d %s\n" % (LINE, kind, number, name.replace("\n", "?")))
     has_more_anew = counts.pop(ANEW, 0) > _MAX_ANEW
     if has_more_anew and max(list(counts.values()) + [0]) <= MAX_LINES:
@@ -446,7 +447,7 @@ def _add(noted, entry):
 
 def _current_folder(default):
     try:
-        return slashed(isinstance(default, str) and os.getcwd() or vars(os)["getcwdu"]())
+        return slashed(os.getcwd() if isinstance(default, str) else vars(os)["getcwdu"]())
     except EnvironmentError:  # the task has removed it
         return default
 

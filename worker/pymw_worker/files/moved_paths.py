@@ -127,7 +127,7 @@ class _Pickler(pickle.Pickler):
     def persistent_id(self, obj):
         replacement = obj
         if isinstance(obj, str) or hasattr(type(obj), "__fspath__"):
-            path = isinstance(obj, str) and obj or str(obj)
+            path = obj if isinstance(obj, str) else str(obj)
             translated = self.translate(path)
             if translated == path:
                 return None

@@ -102,7 +102,7 @@ class Places(object):
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
         _loaded[:] = [self]
-        for module in self.is_worker and self._modules or ():
+        for module in self._modules if self.is_worker else ():
             try:
                 __import__(module)
             except ImportError:  # the task itself reports that, if it needs the module
@@ -139,7 +139,7 @@ class Places(object):
         call.__name__ = call.__qualname__ = str(getattr(function, "__name__", "call"))
         call.__module__ = module
         # The wasi runtime suspends a task only between plain functions.
-        return (module or sys.platform == "wasi") and call or _Standing(call, function)
+        return call if (module or sys.platform == "wasi") else _Standing(call, function)
 
     def _enter(self, folders):
         self._depth += 1
@@ -162,10 +162,10 @@ class Places(object):
         ours = [sys.prefix, sys.exec_prefix, getattr(sys, "base_prefix", sys.prefix)]
         if self.is_worker:  # its layers are beside the slot, or in the client's folder
             slot = slashed(_joinable(os.environ[names.SLOT_VARIABLE]))
-            ours += ["/slots/" in slot and slot.rsplit("/slots/", 1)[0] or slot, os.environ.get("TMPDIR")]
+            ours += [slot.rsplit("/slots/", 1)[0] if "/slots/" in slot else slot, os.environ.get("TMPDIR")]
             ours += [folder for folder in sys.path if not below(self._homes[0], [_text(folder) or "/"])]
         ours = [_text(folder) for folder in ours if folder and folder != "/"]
-        home = self.is_worker and _text(os.environ.get("HOME") or os.path.expanduser("~")) or None
+        home = _text(os.environ.get("HOME") or os.path.expanduser("~")) if self.is_worker else None
         return file_watch.Watch(_text(self._folder), list(self._homes), home, ours)
 
     def _fill_home(self):
@@ -218,13 +218,14 @@ class Places(object):
     def _replace_functions(self):
         for module, inside, functions in _HOLDERS:
             holder = sys.modules.get(module)
-            holder = inside and getattr(holder, inside, None) or not inside and holder
+            if inside:
+                holder = getattr(holder, inside, None)
             for name in functions:
                 before = getattr(holder, name, None)
                 if before is not None and not isinstance(before, _Redirected):
                     self._replace(holder, name, _Redirected(before, module, name))
         path_class = getattr(sys.modules.get("pathlib"), "Path", None)
-        for name, prefix in path_class and (("glob", ""), ("rglob", "**/")) or ():
+        for name, prefix in (("glob", ""), ("rglob", "**/")) if path_class else ():
             self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
         if (self._roots or self._outputs) and sys.platform != "wasi":
             import subprocess
@@ -377,7 +378,7 @@ class _Redirected(object):
         places = _active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
-        count = self._name in ("rename", "replace") and 2 or 1
+        count = 2 if self._name in ("rename", "replace") else 1
         given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
         try:
             result = self.original(*args, **kwargs)
@@ -385,7 +386,7 @@ class _Redirected(object):
             self._show(places.watch, args, kwargs, sys.exc_info()[1].errno or 0)
             raise
         # Some functions answer False instead of raising an error.
-        self._show(places.watch, args, kwargs, result is False and errno.ENOENT or None)
+        self._show(places.watch, args, kwargs, errno.ENOENT if result is False else None)
         if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
         return result
@@ -466,7 +467,7 @@ def _starting(initialize):
         if _active and isinstance(args, (list, tuple)):
             args = [_active[0].find(word) for word in args]
         if _active and not options.get("cwd"):
-            _show_command(_active[0], isinstance(args, (list, tuple)) and args or [args])
+            _show_command(_active[0], args if isinstance(args, (list, tuple)) else [args])
         initialize(self, args, *more, **options)
 
     return start

@@ -81,7 +81,7 @@ def pack(
     if timeout is not None:
         facts[_TIMEOUT] = repr(float(timeout))
     if live:
-        facts["live"] = "%d%s" % (live.period, live.output and _WITH_OUTPUT or "")
+        facts["live"] = "%d%s" % (live.period, _WITH_OUTPUT if live.output else "")
     members = {_ARGUMENTS: pickle}
     if outputs:
         members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (most or 0)] + list(outputs)))
@@ -164,7 +164,7 @@ def gpu(path):
         kind, _, memory = str(box.read(_GPU).decode("ascii", "ignore")).partition(" ")
     except FormatError:
         return None  # the task will not run at all
-    return kind, memory.isdigit() and int(memory) or 0
+    return kind, int(memory) if memory.isdigit() else 0
 
 
 def live(source):
@@ -177,7 +177,7 @@ def live(source):
 
 def _live(box):
     period = box.facts.get("live", "").replace(_WITH_OUTPUT, "")
-    return period.isdigit() and Live(int(period), box.facts["live"].endswith(_WITH_OUTPUT)) or None
+    return Live(int(period), box.facts["live"].endswith(_WITH_OUTPUT)) if period.isdigit() else None
 
 
 def _network(box):

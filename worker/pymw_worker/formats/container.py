@@ -196,7 +196,7 @@ def _check_size(head, size, limit, label):
 def _encode(name, data, compress):
     """Return (Member, stored bytes)."""
     body, encoding = data, "none"
-    packed = compress and deflated(data) or data
+    packed = (deflated(data) if compress else None) or data
     if len(packed) < len(data):
         body, encoding = packed, "zlib"
     return manifest.Member(digests.sha256_of(data), len(data), len(body), encoding, name), body

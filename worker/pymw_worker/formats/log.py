@@ -54,14 +54,14 @@ def read(source, limit=None):
     """
     box = container.read(source, KIND, limit)
     has_reports = REPORTS in box.members
-    if sorted(box.members) != (has_reports and [REPORTS] or []) + MEMBERS:
+    if sorted(box.members) != ([REPORTS] if has_reports else []) + MEMBERS:
         raise FormatError("the log must have the members %s" % ", ".join(MEMBERS))
     return Log(
         box.facts,
         box.read("stdout"),
         box.read("stderr"),
         text.to_text(box.read("traceback")),
-        has_reports and box.read(REPORTS) or None,
+        (box.read(REPORTS) or None) if has_reports else None,
     )
 
 

@@ -116,7 +116,7 @@ def environment(card, inherited):
         (AMD, "HIP_VISIBLE_DEVICES", "%d", "-1"),
         (INTEL, "ONEAPI_DEVICE_SELECTOR", "level_zero:%d", "*:cpu"),
     ):
-        variables[name] = card.type == type and form % card.number or nothing
+        variables[name] = form % card.number if card.type == type else nothing
     visible = inherited.get("CUDA_VISIBLE_DEVICES", "").split(",")[card.number :]
     if card.type == NVIDIA and visible and visible[0]:  # as under Slurm: the numbers count in this list
         variables["CUDA_VISIBLE_DEVICES"] = visible[0]

@@ -30,7 +30,7 @@ def _library(kind):
     """Return the system's library for OpenCL or CUDA. Raises NoCard."""
     name = _LIBRARIES[kind][{"win32": 0, "darwin": 1}.get(sys.platform, 2)]
     try:
-        return (os.name == "nt" and ctypes.WinDLL or ctypes.CDLL)(name)
+        return (ctypes.WinDLL if os.name == "nt" else ctypes.CDLL)(name)
     except EnvironmentError:
         raise NoCard("%s is not installed: %s" % (cards.TITLES[kind], sys.exc_info()[1]))
 
@@ -56,7 +56,7 @@ def _handles(function, *values):
 
 def _info(function, handle, name, value=None):
     """Query an OpenCL object for a text, or for a number if `value` is a ctypes object to hold it."""
-    into = value is None and ctypes.create_string_buffer(1024) or value
+    into = ctypes.create_string_buffer(1024) if value is None else value
     _call(function, handle, name, ctypes.c_size_t(ctypes.sizeof(into)), ctypes.byref(into), None)
     if value is None:
         return _text(into)
@@ -71,7 +71,8 @@ def opencl():
     for position, platform in enumerate(platforms):
         # pyopencl takes the last platform whose name contains the text.
         is_unique = len([title for title in titles if titles[position].lower() in title.lower()]) == 1
-        choice = is_unique and ":" not in titles[position] and titles[position] or "%d" % position
+        can_be_named = is_unique and titles[position] and ":" not in titles[position]
+        choice = titles[position] if can_be_named else "%d" % position
         gpus, accelerators, everything = [  # Apple's driver finds nothing for two types at once
             _handles(library.clGetDeviceIDs, platform, ctypes.c_uint64(bits))
             for bits in (_GPU, _ACCELERATOR, _ALL)
@@ -83,7 +84,7 @@ def opencl():
             type = cards.type_of(vendor)
             memory = _info(library.clGetDeviceInfo, device, _MEMORY, ctypes.c_uint64())
             # CUDA_VISIBLE_DEVICES will hide NVIDIA's other cards from OpenCL, too.
-            index = type != cards.NVIDIA and [each.value for each in everything].index(device.value) or 0
+            index = [each.value for each in everything].index(device.value) if type != cards.NVIDIA else 0
             variables = {"PYOPENCL_CTX": "%s:%d" % (choice, index)}
             driver = "%s %s" % (titles[position], driver)
             listed.append(Card(type, _count(listed, type), memory, name, driver, variables, device.value))
@@ -131,8 +132,12 @@ def webgpu():
         if is_software and has_hardware:
             continue
         twin = twin or _take(unmatched, "type", type)
-        card = twin or Card(type, type == cards.DECLARED and len(listed) or _count(listed, type))
-        driver = "%s %s%s" % (info["backend_type"], info["description"], is_software and cards.SOFTWARE or "")
+        card = twin or Card(type, len(listed) if type == cards.DECLARED else _count(listed, type))
+        driver = "%s %s%s" % (
+            info["backend_type"],
+            info["description"],
+            cards.SOFTWARE if is_software else "",
+        )
         variables = dict(card.variables, WGPUPY_WGPU_ADAPTER_NAME=adapter.summary)
         variables[cards.ADAPTER_VARIABLE] = "%d" % everything.index(adapter)
         listed.append(Card(card.type, card.number, card.memory, info["device"], driver, variables, adapter))
@@ -154,7 +159,7 @@ def _type_of(adapter):
     type = _PCI_VENDORS.get(adapter.info["vendor_id"]) or cards.type_of(
         adapter.info["device"]
     )  # Metal has no id
-    return type in _PCI_VENDORS.values() and type or cards.DECLARED
+    return type if type in _PCI_VENDORS.values() else cards.DECLARED
 
 
 def _take(unmatched, attribute, value):

@@ -43,7 +43,7 @@ def run(kind, task=(), python=None):
     lines = str(child.communicate()[0].decode("ascii", "ignore")).splitlines()
     reasons = [line[len(_FAILED) :] for line in lines if line.startswith(_FAILED)]
     if reasons or child.returncode:
-        raise NoCard(reasons and reasons[-1] or "the driver %s" % process.describe(child.returncode))
+        raise NoCard(reasons[-1] if reasons else "the driver %s" % process.describe(child.returncode))
     return [card for card in map(cards.parse, lines) if card]
 
 

@@ -59,4 +59,4 @@ def _version(loader):
     except EnvironmentError:
         return ()
     match = re.search("version ([0-9]+)\\.([0-9]+)", decode(child.communicate()[0]))
-    return match and tuple([int(number) for number in match.groups()]) or ()
+    return tuple([int(number) for number in match.groups()]) if match else ()

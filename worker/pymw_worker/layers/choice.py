@@ -39,7 +39,7 @@ class Layers(object):
             )
             for digest in entry.digests()
         ]
-        self._python = entry.python and self._all[0] or None
+        self._python = self._all[0] if entry.python else None
         self._is_sealed = is_sealed
 
     def are_ready(self):
@@ -63,11 +63,11 @@ class Layers(object):
         if self._python:
             return [self._program()]
         # On the scientist's computer, without site-packages: what the layers lack must be missing there too.
-        return not self._has_client and [sys.executable, "-S"] or None
+        return [sys.executable, "-S"] if not self._has_client else None
 
     def unpack(self, folder, variables):
         """Start the process that unpacks the layers, and return its Tree. Raises EnvironmentError."""
-        words = [self._slot, self._program(), self._is_sealed and "sealed" or "plain"]
+        words = [self._slot, self._program(), "sealed" if self._is_sealed else "plain"]
         for each in self._all:
             words += [each.digest, each.archive, each.path]
         start = [sys.executable, "-c", names.START % "layers.unpacking", environment.archive()]
@@ -75,7 +75,7 @@ class Layers(object):
 
     def _program(self):
         if self._python:
-            return os.path.join(self._python.path, os.name == "nt" and "python.exe" or "python")
+            return os.path.join(self._python.path, "python.exe" if os.name == "nt" else "python")
         return sys.executable
 
 
@@ -93,7 +93,7 @@ def choose(fact, slot, options, is_sealed):
         for digest in entry.digests():
             name = listing.file_name(digest)
             # A server writes the command line, and must not choose where we write.
-            path = slot.resolve(slot.has_client and name or os.path.join(options.layers, name))
+            path = slot.resolve(name if slot.has_client else os.path.join(options.layers, name))
             if os.path.isfile(path):
                 archives[digest] = os.path.realpath(path)
     sent = [entry for entry in entries if sorted(entry.digests()) == sorted(archives)]

@@ -124,7 +124,7 @@ class _Listing(object):
         path = paths.whole(path)
         start = len(path)
         # No program can set st_ctime, but on Windows it is the time of creation.
-        size_and_time = attrgetter("st_size", os.name == "nt" and "st_mtime_ns" or "st_ctime_ns")
+        size_and_time = attrgetter("st_size", "st_mtime_ns" if os.name == "nt" else "st_ctime_ns")
         total = digests.sha256(0)
         self.longest = 0
         for entries in _folders(path):

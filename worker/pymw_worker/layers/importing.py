@@ -6,7 +6,7 @@ import sys
 
 from pymw_worker import names
 
-PACKAGES, COMMANDS = "lib", os.name == "nt" and "Scripts" or "bin"  # folders of a layer
+PACKAGES, COMMANDS = "lib", "Scripts" if os.name == "nt" else "bin"  # folders of a layer
 PYTHON_VARIABLE = "PYMW_PYTHON"  # the program that a layer's commands start
 
 

@@ -34,11 +34,11 @@ class Entry(object):
 
     def digests(self):
         """Return the SHA-256 of all layers, the Python's first."""
-        return (self.python and [self.python] or []) + self.layers
+        return ([self.python] if self.python else []) + self.layers
 
     def line(self):
         """Return the entry as a line of the bundle's fact `layers`."""
-        python = self.python and [_PYTHON + self.python] or []
+        python = [_PYTHON + self.python] if self.python else []
         return " ".join([self.platform, self.minor] + python + self.layers + self.packages)
 
 

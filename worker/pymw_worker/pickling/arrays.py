@@ -38,7 +38,7 @@ def _array(array):
     else:
         data = bytes_of(array)
     parts = (described, array.shape, data)
-    view = type(array).__name__ in VIEWS and type(array).__name__ or None
+    view = type(array).__name__ if type(array).__name__ in VIEWS else None
     order = order_of(array)
     if order != "C":  # sums depend on the order, in their last digits
         parts += (view, order)
@@ -57,8 +57,8 @@ def order_of(array):
     if array.ndim < 3 or array.flags.c_contiguous:
         return "C"
     # An axis of length 1 may have any stride.
-    axes = tuple(sorted(range(array.ndim), key=lambda n: array.shape[n] > 1 and -array.strides[n] or 0))
-    return array.transpose(axes).flags.c_contiguous and axes or "C"
+    axes = tuple(sorted(range(array.ndim), key=lambda n: -array.strides[n] if array.shape[n] > 1 else 0))
+    return axes if axes and array.transpose(axes).flags.c_contiguous else "C"
 
 
 def in_order(array, order):
@@ -94,7 +94,7 @@ def _scalar(scalar):
     numpy = sys.modules["numpy"]
     whole = numpy.empty((), scalar.dtype)
     whole[()] = scalar
-    view = isinstance(scalar, numpy.record) and ("recarray",) or ()
+    view = ("recarray",) if isinstance(scalar, numpy.record) else ()
     return make_scalar, (described, bytes_of(whole)) + view
 
 
@@ -117,7 +117,7 @@ def _describe(dtype):
         return inner and (inner, tuple(dtype.subdtype[1]))
     if dtype.names is None:
         known = dtype.kind in "biufcmMSUVO" and getattr(dtype, "isbuiltin", 1) != 2
-        return known and str(dtype.str) or None
+        return str(dtype.str) if known else None
     fields = [dtype.fields[name] for name in dtype.names]
     formats = [describe(field[0]) for field in fields]
     if None in formats or dtype.hasobject:
@@ -191,7 +191,7 @@ def make_scalar(described, data, view=None):
     dtype = to_dtype(described)
     if not dtype.itemsize:
         return dtype.type()
-    return numpy.frombuffer(_raw(data), dtype).view(view and numpy.recarray or numpy.ndarray)[0]
+    return numpy.frombuffer(_raw(data), dtype).view(numpy.recarray if view else numpy.ndarray)[0]
 
 
 def make(described, shape, data, view=None, order="C"):

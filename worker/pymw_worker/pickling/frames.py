@@ -41,7 +41,7 @@ def _column(column):
     held = column.to_physical() if kind[0] in ("Datetime", "Duration") else column
     parts = column.name, kind, held.to_list()
     # Python's values may be coarser: a datetime.time has no nanoseconds.
-    return series(*parts).equals(column) and parts or None
+    return parts if series(*parts).equals(column) else None
 
 
 def _kind(dtype, units=("ms", "us")):

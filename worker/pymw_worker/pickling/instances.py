@@ -75,7 +75,7 @@ def _is_in(attributes, reduced):
     made_by = reduced[0]
     if made_by is not _MAKE and not isinstance(made_by, type):
         return False
-    state = len(reduced) > 2 and reduced[2] or {}
+    state = reduced[2] if len(reduced) > 2 and reduced[2] else {}
     if not isinstance(state, dict) or reduced[3:] not in ((), (None,), (None, None)):
         return False
     return not _omitted(attributes, reduced)
@@ -93,7 +93,7 @@ def _omitted(attributes, reduced):
 def _named(state):
     """Return the attributes in a state, which is a dictionary, or a pair of two if the class has slots."""
     by_name = {}
-    for part in type(state) is tuple and state or (state,):
+    for part in state if type(state) is tuple else (state,):
         if isinstance(part, dict):
             by_name.update(part)
     return by_name
@@ -266,7 +266,7 @@ class Copies(state_comparison.Comparison):
             return originals[id(part)]
         if kind not in _CONTAINERS:
             raise ValueError(kind)
-        return kind([self._of_originals(each) for each in kind is dict and part.items() or part])
+        return kind([self._of_originals(each) for each in (part.items() if kind is dict else part)])
 
     def give_up_if_entangled(self):
         """Return whether an instance has set attributes of another one, such as the link to its parent.
@@ -292,7 +292,7 @@ class Copies(state_comparison.Comparison):
 def _with_keywords(value):
     """Reduce a value with the keywords of __new__, for which protocol 3 would have a functools.partial."""
     reduced = value.__reduce_ex__(
-        hasattr(type(value), "__getnewargs_ex__") and 2 or state_comparison.PROTOCOL
+        2 if hasattr(type(value), "__getnewargs_ex__") else state_comparison.PROTOCOL
     )
     if getattr(reduced[0], "__name__", "") != "__newobj_ex__":
         return reduced

@@ -35,7 +35,7 @@ def by_name(error, can_pickle=None):
     """
     cls = type(error)
     name = getattr(cls, "__qualname__", cls.__name__)
-    module = cls.__module__ == "exceptions" and "builtins" or cls.__module__
+    module = "builtins" if cls.__module__ == "exceptions" else cls.__module__
     args, attributes, chain = _parts(error, can_pickle, without_address)
     words = without_address(text.message_of(error))
     return build_by_name, (module, name, words, args, attributes, chain)
@@ -144,7 +144,7 @@ def shown_as(module, name, words):
     """Return an exception as text, like the last line of a traceback."""
     if module not in ("builtins", "__main__"):
         name = "%s.%s" % (module, name)
-    return words and "%s: %s" % (name, words) or name
+    return "%s: %s" % (name, words) if words else name
 
 
 def build(cls, args, attributes, chain=None):

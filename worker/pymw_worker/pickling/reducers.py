@@ -44,7 +44,7 @@ class Forms(object):
             self.table = self.table.copy()
         self.has_errors = False
         self._can_pickle = can_pickle
-        self.copies = restore and instances.Copies() or None
+        self.copies = instances.Copies() if restore else None
 
     def learn(self, kind):
         """Add a class to the table if it has a form; return whether its objects are mutable."""
@@ -137,6 +137,6 @@ def make_path(kind, path):
 
     if kind not in _PATHS:
         raise ValueError("%s is not a kind of path" % kind)
-    pure = "Windows" in kind and pathlib.PureWindowsPath or pathlib.PurePosixPath
+    pure = pathlib.PureWindowsPath if "Windows" in kind else pathlib.PurePosixPath
     here = pathlib.Path().__class__
-    return (not kind.startswith("Pure") and issubclass(here, pure) and here or pure)(path)
+    return (here if not kind.startswith("Pure") and issubclass(here, pure) else pure)(path)

@@ -62,7 +62,7 @@ class Comparison(object):
             unmatched = sorted(set(a_parts) ^ set(b_parts), key=str)
             if a_itself != b_itself or unmatched:
                 self._met.clear()  # some of them have not been compared to their end
-                return _names(path) + (a_itself == b_itself and unmatched[:1] or [])
+                return _names(path) + (unmatched[:1] if a_itself == b_itself else [])
             if a_parts:
                 self._met[id(a), id(b)] = a, b
                 waiting.extend([(a_parts[name], b_parts[name], (path, name)) for name in a_parts])

@@ -22,7 +22,7 @@ def reducer(kind):
     if pandas is None or not hasattr(pandas, "DataFrame"):
         return None
     if kind.__module__.partition(".")[0] != "pandas":
-        return issubclass(kind, (pandas.DataFrame, pandas.Series)) and _of_subclass or None
+        return _of_subclass if issubclass(kind, (pandas.DataFrame, pandas.Series)) else None
     if kind is type(pandas.NaT):
         return _missing_time
     if kind is type(getattr(pandas, "NA", pandas.NaT)):
@@ -44,7 +44,7 @@ def _dtype(dtype):
     """Reduce a dtype without its cache, which depends on how it was used: equal dtypes have equal bytes."""
     getattr(dtype, "__dict__", {}).pop("_cache", None)
     reduce = instances.reducer(dtype.__class__)
-    return reduce is None and dtype.__reduce_ex__(2) or reduce(dtype)
+    return dtype.__reduce_ex__(2) if reduce is None else reduce(dtype)
 
 
 def _timestamp(moment):
@@ -60,7 +60,7 @@ def _zone(zone):
     """Return the text by which pandas finds this time zone, or else the zone itself."""
     if type(zone).__name__ == "_FixedOffset":  # of pytz, which pandas 1 uses for "+02:00"
         minutes = int(zone.utcoffset(None).total_seconds()) // 60
-        return "UTC%s%02d:%02d" % ((minutes < 0 and "-" or "+",) + divmod(abs(minutes), 60))
+        return "UTC%s%02d:%02d" % (("-" if minutes < 0 else "+",) + divmod(abs(minutes), 60))
     try:
         named = _pandas().DatetimeTZDtype("ns", str(zone)).tz
         # datetime.astimezone() names a fixed offset "CET", but the zone of that name has summer time.
@@ -116,14 +116,16 @@ def _parts(value):
 
 def _metadata(value):
     """Return the attributes that a table of another library's class has besides its contents."""
-    names = type(value).__module__.partition(".")[0] != "pandas" and getattr(value, "_metadata", ()) or ()
+    if type(value).__module__.partition(".")[0] == "pandas":
+        return []
+    names = getattr(value, "_metadata", None) or ()
     return [name for name in names if name not in ("name", "_name")]
 
 
 def _rest(table):
     """Return a table's attrs, and its flag only if it is set, so that older workers write the same bytes."""
     unique = not getattr(getattr(table, "flags", None), "allows_duplicate_labels", True)
-    return (dict(getattr(table, "attrs", {})),) + (unique and (True,) or ())
+    return (dict(getattr(table, "attrs", {})),) + ((True,) if unique else ())
 
 
 def _frame(value):
@@ -196,13 +198,13 @@ def _range(value):
 
 def _multi(value):
     codes = [each.astype("i8").to_numpy() for each in map(_pandas().Series, value.codes)]
-    order = value.sortorder is not None and (int(value.sortorder),) or ()
+    order = (int(value.sortorder),) if value.sortorder is not None else ()
     return multi_index, (list(value.levels), codes, list(value.names)) + order
 
 
 def _categorical(value):
-    frequency = value.dtype.kind in "mM" and _frequency(value) or None
-    return categorical, (_column(value),) + (frequency is not None and (frequency,) or ())
+    frequency = (_frequency(value) or None) if value.dtype.kind in "mM" else None
+    return categorical, (_column(value),) + ((frequency,) if frequency is not None else ())
 
 
 def _column(held):
@@ -234,7 +236,7 @@ def _column_of(array, dtype):
         texts = ["" if gone else str(each) for each, gone in zip(array, absent)]
         is_usual = dtype.storage in (pandas.StringDtype().storage, "pyarrow_numpy")
         return ("text", texts, absent, dtype.na_value is pandas.NA) + (
-            not is_usual and (dtype.storage,) or ()
+            (dtype.storage,) if not is_usual else ()
         )
     if name.startswith("period["):
         return "period", _numpy().asarray(array.asi8), array.freqstr
@@ -343,7 +345,7 @@ def _texts(texts, absent, has_na, storage=None):
     values = [None if gone else each for each, gone in zip(texts, absent)]
     if has_na:
         return pandas.array(values, dtype=pandas.StringDtype(storage))
-    return pandas.Series(values, dtype=storage and pandas.StringDtype(storage, _numpy().nan) or "str").array
+    return pandas.Series(values, dtype=pandas.StringDtype(storage, _numpy().nan) if storage else "str").array
 
 
 def frame(columns, rows, data, attrs, unique=False, blocks=None):

@@ -27,7 +27,7 @@ def _children(value):
     if isinstance(value, dict):
         for key, item in dict.items(value):
             is_plain = type(key) in (int, str, text.TEXT)  # the repr of other keys is the task's code
-            yield "[%s]" % (is_plain and repr(key)[:_SHOWN] or "..."), item
+            yield "[%s]" % (repr(key)[:_SHOWN] if is_plain else "..."), item
     elif isinstance(value, (list, tuple)):
         for number, item in enumerate(value):
             yield "[%d]" % number, item

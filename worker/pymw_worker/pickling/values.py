@@ -95,7 +95,7 @@ def _remedy(value):
     if not path:
         return ""
     is_code = isinstance(survey.last, (types.FunctionType, types.MethodType))
-    kind = is_code and "code, which cannot come back from a volunteer" or "a " + type_name(survey.last)
+    kind = "code, which cannot come back from a volunteer" if is_code else "a " + type_name(survey.last)
     return "; value%s is %s: in the task, set it or the object that has it to None" % (path, kind)
 
 
@@ -308,7 +308,7 @@ def name_with_fields(name, attributes):
             names = [field for field in fields if type(field) is str]
             if key == "_member_map_":
                 pairs = [(field, vars(fields[field]).get("_value_")) for field in names]
-                names = [type(pair[1]) in (int, str) and "%s=%r" % pair or pair[0] for pair in pairs]
+                names = ["%s=%r" % pair if type(pair[1]) in (int, str) else pair[0] for pair in pairs]
             # In a pickle, dots divide a name and a line's end ends it.
             return "%s(%s)" % (name, ", ".join(names).replace(".", " ").replace("\n", " "))
     return name

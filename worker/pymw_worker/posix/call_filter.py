@@ -120,7 +120,7 @@ def _of(architecture, network, gpu, no_socketcall=False):
             (_LOAD, 0, 0, _FIRST),
             (_IF_EQUAL, 0, 3, _LOCAL),
             (_LOAD, 0, 0, _SECOND),
-            (_AND, 0, 0, gpu and _STREAM_OR_PACKETS or _KIND_OF_SOCKET),
+            (_AND, 0, 0, _STREAM_OR_PACKETS if gpu else _KIND_OF_SOCKET),
             (_IF_EQUAL, 1, 0, _STREAM),
             (_RETURN, 0, 0, _FAIL | NO_NETWORK),
         ]

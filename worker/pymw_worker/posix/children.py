@@ -21,7 +21,7 @@ _WORTH_KEEPING = 0.02  # processor seconds
 _MOST_ON_COMPUTER = 2048
 _LEAST = 16
 
-_MAXRSS_UNIT = sys.platform != "darwin" and 1024 or 1  # bytes; see getrusage(2)
+_MAXRSS_UNIT = 1024 if sys.platform != "darwin" else 1  # bytes; see getrusage(2)
 _RUSAGE = "18l"  # user and system time, each as seconds and microseconds; the most memory; and more
 _SIGINFO_SIZE = 128
 # The number of waitid, by whether the processor is ARM and by the bytes of a pointer.

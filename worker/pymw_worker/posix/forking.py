@@ -31,7 +31,7 @@ class Forker(object):
         The Starter `starter` starts those that need another Python.
         """
         process.adopt_orphans()
-        for name in sys.platform.startswith("linux") and _FOR_SANDBOX or ():
+        for name in _FOR_SANDBOX if sys.platform.startswith("linux") else ():
             try:
                 __import__(name)  # imported here, because it would take twice as long in a fork
             except ImportError:

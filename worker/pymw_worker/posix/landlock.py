@@ -68,7 +68,7 @@ def version():
         number = _call(_CREATE_RULESET, None, 0, _VERSION)
     except ImportError:  # a Python without ctypes
         return 0
-    return number >= _OLDEST and number or 0
+    return number if number >= _OLDEST else 0
 
 
 def enter(slot, readable, network, writable, gpu=False):
@@ -152,7 +152,7 @@ def _ruleset(interface, rights, network):
     """Return the kernel's structure of forbidden operations, in the length that this version expects."""
     sockets = 0
     if not network:
-        sockets = interface >= FORBIDS_UDP and _TCP | _UDP or _TCP
+        sockets = _TCP | _UDP if interface >= FORBIDS_UDP else _TCP
     if interface >= 6:
         return struct.pack("=QQQ", rights, sockets, _OUTSIDE_SOCKETS_AND_SIGNALS)
     if interface >= FORBIDS_TCP:
@@ -168,7 +168,7 @@ def _call(number, *values):
         call = ctypes.CDLL(None).syscall
         call.restype = ctypes.c_long
         _system.append(call)
-    words = [isinstance(value, int) and ctypes.c_long(value) or value for value in values]
+    words = [ctypes.c_long(value) if isinstance(value, int) else value for value in values]
     return _system[0](ctypes.c_long(number), *words)
 
 

@@ -23,7 +23,7 @@ class Leftovers(object):
     """
 
     def __init__(self, is_wanted):
-        self._kinds = is_wanted and [_Files(), _Segments()] or []
+        self._kinds = [_Files(), _Segments()] if is_wanted else []
 
     def note(self):
         """Find out whose the new memory is. Call it regularly, and before the task is killed."""

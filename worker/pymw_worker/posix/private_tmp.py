@@ -40,7 +40,7 @@ def enter(scratch, needed):
     except ImportError:
         return []
     libc, user, group = ctypes.CDLL(None), os.geteuid(), os.getegid()
-    if libc.unshare(user and _NEW_MOUNTS | _NEW_USERS or _NEW_MOUNTS) != 0:
+    if libc.unshare(_NEW_MOUNTS | _NEW_USERS if user else _NEW_MOUNTS) != 0:
         return []
     if user:
         for name, line in (("setgroups", "deny"), ("uid_map", _same(user)), ("gid_map", _same(group))):

@@ -25,7 +25,7 @@ def enter(slot, readable, network, gpu=False):
 
         if not seatbelt.enter(slot, readable, network):
             return "none"
-        return "seatbelt, " + (network and "network" or "no network")
+        return "seatbelt, " + ("network" if network else "no network")
     if not sys.platform.startswith("linux"):
         return "none"
     if gpu:  # the volunteer may keep drivers outside the system's folders
@@ -78,7 +78,7 @@ def _current_folder_in(slot):
     That is the task's folder; for a warm process it is the guests' whole slot, in which no client looks.
     """
     folder = os.getcwd()
-    return os.path.realpath(slot) in (folder, os.path.dirname(folder)) and [folder] or []
+    return [folder] if os.path.realpath(slot) in (folder, os.path.dirname(folder)) else []
 
 
 def _description(landlock_version, has_seccomp, network, gpu):

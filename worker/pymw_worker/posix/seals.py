@@ -49,4 +49,4 @@ def read(path):
         text = os.readlink(path)
     except EnvironmentError:
         return None
-    return text[:1] not in ("", ".", "/") and text or None
+    return text if text[:1] not in ("", ".", "/") else None

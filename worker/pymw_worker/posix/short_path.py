@@ -55,7 +55,7 @@ def replace(path, other):
 def _through_proc(folder):
     """Return a path of a folder that is valid while this process lives; without /proc, its own."""
     path = "/proc/%d/fd/%d" % (os.getpid(), os.open(folder, os.O_RDONLY))
-    return os.path.isdir(path) and path or folder
+    return path if os.path.isdir(path) else folder
 
 
 def remove(path):

@@ -43,7 +43,7 @@ class Connection(object):
         self._prefix = parts.path
         self._is_closed = False
         try:
-            server = parts.hostname, parts.port or parts.scheme == "https" and 443 or 80
+            server = parts.hostname, parts.port or (443 if parts.scheme == "https" else 80)
             host, port = proxy or server
             if parts.scheme == "https":
                 self._http = client.HTTPSConnection(host, port, context=_checking_context(settings))
@@ -102,7 +102,7 @@ class Connection(object):
             self._http.request("POST", self._prefix + route, body, headers)
             response = self._http.getresponse()
             if response.status != 200:
-                kind = response.status in _BUSY and _Passing or Broken
+                kind = _Passing if response.status in _BUSY else Broken
                 raise kind("the project has answered with the HTTP status %d" % response.status)
             data = response.read(messages.MOST_BYTES + 1)
         except self._errors:

@@ -62,7 +62,7 @@ class Guest(object):
             except (supervise.Postponed, Interrupted, EnvironmentError):
                 self.drop(message_of(sys.exc_info()[1]))
                 return
-            self.state = self.status == exit_codes.ABORTED_BY_CLIENT and messages.DROPPED or messages.DONE
+            self.state = messages.DROPPED if self.status == exit_codes.ABORTED_BY_CLIENT else messages.DONE
             self.stderr = sys.stderr.getvalue()[-_MOST_STDERR:]
         finally:
             sys.stderr = stderr
@@ -83,7 +83,7 @@ class Guest(object):
         if self._client.is_suspended == self._is_suspended:
             return []
         self._is_suspended = self._client.is_suspended
-        return [self._is_suspended and clients.SUSPEND or clients.RESUME]
+        return [clients.SUSPEND if self._is_suspended else clients.RESUME]
 
     def report(self, cpu, checkpoint_cpu, fraction):
         """Note the progress, and return True."""

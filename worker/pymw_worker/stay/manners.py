@@ -72,7 +72,7 @@ class Manners(object):
 
     def patience(self):
         """Return the seconds for which the stay may wait for a job."""
-        return self._settings.has_other_projects and WAIT_IF_SHARED or WAIT
+        return WAIT_IF_SHARED if self._settings.has_other_projects else WAIT
 
     def obey(self):
         """Take the client's requests. Call it ten times a second. Raises Over, Forbidden."""

@@ -107,7 +107,7 @@ class Stay(object):
         idle_since = self._manners.active_seconds()
         while True:
             may_wait = self._manners.patience() - (self._manners.active_seconds() - idle_since)
-            ask.left = may_wait > 0 and self._manners.left() or 0.0
+            ask.left = self._manners.left() if may_wait > 0 else 0.0
             if self._is_open and ask.left and not self._manners.is_suspended():
                 ask.wait = min(may_wait, ask.left, messages.HOLD)
             answer = self._answer_to(self._await(self._send(ask), _ANSWER_TIMEOUT))
@@ -115,13 +115,13 @@ class Stay(object):
             self._manners.note_stored(self._total_cpu())
             if not ask.left:
                 self._is_open = False  # that was the farewell
-                raise Over(may_wait > 0 and "it takes no more" or "the project has no more")
+                raise Over("it takes no more" if may_wait > 0 else "the project has no more")
             if answer.next == messages.JOB:
                 ask = self._run_guest(answer.job)
                 idle_since = self._manners.active_seconds()
             else:
                 self._rest(ask)
-                ask = messages.Ask(ask.secret, "", self._manners.is_suspended() and messages.SUSPENDED or "")
+                ask = messages.Ask(ask.secret, "", messages.SUSPENDED if self._manners.is_suspended() else "")
 
     def _rest(self, ask):
         """After an ask without a job: wait while suspended, and don't let a project make us ask in a rush."""
@@ -130,7 +130,7 @@ class Stay(object):
             if self._manners.is_suspended():
                 pause = messages.BEAT
             else:
-                pause = not ask.job and min(ask.wait or POLL_PERIOD, 1.0) or 0.0
+                pause = min(ask.wait or POLL_PERIOD, 1.0) if not ask.job else 0.0
             if self._clock.now() >= self._asked_at + pause:
                 return
             time.sleep(POLL_PERIOD)
@@ -169,7 +169,7 @@ class Stay(object):
 
     def _outputs_of(self, guest):
         """Return the bytes of a guest's outputs by name; or none of them, after uploading them."""
-        paths = guest.status == 0 and self._room.outputs(guest.job) or {}
+        paths = self._room.outputs(guest.job) if guest.status == 0 else {}
         if _size(paths) <= messages.MOST_INLINE:
             return _contents(paths)
         connection = Connection(self._settings)  # the first one carries the beats
@@ -195,7 +195,7 @@ class Stay(object):
         self._asked_at = self._clock.now()
         data = ask.pack()
         # A road that has never worked is not tried twice: the job's own result is waiting.
-        patience = self._is_open and messages.SILENCE or 0.0
+        patience = messages.SILENCE if self._is_open else 0.0
         return self._connection.post(messages.ROUTE, lambda: [data], len(data), patience)
 
     def _await(self, exchange, timeout, with_beats=False):
@@ -240,7 +240,7 @@ class Stay(object):
         if self._beat is None:
             if silence >= messages.BEAT:
                 ask = self._about_guest(
-                    self._manners.is_suspended() and messages.SUSPENDED or messages.RUNNING
+                    messages.SUSPENDED if self._manners.is_suspended() else messages.RUNNING
                 )
                 ask.left = self._manners.left()
                 self._beat = self._send(ask)
@@ -261,7 +261,7 @@ class Stay(object):
 
     def _total_cpu(self):
         """Return the processor seconds of the job: its task, its guests and the stay itself."""
-        return self._cpu + _own_cpu() + self._starter.cpu() + (self._guest and self._guest.cpu or 0.0)
+        return self._cpu + _own_cpu() + self._starter.cpu() + (self._guest.cpu if self._guest else 0.0)
 
     def _close(self):
         if self._connection is not None:

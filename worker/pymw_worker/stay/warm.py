@@ -74,7 +74,7 @@ class WarmStarter(object):
 
     def cpu(self):
         """Return the processor seconds of all warm processes so far."""
-        return self._ended_cpu + (self._warm and self._warm.cpu() or 0.0)
+        return self._ended_cpu + (self._warm.cpu() if self._warm else 0.0)
 
     def close(self):
         """End the warm process."""
@@ -112,7 +112,7 @@ class WarmStarter(object):
                 deadline += POLL_PERIOD
             if self._client.is_suspended != is_stopped:
                 is_stopped = self._client.is_suspended
-                self._warm.signal(is_stopped and signal.SIGSTOP or signal.SIGCONT)
+                self._warm.signal(signal.SIGSTOP if is_stopped else signal.SIGCONT)
         if is_stopped:
             self._warm.signal(signal.SIGCONT)
         return True
@@ -180,7 +180,7 @@ class WarmProcess(object):
                 os.write(go, _GO)  # only now, when the guard knows the task
             return tree
         finally:
-            for descriptor in [go, report_end] + (tree is None and [stdout_end, stderr_end] or []):
+            for descriptor in [go, report_end] + ([stdout_end, stderr_end] if tree is None else []):
                 os.close(descriptor)
 
     def signal(self, number):

@@ -33,9 +33,9 @@ class Decoys(object):
 
     def __init__(self, folder):
         self.folder = folder
-        self.path = folder and _make_file(os.path.join(folder, FILE)) or ""
+        self.path = (_make_file(os.path.join(folder, FILE)) or "") if folder else ""
         self._socket = _reserve_port()
-        self.port = self._socket and self._socket.getsockname()[1] or 0
+        self.port = self._socket.getsockname()[1] if self._socket else 0
 
     def variables(self, is_demanded=False):
         """Return the environment variables that lead a task's process to the decoys."""
@@ -56,7 +56,7 @@ def variables(slot, bundle, options):
     if not _of_job:
         folder = os.path.dirname(bundle)
         is_in_slot = os.path.join(folder, "").startswith(os.path.join(slot.folder, ""))
-        _of_job.append(Decoys(not is_in_slot and folder or None))
+        _of_job.append(Decoys(folder if folder and not is_in_slot else None))
     decoys = _of_job[0]
     return decoys.variables(options.full_sandbox or is_demanded(decoys.folder))
 

@@ -105,7 +105,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         from pymw_worker.gpu import cards
 
         card = cards.parse(str(_read(workspace.path(names.CARD)).decode("ascii", "ignore")))
-        facts.update(card and card.facts() or {})
+        facts.update(card.facts() if card else {})
     if run.packages:
         facts["packages"] = " ".join(run.packages)
         facts["python"] = dict([pin.split("==") for pin in run.packages]).get("python", facts["python"])
@@ -237,7 +237,7 @@ def note_unfit_python(slot, workspace, status, run, mark):
         return False
     explain(workspace, left, run)
     path = slot.path(names.UNFIT)
-    notes = os.path.exists(path) and to_text(durable.read_bytes(path)) or ""
+    notes = to_text(durable.read_bytes(path)) if os.path.exists(path) else ""
     reason = " ".join(left.message.split())
     # The first Python was the most suitable one, so its reason is the one that the scientist needs.
     first = notes.split("\n")[0].split(" ", 2)[-1]

@@ -51,7 +51,7 @@ class Messages(object):
         """
         if self._live is None:
             return
-        printed = self._live.output and [capture.last(MOST_PRINTED) for capture in captures] or None
+        printed = [capture.last(MOST_PRINTED) for capture in captures] if self._live.output else None
         if not self._slot.has_client:
             self._show(printed)
         elif self._live.period and self._clock.now() >= self._next:
@@ -77,7 +77,7 @@ class Messages(object):
         All tasks of a computer send at the same moment, so that its client contacts the project once for all
         of them; different computers do so at different moments.
         """
-        period = max(SHORTEST_PERIOD, self._live and self._live.period or 0)
+        period = max(SHORTEST_PERIOD, self._live.period if self._live else 0)
         return period - (time.time() - self._client.computer) % period
 
     def _show(self, printed):

@@ -90,7 +90,7 @@ class PythonProcess(object):
             card = cards.of_client(init_data.known(self._slot.folder))
         else:
             card = cards.parse(self._options.card or "")
-        return card and dict(environment.of_drivers(os.environ), **{names.CARD_VARIABLE: card.line()}) or {}
+        return dict(environment.of_drivers(os.environ), **{names.CARD_VARIABLE: card.line()}) if card else {}
 
     def _python_for_drivers(self, python, variables):
         """Return the command of a Python that can load drivers; `python` (even None) if that one can."""
@@ -98,7 +98,7 @@ class PythonProcess(object):
 
         words, folder = python or [sys.executable], os.path.join(self._slot.path(names.SCRATCH), "pymw_bin")
         variables[names.STARTER_VARIABLE] = starter = system_libc.write_starter(words[0], folder) or ""
-        return starter and [starter] + words[1:] or python
+        return [starter] + words[1:] if starter else python
 
     def save_if_due(self):
         """Do nothing: the task itself saves checkpoints."""

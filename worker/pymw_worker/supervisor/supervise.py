@@ -455,7 +455,7 @@ class Supervisor(object):
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
         self._slot.check()
-        facts.packages = self._layers.chosen and self._layers.chosen.packages or []
+        facts.packages = (self._layers.chosen.packages or []) if self._layers.chosen else []
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
         code = self._runner.exit_code(delivered)

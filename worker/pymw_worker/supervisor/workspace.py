@@ -66,7 +66,7 @@ class JobState(object):
         self.kills = 0
         self.started = time.time()
         self.reported = 0
-        self.secret = sealed and _secret() or ""
+        self.secret = _secret() if sealed else ""
 
     def write(self, path):
         """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
@@ -150,12 +150,12 @@ class Workspace(object):
         self._slot = slot
         self.state = read_state(slot.path(names.STATE), _job(bundle, arguments), sealed)
         secret = self.state.secret
-        self.task_folder = slot.path(secret and secret + _SECRET_FOLDER or names.TASK_FOLDER)
-        self.checkpoint = slot.path(secret and secret + _SECRET_CHECKPOINT or names.CHECKPOINT)
+        self.task_folder = slot.path(secret + _SECRET_FOLDER if secret else names.TASK_FOLDER)
+        self.checkpoint = slot.path(secret + _SECRET_CHECKPOINT if secret else names.CHECKPOINT)
         self.outbox = slot.folder
         self._saved = None
         if has_runtime:
-            self._saved = slot.path(secret and secret + _SECRET_SAVED or names.SAVED)
+            self._saved = slot.path(secret + _SECRET_SAVED if secret else names.SAVED)
             self.outbox = os.path.join(self._saved, names.SAID)
             self.checkpoint = os.path.join(self._saved, "snapshot")
         self.has_checkpoint = False
@@ -345,7 +345,7 @@ def make_removable(path):
     path = paths.whole(path)
     _allow(path)
     for folder, folders, files, _ in _walk(path):
-        for name in folders + (os.name == "nt" and files or []):  # Windows removes no read-only file
+        for name in folders + (files if os.name == "nt" else []):  # Windows removes no read-only file
             _allow(os.path.join(folder, name))
 
 

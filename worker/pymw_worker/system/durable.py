@@ -42,7 +42,7 @@ def open_plain(path, mode="rb"):
     Args:
         mode: "rb" or "r+b".
     """
-    flags = ["+" in mode and "O_RDWR" or "O_RDONLY", "O_BINARY", "O_NOFOLLOW", "O_NONBLOCK"]
+    flags = ["O_RDWR" if "+" in mode else "O_RDONLY", "O_BINARY", "O_NOFOLLOW", "O_NONBLOCK"]
     descriptor = os.open(path, sum([getattr(os, flag, 0) for flag in flags]))
     if not stat.S_ISREG(os.fstat(descriptor).st_mode):
         os.close(descriptor)
@@ -122,7 +122,7 @@ def write_reserved(reserved, path, data):
 
     Without that file it is written like any other. Raises OSError or IOError.
     """
-    stream = open(reserved, os.path.exists(reserved) and "r+b" or "wb")
+    stream = open(reserved, "r+b" if os.path.exists(reserved) else "wb")
     try:
         stream.write(data)
         stream.truncate()

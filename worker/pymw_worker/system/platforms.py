@@ -36,7 +36,7 @@ def machine():
 
 def here():
     """Return the platform of the running Python, as `name_of` does."""
-    bits = getattr(sys, "maxsize", 0) > 2**32 and 64 or 32
+    bits = 64 if getattr(sys, "maxsize", 0) > 2**32 else 32
     return name_of(_SYSTEMS.get(sys.platform, sys.platform), bits, machine())
 
 

@@ -48,18 +48,20 @@ def host():
 
     It has `reporter`, `tell(fraction)` for the progress, `dumps(value)`, and `fixed(value)` as in calls.py.
     """
-    return host_finders and host_finders[0]() or None
+    return host_finders[0]() if host_finders else None
 
 
 def current():
     """Return the Reporter of the running task; None if the program does not use reports."""
     task_host = host()
-    return task_host and task_host.reporter or _reporter[0]
+    if task_host and task_host.reporter:
+        return task_host.reporter
+    return _reporter[0]
 
 
 def begin(slot):
     """Write this process's further reports to a file in the slot; discard them if `slot` is None."""
-    _reporter[0] = slot and Reporter(File(os.path.join(slot, names.REPORTS))) or None
+    _reporter[0] = Reporter(File(os.path.join(slot, names.REPORTS))) if slot else None
 
 
 class Reporter(object):

@@ -77,7 +77,7 @@ def apply(slot, arguments_path, readable):
     if not has_client:
         return False
     data = init_data.known(slot)  # it may be unreadable: the server writes parts of it
-    os.umask(sys.platform == "darwin" and _UMASK_OF_MACOS or _UMASK)
+    os.umask(_UMASK_OF_MACOS if sys.platform == "darwin" else _UMASK)
     network, gpu = arguments.ask_for_network(arguments_path), bool(arguments.gpu(arguments_path))
     protection = _enter_sandbox(slot, readable, network, gpu)
     disk = data.integer("rsc_disk_bound")
@@ -145,8 +145,8 @@ def network_hint(error):
         # Not by getattr, which could run the exception's own code.
         for name in ("args", "__cause__", "__context__"):
             descriptor = BaseException.__dict__.get(name)
-            value = descriptor is not None and descriptor.__get__(cause) or ()
-            waiting += isinstance(value, tuple) and value or [value]
+            value = () if descriptor is None else descriptor.__get__(cause) or ()
+            waiting += value if isinstance(value, tuple) else [value]
     return ""
 
 
@@ -178,4 +178,4 @@ def limit_processors(count):
     if not hasattr(os, "cpu_count"):  # multiprocessing reads this before Python 3.4
         os.environ["NUMBER_OF_PROCESSORS"] = str(count)
         sysconf = getattr(os, "sysconf", None)
-        os.sysconf = lambda name: name == "SC_NPROCESSORS_ONLN" and count or sysconf(name)
+        os.sysconf = lambda name: count if name == "SC_NPROCESSORS_ONLN" else sysconf(name)

@@ -155,7 +155,7 @@ def _is_foreign_program(name, number):
     Args:
         number: the errno.
     """
-    folders = os.sep in name and [""] or os.environ.get("PATH", "").split(os.pathsep)
+    folders = [""] if os.sep in name else os.environ.get("PATH", "").split(os.pathsep)
     for folder in folders:
         path = os.path.join(folder, name)
         if os.path.isfile(path) and os.access(path, os.X_OK | os.R_OK):

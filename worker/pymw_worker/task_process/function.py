@@ -51,7 +51,7 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
 
 def load_call(pickled_arguments):
     """Return (args, kwargs) from a pickle, for the function that `load` has returned. Raises as it does."""
-    load_arguments = _loaders and _loaders[0].load_arguments or pickle.loads
+    load_arguments = _loaders[0].load_arguments if _loaders else pickle.loads
     args, kwargs = guarded("the arguments", load_arguments, pickled_arguments)
     if not text.PYTHON_3:  # Python 3 has pickled the keywords as text; those of Python 2 are bytes
         kwargs = dict([(text.to_bytes(name), value) for name, value in kwargs.items()])
@@ -203,7 +203,7 @@ def guarded(what, load_it, *values):
         raise
     except Exception:
         raised, error = sys.exc_info()[:2]
-        kind = isinstance(error, ImportError) and Unloadable.MODULE or fault_of(error)
+        kind = Unloadable.MODULE if isinstance(error, ImportError) else fault_of(error)
         unloadable = in_wasi.lack(error) or Unloadable(
             "%s cannot be loaded: %s: %s" % (what, raised.__name__, text.reason(error)), kind
         )
@@ -215,7 +215,7 @@ def fault_of(error):
     """Return the kind of Unloadable for an exception during loading: whether other computers may succeed."""
     from pymw_worker.task_process import faults
 
-    return faults.is_of_program(error) and Unloadable.PROGRAM or Unloadable.OTHER
+    return Unloadable.PROGRAM if faults.is_of_program(error) else Unloadable.OTHER
 
 
 def missing_module(error):

@@ -65,7 +65,7 @@ def _note_found(kind, name):
     frame = sys._getframe(1)
     while frame is not None and frame.f_globals.get("__name__") in (__name__, "importlib.metadata"):
         frame = frame.f_back
-    variables = frame and frame.f_globals or {}
+    variables = frame.f_globals if frame else {}
     package = str(variables.get("__name__")).split(".")[0]
     is_installed = "-packages" in str(variables.get("__file__"))
     if not (is_installed or package in _OF_PYTHON or package.startswith("pymw_")):

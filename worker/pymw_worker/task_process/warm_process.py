@@ -83,7 +83,7 @@ def _has_shared_memory():
 
 
 def _names_in(folder):
-    return os.path.isdir(folder) and os.listdir(folder) or []
+    return os.listdir(folder) if os.path.isdir(folder) else []
 
 
 def _take_names(imported):

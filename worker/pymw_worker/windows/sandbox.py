@@ -83,7 +83,7 @@ def enter(slot):
             parts.append("low integrity")
         if _remove_privileges(token):
             parts.append("no privileges")
-        return parts and ", ".join(parts + ["network"]) or "none"
+        return ", ".join(parts + ["network"]) if parts else "none"
     finally:
         _close(token)
 

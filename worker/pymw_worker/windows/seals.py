@@ -43,7 +43,7 @@ def read(path):
     """Return the text of a note; None if it is not one. Raises EnvironmentError if it cannot be read."""
     note = _converted(_unprotect, durable.read_bytes(path, _MAX_NOTE_BYTES))
     try:
-        return note and note.decode("ascii") or None
+        return note.decode("ascii") if note else None
     except UnicodeError:
         return None
 

@@ -121,9 +121,10 @@ class Command(object):
             if name not in kwargs and is_variable(match):
                 return match.group()
             value = self._argument(name, args, kwargs)
-            used.add(name.isdigit() and int(name) or name or 1)
-            value = _as_text(form and _formatted(value, form[1:]) or value)
-            return add(value, match.string[: match.start()])
+            used.add(int(name) if name.isdigit() else name or 1)
+            if form:
+                value = _formatted(value, form[1:]) or value
+            return add(_as_text(value), match.string[: match.start()])
 
         def add(value, before=""):
             if not self.shell:
@@ -166,12 +167,12 @@ class Command(object):
         if self.programs and not self.shell:
             return [os.path.abspath(self.programs[name]) for name in _here() if name in self.programs]
         is_file = os.path.dirname(line[0]) and os.path.isfile(line[0])
-        return [is_file and os.path.abspath(line[0]) or line[0]]
+        return [os.path.abspath(line[0]) if is_file else line[0]]
 
     def _result(self, status, stdout, stderr):
         if status == 0:
             return getattr(types, "SimpleNamespace")(returncode=status, stdout=stdout, stderr=stderr)  # noqa: B009
-        how = status < 0 and "was killed by signal %d" % -status or "has ended with exit status %d" % status
+        how = "was killed by signal %d" % -status if status < 0 else "has ended with exit status %d" % status
         last_output = _decode(stderr).strip()[-_SHOWN:]
         failed = _error_class()("%s %s%s" % (self.__name__, how, last_output and ": " + last_output))
         failed.returncode, failed.stdout, failed.stderr = status, stdout, stderr
@@ -195,7 +196,7 @@ def _formatted(value, form):
     """Return an argument in a format. The shell and tables have only text, which may stand for a number."""
     if isinstance(value, str) and _FOR_NUMBERS.search(form):
         try:
-            value = (re.match(r"[-+]?\d+\Z", value) and int or float)(value)
+            value = (int if re.match(r"[-+]?\d+\Z", value) else float)(value)
         except ValueError:
             if form[-1].isalpha():
                 raise ValueError("the format %s needs a number, but the argument is %r" % (form, value))
@@ -215,7 +216,7 @@ def _run(line, program, is_for_shell, to_repeat):
     nothing = open(os.devnull, "rb")
     try:
         process = subprocess.Popen(
-            is_for_cmd and line[0] or [program] + line[1:],
+            line[0] if is_for_cmd else [program] + line[1:],
             shell=is_for_cmd,
             stdin=nothing,
             stdout=subprocess.PIPE,
@@ -224,7 +225,7 @@ def _run(line, program, is_for_shell, to_repeat):
     finally:
         nothing.close()
     outputs = [], []
-    streams = to_repeat and (sys.stdout, sys.stderr) or (None, None)
+    streams = (sys.stdout, sys.stderr) if to_repeat else (None, None)
     other = threading.Thread(target=_read, args=(process.stderr, outputs[1], streams[1]))
     other.start()
     _read(process.stdout, outputs[0], streams[0])
@@ -255,10 +256,10 @@ def _error_class():
 
 def _here():
     """Return the platforms whose programs run on this computer."""
-    system = sys.platform.startswith("linux") and "linux" or sys.platform  # "linux2" in Python 2
+    system = "linux" if sys.platform.startswith("linux") else sys.platform  # "linux2" in Python 2
     kind = "%s %s" % (system, platform.machine().lower())
     fitting = [start for start in _PLATFORMS if kind.startswith(start)]
-    return fitting and _PLATFORMS[max(fitting)].split() or []
+    return _PLATFORMS[max(fitting)].split() if fitting else []
 
 
 def _copy_link(name):
@@ -270,7 +271,7 @@ def _copy_link(name):
 
 def _as_text(value):
     """Return an argument as text for the command line."""
-    value = isinstance(value, (text.TEXT, str)) and value or str(value)
+    value = value if isinstance(value, (text.TEXT, str)) else str(value)
     if "\0" in value:
         raise ValueError("an argument of a program cannot contain the character NUL")
     return value
@@ -279,7 +280,7 @@ def _as_text(value):
 def _open_quote(line):
     """Return the quote that is open at the end of the text before a field, or ""."""
     match = re.search("[\"']", _CLOSED.sub("", line))
-    return match and match.group() or ""
+    return match.group() if match else ""
 
 
 def _quoted_for_windows(value, before):
@@ -300,7 +301,7 @@ def _exact(output):
         decoded = output.decode("utf-8")
     except UnicodeError:
         return output
-    return os.name == "nt" and _decode(decoded) or decoded
+    return _decode(decoded) if os.name == "nt" else decoded
 
 
 def _decode(output):

@@ -18,9 +18,9 @@ from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.errors import FunctionError, warn
 from pymw.files.named_files import NamedFiles, calls_of_map
-from pymw.files.returning import unasked
+from pymw.files.returning import implied_outputs
 from pymw.files.returning.output_files import FOLDER, OutputFiles
-from pymw.files.task_folder import Unasked
+from pymw.files.task_folder import ImpliedOutputs
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
@@ -190,9 +190,9 @@ class Master(concurrent.futures.Executor):
         if self._looks_at_named_files(options):
             files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
         if in_place:
-            task.writes = Unasked()  # its files are where they belong
+            task.writes = ImpliedOutputs()  # its files are where they belong
         self._dispatcher.identify(task, args, kwargs, files_key)
-        unasked.ask_for(task)
+        implied_outputs.ask_for(task)
         return task
 
     def _create_of_command(

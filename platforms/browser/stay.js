@@ -2,7 +2,7 @@
 // jobs, its guests. Whatever goes wrong, the stay just ends: the project gives an unfinished guest to others, and the
 // client asks the scheduler again.
 import { GuestFiles } from "./inputs.js";
-import { askInTurn } from "./lobby.js";
+import { askInTurn } from "./long_polls.js";
 import { BEAT, MOST_BYTES, MOST_INLINE, SILENCE, packAsk, readAnswer, secretIn } from "./messages.js";
 import { request, seconds } from "./network.js";
 import { references, upload } from "./protocol.js";
@@ -152,7 +152,7 @@ export class Stay {
       try {
         return await request(ROUTE, { body, silence: 1000 * (wait + SILENCE), most: MOST_BYTES });
       } catch (failure) {
-        // A road that has never worked is not tried twice: the task's own result is waiting.
+        // A connection that has never worked is not tried twice: the task's own result is waiting.
         if (!this.isOpen || failure.isRefusal || now() > deadline) throw failure;
       }
       await seconds(PAUSE);

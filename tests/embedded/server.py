@@ -13,10 +13,10 @@ from tests.bench.waiting import wait_for
 # Which tasks are late depends on this machine's load, so their number of attempts would, too.
 _WITHOUT_TAKEOVERS = """
 import runpy
-from pymw_server.embedded.scheduling.last_tasks import Outlook
+from pymw_server.embedded.scheduling.last_tasks import Speculation
 
-assert Outlook.stuck and Outlook.late
-Outlook.stuck = Outlook.late = lambda *_: []
+assert Speculation.stuck and Speculation.late
+Speculation.stuck = Speculation.late = lambda *_: []
 runpy.run_module("pymw.project", run_name="__main__")
 """
 

@@ -81,7 +81,7 @@ def test_the_program_learns_run_times_if_the_project_does_not(
     project: Project, new_client: NewClient, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As on a stock server, which gets the estimates with create_work."""
-    monkeypatch.setattr(EmbeddedBackend, "learns", False)
+    monkeypatch.setattr(EmbeddedBackend, "is_embedded", False)
     with pymw.Master(BOINCInterface(project.folder)) as master:
         client = new_client()
         first = master.submit(abs, -1)

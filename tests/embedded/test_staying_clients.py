@@ -1,4 +1,4 @@
-"""Workers that stay in a real client: both roads give the same bytes, and no kill loses a stored value."""
+"""Workers that stay in a real client: guests give the same bytes, and no kill loses a stored value."""
 
 # ruff: noqa: PTH123, PTH208  tasks travel as their source
 
@@ -96,7 +96,7 @@ def result_bytes(lab: Lab, name: str) -> bytes:
     return outcome.files[names.RESULT].read_bytes()
 
 
-def test_both_roads_give_the_same_bytes(staying_lab: Lab) -> None:
+def test_guests_and_ordinary_jobs_give_the_same_bytes(staying_lab: Lab) -> None:
     project, chance = staying_lab.project, random.Random(76)
     seeds = chance.sample(range(1, 10**6), rounds(3, 40))
     calls = [(0, 2_000_000), *((seed, chance.choice([0, 100, 2_000_000])) for seed in seeds)]

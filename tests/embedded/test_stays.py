@@ -14,7 +14,7 @@ from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.boinc.protocol.task_messages import TaskMessages, text
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
-from pymw_server.embedded.stays import exchange, lobby
+from pymw_server.embedded.stays import exchange, long_polls
 from pymw_worker import names
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import CANCEL, DONE, DROPPED, JOB, LEAVE, NOTHING, RUNNING
@@ -93,14 +93,14 @@ def test_a_worker_delivers_its_value_and_gets_ordinary_jobs(
 def test_a_waiting_worker_gets_a_job_as_soon_as_it_is_submitted(
     project: Project, submit: Submit, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(lobby, "_ROUND_SECONDS", 600.0)
+    monkeypatch.setattr(long_polls, "_ROUND_SECONDS", 600.0)
     monkeypatch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 600.0)
     monkeypatch.setattr("pymw_server.embedded.http.app.VERSIONS_SECONDS", 600.0)
     monkeypatch.setattr("pymw_server.embedded.bell._CONNECT_SECONDS", 60.0)
     monkeypatch.setattr("pymw_server.embedded.bell._RETRY_SECONDS", 0.0)
     monkeypatch.setattr(Layout, "is_served", lambda layout: True)
-    held, hold = [], lobby.Lobby.hold
-    monkeypatch.setattr(lobby.Lobby, "hold", lambda *arguments: held.append(1) or hold(*arguments))
+    held, hold = [], long_polls.LongPolls.hold
+    monkeypatch.setattr(long_polls.LongPolls, "hold", lambda *arguments: held.append(1) or hold(*arguments))
     worker = request.getfixturevalue("stay")()
     with ThreadPoolExecutor(1) as thread:
         answer = thread.submit(worker.ask, wait=600)
@@ -273,7 +273,7 @@ def test_a_client_that_has_stopped_a_worker_gets_no_job_until_that_one_has_ended
     (worker,) = start_workers(client)
     submit("guest")
     assert worker.finish().next == JOB
-    worker.job = ""  # a farewell names no job
+    worker.job = ""  # a sign-off names no job
     assert worker.ask(left=0).next == LEAVE
     assert client.ask().tasks() == []
     client.finish(worker.name)

@@ -286,7 +286,7 @@ def test_jobs_that_the_project_has_deleted_are_reported(
     backend: RemoteBackend, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A program whose computer has slept would wait for them for ever."""
-    backend.learns = False  # as a stock project, which may tell of some jobs only
+    backend.is_embedded = False  # as a stock project, which may tell of some jobs only
     made = jobs(backend, 3)
     backend.submit(made, BATCH)
     deleted, unseen, _ = (job.name for job in made)

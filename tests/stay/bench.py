@@ -35,10 +35,10 @@ def task():
 """
 # Starts the worker with other numbers of seconds, so that tests need not wait for the real ones.
 _BOOT = (
-    "import sys;sys.path[0]=sys.argv.pop(1);from pymw_worker.stay import manners,messages;%s;"
+    "import sys;sys.path[0]=sys.argv.pop(1);from pymw_worker.stay import lease,messages;%s;"
     "import pymw_worker.__main__ as m;m.main()"
 )
-_USUAL = {"manners.WAIT": 600, "manners.LENGTH": 3000, "messages.BEAT": 0.1}
+_USUAL = {"lease.WAIT": 600, "lease.LENGTH": 3000, "messages.BEAT": 0.1}
 
 
 class _Handler(BaseHTTPRequestHandler):

@@ -1,4 +1,4 @@
-"""A worker that stays trusts no reply, and falls back to the client when the road is closed."""
+"""A worker that stays trusts no reply, and falls back to the client when it cannot connect."""
 
 import shutil
 import socket

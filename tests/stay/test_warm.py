@@ -98,7 +98,7 @@ def through_client(carriers, code, *args):
     return job
 
 
-def test_both_roads_give_the_same_bytes(carriers, project):
+def test_guests_and_ordinary_jobs_give_the_same_bytes(carriers, project):
     chance = random.Random(76)
     code = bundle.pack(
         "source", "task", "3.6-", MEDDLER.encode(), {"helper.py": b"SEEN = []"}, {"table.txt": b"table"}

@@ -45,9 +45,9 @@ class Consent:
         with self._lock:
             if not (guesses and self._keeps_asking and _has_terminal()):
                 return
-            unasked = {name: guess for name, guess in guesses.items() if guess.path not in self._asked}
-            allowed = _allowed() if unasked else set()
-            new = {name: guess for name, guess in unasked.items() if _digest(guess.path) not in allowed}
+            undecided = {name: guess for name, guess in guesses.items() if guess.path not in self._asked}
+            allowed = _allowed() if undecided else set()
+            new = {name: guess for name, guess in undecided.items() if _digest(guess.path) not in allowed}
             if not new:
                 return
             _show(new)

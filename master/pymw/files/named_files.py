@@ -35,7 +35,7 @@ from pymw.files.guesses import Consent
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
 from pymw.files.publishing import Outgoing
-from pymw.files.returning import unasked
+from pymw.files.returning import implied_outputs
 from pymw.files.search import NamedPath, Search, endings_among
 from pymw.files.uses import reading as uses
 from pymw.files.uses.values import UNKNOWN
@@ -72,13 +72,13 @@ class _Found:
 
     Attributes:
         paths: By their names in the task.
-        astray: The names of those that are never sent, such as those behind a link that is not followed.
+        behind_link: The names of those that are never sent, such as those behind a link that is not followed.
         settings: Those whose contents may name modules: all that no task has written.
         named_by: For each name, the path that has brought the file.
     """
 
     paths: dict[str, Path] = field(default_factory=dict)
-    astray: set[str] = field(default_factory=set)
+    behind_link: set[str] = field(default_factory=set)
     settings: set[str] = field(default_factory=set)
     named_by: dict[str, NamedPath] = field(default_factory=dict)
 
@@ -229,7 +229,9 @@ class NamedFiles:
                 self._add_parcels(task, self._parcels_of(of_call))
                 written = used_paths.outputs(used.found | function.uses.found, search)
                 room = self._interface.room_for_outputs(task.options)
-                task.writes = unasked.expected(task, written.certain, written.possible, written.folders, room)
+                task.writes = implied_outputs.expected(
+                    task, written.certain, written.possible, written.folders, room
+                )
         return fingerprint.of_parts(keys) if keys else b""
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
@@ -300,7 +302,13 @@ class NamedFiles:
 
     def _read(self, files: _Found, last: _Reading | None, only_key: bool, is_sent: bool) -> _Reading:
         """Return the present state of files. They are read only if `last` and recent states don't match."""
-        stamps = tuple(files.paths), files.astray, only_key, is_sent, data_files.stamps(files.paths.values())
+        stamps = (
+            tuple(files.paths),
+            files.behind_link,
+            only_key,
+            is_sent,
+            data_files.stamps(files.paths.values()),
+        )
         for earlier in (last, *self._recent_readings):
             if earlier is not None and earlier.stamps == stamps:
                 return earlier
@@ -337,7 +345,7 @@ class NamedFiles:
 
     def _to_send(self, files: _Found, warns: bool = True) -> dict[str, Path]:
         """Return the files except secrets and those that a link leads out to."""
-        inside = {name: path for name, path in files.paths.items() if name not in files.astray}
+        inside = {name: path for name, path in files.paths.items() if name not in files.behind_link}
         if warns and len(inside) < len(files.paths):
             self._warn_of_link(files.paths[min(files.paths.keys() - inside.keys())])
         return self._through_gate(inside, warns)
@@ -435,11 +443,11 @@ def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) 
             raise ArgumentError(f"the directory {error.filename} cannot be read: {error.strerror}") from error
         files.paths.update(paths)
         if named not in folders:
-            allowed.update(paths.keys() - search.astray(named, paths))
+            allowed.update(paths.keys() - search.behind_link(named, paths))
         for name in paths:
             if name not in files.named_by or files.named_by[name].is_guess:
                 files.named_by[name] = named
-    files.astray = files.paths.keys() - allowed
+    files.behind_link = files.paths.keys() - allowed
     files.settings = {name for name in allowed if not search.may_be_output(name)}
     return files
 

@@ -11,7 +11,8 @@ take all of its strings:
 Only the function's strings count as patterns, beginnings and endings. companions.py adds to what they name.
 
 Links may lead out of the folder. With `data -> /scratch/study`, the string "data/a.csv" asks for that very
-file. A link that only a walk or a pattern finds leads to files that the user may not think of: see `astray`.
+file. A link that only a walk or a pattern finds leads to files that the user may not think of: see
+`behind_link`.
 """
 
 from __future__ import annotations
@@ -47,8 +48,8 @@ class NamedPath(NamedTuple):
         name: Its name in the task's folder.
         path: Its path here.
         is_folder: Whether it is a folder.
-        is_astray: Whether it is behind a link that leads out of the program's folder, and that no path of the
-            program spells out.
+        is_behind_link: Whether it is behind a link that leads out of the program's folder, and that no path
+            of the program spells out.
         reason: Why it is sent, as a clause for the user.
         is_guess: Whether no path of the program names it exactly, and no known format needs it.
         is_part: Whether it comes as a known part of another file.
@@ -58,7 +59,7 @@ class NamedPath(NamedTuple):
     name: str
     path: Path
     is_folder: bool
-    is_astray: bool = False
+    is_behind_link: bool = False
     reason: str = "the program has its path"
     is_guess: bool = False
     is_part: bool = False
@@ -148,7 +149,7 @@ class Search:
 
     def _as_folder(self, matches: list[NamedPath]) -> list[NamedPath]:
         """Return the folder instead of matches that are all of it, so that they travel together."""
-        if len(matches) > 1 and not any(each.is_astray for each in matches):
+        if len(matches) > 1 and not any(each.is_behind_link for each in matches):
             folder = self._existing(str(matches[0].path.parent))
             if folder and {each.path for each in matches} == set(folder.path.iterdir()):
                 return [matches[0]._replace(name=folder.name, path=folder.path, is_folder=True)]
@@ -168,9 +169,9 @@ class Search:
                 files[name] = path
         return files
 
-    def astray(self, named: NamedPath, files: Mapping[str, Path]) -> set[str]:
+    def behind_link(self, named: NamedPath, files: Mapping[str, Path]) -> set[str]:
         """Return the names of those `files_of` a path that must not be sent, as a link leads out to them."""
-        if named.is_astray:
+        if named.is_behind_link:
             return set(files)
         if not named.is_folder:
             return set()
@@ -190,7 +191,7 @@ class Search:
             if earlier is not None and _doubt(earlier) <= _doubt(named):
                 continue
             by_name[named.name] = named
-            if named.is_folder or named.is_astray:
+            if named.is_folder or named.is_behind_link:
                 continue
             others = self._rest_of_format(named)
             # Among arguments, JSON files are mostly data, which may name their sources.
@@ -276,8 +277,8 @@ class Search:
                 return None
             if spelled is None and not looks_like_path(string.replace(os.sep, "/")):
                 spelled = folder  # a word such as "data" may be the name of a link by chance
-            is_astray = spelled is not None and self._leads_out(path, spelled)
-            return NamedPath(name, path, stat.S_ISDIR(mode), is_astray)
+            is_behind_link = spelled is not None and self._leads_out(path, spelled)
+            return NamedPath(name, path, stat.S_ISDIR(mode), is_behind_link)
         return None
 
     def _leads_out(self, path: Path, spelled: Path) -> bool:
@@ -346,7 +347,7 @@ def endings_among(strings: Iterable[str]) -> set[str]:
 
 def _doubt(named: NamedPath) -> tuple[bool, bool]:
     """Order the ways in which one path is named: the least doubtful one counts."""
-    return named.is_astray, named.is_guess
+    return named.is_behind_link, named.is_guess
 
 
 def _may_be_path(string: str) -> bool:

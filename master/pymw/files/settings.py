@@ -28,18 +28,18 @@ _BLOCK_COMMENT = re.compile(r"(?<!\S)/\*.*?(?:\*/|\Z)", re.DOTALL)
 _QUOTED_OR_WORD = re.compile(r""""([^"\n]+)"|'([^'\n]+)'|([^\s"'=,\[\]{}]+)""")
 
 
-class Settings(NamedTuple):
+class SettingsFile(NamedTuple):
     """The values in a file with the paths among their words, and why no parser has read it, if none has."""
 
     texts: list[str]
     problem: str = ""
 
 
-def read(path: Path) -> Settings:
+def read(path: Path) -> SettingsFile:
     """Read a file of settings. Any other file has no texts."""
     text = config_files.text_of(path, _MAX_SIZE)
     if not text:
-        return Settings([])
+        return SettingsFile([])
     problem = ""
     try:
         parse = _PARSERS[path.suffix.lower()]
@@ -52,7 +52,7 @@ def read(path: Path) -> Settings:
         values = list(_unparsed(text))
     # A value may be a command, or a list that the program splits.
     words = [word for value in values for word in _words(value) if looks_like_path(word)]
-    return Settings(values + words, problem)
+    return SettingsFile(values + words, problem)
 
 
 def _json(text: str) -> Iterator[str]:

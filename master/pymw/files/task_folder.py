@@ -92,7 +92,7 @@ class _Outputs(NamedTuple):
     patterns: tuple[str, ...]
 
 
-class Unasked(NamedTuple):
+class ImpliedOutputs(NamedTuple):
     """The outputs of a call that come back because of `files=True`.
 
     Attributes:
@@ -132,7 +132,7 @@ class TaskFolders:
         self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
 
     def placed(
-        self, code: CodeBundle, options: Options, group: object = None, unasked: Unasked | None = None
+        self, code: CodeBundle, options: Options, group: object = None, implied: ImpliedOutputs | None = None
     ) -> CodeBundle:
         """Return a bundle whose function finds the program's files elsewhere. Raises FunctionError.
 
@@ -149,10 +149,10 @@ class TaskFolders:
             return code
         folders = self._folders_for(wanted, group)
         room = None
-        if unasked is not None:
-            folders = tuple(sorted({*folders, *self._folders_of_call(wanted.home, unasked, group)}))
-            if unasked.patterns:  # these differ from call to call, and the calls must share their bundle
-                wanted, room = _Outputs(wanted.home, ("**",)), unasked.room
+        if implied is not None:
+            folders = tuple(sorted({*folders, *self._folders_of_call(wanted.home, implied, group)}))
+            if implied.patterns:  # these differ from call to call, and the calls must share their bundle
+                wanted, room = _Outputs(wanted.home, ("**",)), implied.room
         key = code.digest, options.files, wanted, folders, room
         wrapped = self._bundles.get(key)
         if wrapped is None:
@@ -163,13 +163,13 @@ class TaskFolders:
             self._bundles[key] = wrapped
         return wrapped
 
-    def _folders_of_call(self, home: Path, unasked: Unasked, group: object) -> tuple[str, ...]:
+    def _folders_of_call(self, home: Path, implied: ImpliedOutputs, group: object) -> tuple[str, ...]:
         """Return the program's folders in which a call's outputs may be."""
         # A search for each call of a map would list the folder of all their outputs again and again.
-        wide = [pattern for pattern in unasked.certain if _may_have_folders(home, pattern)]
+        wide = [pattern for pattern in implied.certain if _may_have_folders(home, pattern)]
         with suppress(FunctionError):  # too many; the task's note then names the option
-            return (*unasked.folders, *self._folders_for(_Outputs(home, tuple(wide)), group))
-        return unasked.folders
+            return (*implied.folders, *self._folders_for(_Outputs(home, tuple(wide)), group))
+        return implied.folders
 
     def _folders_for(self, wanted: _Outputs, group: object) -> tuple[str, ...]:
         if group is None:

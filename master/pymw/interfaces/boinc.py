@@ -359,7 +359,7 @@ class BOINCInterface(Interface):
             return None
 
     def _copy_overdue(self) -> None:
-        if self._backend.learns or not self._making.acquire(blocking=False):
+        if self._backend.is_embedded or not self._making.acquire(blocking=False):
             return
         try:
             with self._lock:

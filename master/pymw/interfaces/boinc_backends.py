@@ -46,7 +46,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
 
 def require_closed(home: str, backend: Backend) -> None:
     """Raise InterfaceError if anyone can join the embedded project in this folder or at this URL."""
-    if not backend.learns:  # a stock server has more ways to admit people than PyMW can see
+    if not backend.is_embedded:  # a stock server has more ways to admit people than PyMW can see
         return
     if home.startswith(("http://", "https://")):
         from pymw.boinc.remote.http import HttpClient

@@ -99,7 +99,7 @@ class Refusals:
         kinds, memory = self._backend.cards()
         if options.gpu in kinds and (memory is None or (options.gpu_memory or 0) <= memory):
             return None
-        if self._backend.learns:
+        if self._backend.is_embedded:
             return InterfaceError(
                 "the project's server or its app versions are too old for the option gpu: restart it with a "
                 "newer PyMW, and build new versions with pymw-package"
@@ -110,7 +110,7 @@ class Refusals:
 
     def _upgrade(self, options: str) -> str:
         """Return the advice to upgrade a stock project with these options. It keeps the trusted keys."""
-        command = "pymw_setup --upgrade" if self._backend.learns else self._backend.packaging_command()
+        command = "pymw_setup --upgrade" if self._backend.is_embedded else self._backend.packaging_command()
         return f"run {command} {options} --restart on its server"
 
     def _of_runtime(self, runtime: str) -> PyMWError | None:
@@ -337,14 +337,14 @@ class JobMaker:
         seconds, latest = None, task.options.deadline or self.demand.delay_bound
         if isinstance(task, PackedJob):
             seconds, latest = task.seconds(estimated), longest
-        elif not self._backend.learns:
+        elif not self._backend.is_embedded:
             seconds = self.run_times.of(bundle.digest)
         return min(rounded(seconds), latest) if seconds else None
 
     def _targets(self) -> Sequence[Target] | Reason:
         """Return the app versions of the project's computers; or why an embedded project has none yet."""
         # A server of PyMW 1.0 describes no targets either, but it names the Pythons of its app versions.
-        may_be_empty = self._backend.learns and not self._backend.pythons()
+        may_be_empty = self._backend.is_embedded and not self._backend.pythons()
         targets = self._backend.targets()
         if targets or not may_be_empty:
             return targets
@@ -382,7 +382,7 @@ class JobMaker:
         """Return whole arguments, the staged parcels by their names in the task, and the unshared ones."""
         with _temporary_space():
             # A stock server deletes a job's own files when that job ends, although a copy of it needs them.
-            call, separate = parcels.completed(call, may_share=True, may_stream=self._backend.learns)
+            call, separate = parcels.completed(call, may_share=True, may_stream=self._backend.is_embedded)
         staged = {name: self._stage_parcel(parcel, batch) for name, parcel in separate.items()}
         own = frozenset(staged[name] for name, parcel in separate.items() if not parcel.is_shared)
         return call, staged, own

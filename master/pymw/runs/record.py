@@ -14,7 +14,7 @@ from typing import Any
 from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
-from pymw.files.returning.unasked import path_of
+from pymw.files.returning.implied_outputs import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text

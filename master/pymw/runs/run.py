@@ -22,8 +22,8 @@ from pymw import results, terminal
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
 from pymw.files import originals, parcels
+from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.output_files import OutputFiles
-from pymw.files.returning.unasked import unasked_of
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.pool import returned
 from pymw.programs.bundles.several_calls import SeveralCalls
@@ -127,7 +127,7 @@ class RunDispatcher(Dispatcher):
         arguments = fingerprint.of_call(args, kwargs) + unkeyed.names_of_markers(bundle, args, kwargs)
         call_key = hashlib.sha256(key + arguments + files).digest()[:_SIZE]
         with self._naming:
-            if (task.options.outputs or unasked_of(task)) and not self._has_files:
+            if (task.options.outputs or implied_of(task)) and not self._has_files:
                 self._prepare_files()
             # Counting only equal calls keeps the keys independent of the order of submission.
             equal_calls = self._equal.get(call_key, 0)

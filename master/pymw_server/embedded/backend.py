@@ -37,7 +37,7 @@ _LOOK_SECONDS = 60.0  # between checks for lost jobs
 class EmbeddedBackend(Backend):
     """A project that `pymw project create` made."""
 
-    learns = True
+    is_embedded = True
     takes_messages = True
 
     def __init__(self, folder: Path) -> None:

@@ -68,7 +68,7 @@ return given.map((ask) => btoa(String.fromCharCode(...bytesOf(ask))));
 """
 # Sixteen stays are idle. The first one gets a job, and then the next beat is due.
 IDLE_STAYS = """
-const { askInTurn } = await import("./lobby.js");
+const { askInTurn } = await import("./long_polls.js");
 const waits = [], answers = [], timers = [], setTimer = setTimeout;
 const settled = () => new Promise((resolve) => setTimer(resolve));
 const ask = (wait) => new Promise((resolve) => { waits.push(wait); answers.push(resolve); });

@@ -31,7 +31,7 @@ class Connection(object):
     """A connection to a project, for one request at a time. Creating it raises Broken.
 
     Args:
-        settings: the volunteer's Settings, with the project's URL.
+        settings: the volunteer's VolunteerSettings, with the project's URL.
     """
 
     def __init__(self, settings):

@@ -107,7 +107,7 @@ def _number(text, tag):
     return float(value)
 
 
-class Settings(object):
+class VolunteerSettings(object):
     """The volunteer's settings, as they change. Creating them raises Forbidden.
 
     Args:

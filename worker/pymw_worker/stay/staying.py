@@ -1,6 +1,6 @@
 """The stay: delivers the job's own result at once, and then runs the project's next jobs, one at a time.
 
-    client <- Manners -- Stay -- Connection -> project
+    client <- Lease -- Stay -- Connection -> project
                           |
                         Guest: an ordinary Supervisor in the GuestRoom; its task is a fork of a warm process
 
@@ -18,15 +18,15 @@ from pymw_worker.stay import messages, uploads, warm
 from pymw_worker.stay.connection import Broken, Connection
 from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
-from pymw_worker.stay.manners import Manners, Over
-from pymw_worker.stay.settings import Forbidden, Settings
+from pymw_worker.stay.lease import Lease, Over
+from pymw_worker.stay.settings import Forbidden, VolunteerSettings
 from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of
 
 _HEARTBEAT_TIMEOUT = 5.0  # seconds; a client sends one every second
-_FAREWELL_TIMEOUT = 1.0  # seconds
+_SIGN_OFF_TIMEOUT = 1.0  # seconds
 _ANSWER_TIMEOUT = 60.0  # seconds; the largest messages take a while
 _SLOWEST_UPLOAD = 10000.0  # bytes a second
 
@@ -51,7 +51,7 @@ class Stay(object):
         self._python = python
         self._room = GuestRoom(slot, invitation, options)
         self._starter = warm.starter(self._room, client, self._attend_guest)
-        self._settings = self._manners = self._connection = None
+        self._settings = self._lease = self._connection = None
         self._ending = None  # the exception that has ended the stay while a guest was running
         self._is_open = False  # whether the project knows of the stay, and not yet of its end
         self._guest = self._guest_began = None
@@ -73,7 +73,7 @@ class Stay(object):
                 self._serve(self._begin(outputs, cpu, elapsed))
             except _ENDINGS:
                 say("the job has stayed for %d more: %s" % (self._guests, message_of(sys.exc_info()[1])))
-                self._say_farewell(sys.exc_info()[1])
+                self._sign_off(sys.exc_info()[1])
             except SlotLost:
                 raise
             except Exception:  # the job's own result must not suffer
@@ -87,12 +87,12 @@ class Stay(object):
         """Return the first Ask, when the volunteer's settings allow it."""
         if _size(outputs) > messages.MOST_INLINE:
             raise Over("the client uploads results of this size")
-        self._settings = Settings(self._slot.folder, self._invitation, self._clock)
-        self._manners = Manners(self._client, self._clock, self._settings, self._interruption, cpu, elapsed)
+        self._settings = VolunteerSettings(self._slot.folder, self._invitation, self._clock)
+        self._lease = Lease(self._client, self._clock, self._settings, self._interruption, cpu, elapsed)
         self._connection = Connection(self._settings)
         deadline = self._clock.now() + _HEARTBEAT_TIMEOUT
         self._attend()
-        while not self._manners.has_network():
+        while not self._lease.has_network():
             if self._clock.now() > deadline:
                 raise Over("the client does not say whether the network may be used")
             time.sleep(POLL_PERIOD / 5)
@@ -104,30 +104,30 @@ class Stay(object):
 
     def _serve(self, ask):
         """Ask for jobs and run them. It ends only by one of the _ENDINGS."""
-        idle_since = self._manners.active_seconds()
+        idle_since = self._lease.active_seconds()
         while True:
-            may_wait = self._manners.patience() - (self._manners.active_seconds() - idle_since)
-            ask.left = self._manners.left() if may_wait > 0 else 0.0
-            if self._is_open and ask.left and not self._manners.is_suspended():
+            may_wait = self._lease.patience() - (self._lease.active_seconds() - idle_since)
+            ask.left = self._lease.left() if may_wait > 0 else 0.0
+            if self._is_open and ask.left and not self._lease.is_suspended():
                 ask.wait = min(may_wait, ask.left, messages.HOLD)
             answer = self._answer_to(self._await(self._send(ask), _ANSWER_TIMEOUT))
             self._is_open = True
-            self._manners.note_stored(self._total_cpu())
+            self._lease.note_stored(self._total_cpu())
             if not ask.left:
-                self._is_open = False  # that was the farewell
+                self._is_open = False  # that was the sign-off
                 raise Over("it takes no more" if may_wait > 0 else "the project has no more")
             if answer.next == messages.JOB:
                 ask = self._run_guest(answer.job)
-                idle_since = self._manners.active_seconds()
+                idle_since = self._lease.active_seconds()
             else:
                 self._rest(ask)
-                ask = messages.Ask(ask.secret, "", messages.SUSPENDED if self._manners.is_suspended() else "")
+                ask = messages.Ask(ask.secret, "", messages.SUSPENDED if self._lease.is_suspended() else "")
 
     def _rest(self, ask):
         """After an ask without a job: wait while suspended, and don't let a project make us ask in a rush."""
         while True:
             self._attend()
-            if self._manners.is_suspended():
+            if self._lease.is_suspended():
                 pause = messages.BEAT
             else:
                 pause = min(ask.wait or POLL_PERIOD, 1.0) if not ask.job else 0.0
@@ -138,7 +138,7 @@ class Stay(object):
     def _run_guest(self, job):
         """Run a job; return the Ask that says how it has ended."""
         guest = self._guest = Guest(job, self._client, self._attend_guest)
-        self._guest_began, self._asked_at = self._manners.active_seconds(), self._clock.now()
+        self._guest_began, self._asked_at = self._lease.active_seconds(), self._clock.now()
         try:
             options = self._room.options_of(job)
             program = options.task.rpartition("_")[0]  # the signed arguments repeat the task's name
@@ -161,7 +161,7 @@ class Stay(object):
         self._cpu += guest.cpu
         self._guests += 1
         self._room.tidy(job)
-        if guest.state == messages.DROPPED and not guest.is_cancelled:  # the client's road may do better
+        if guest.state == messages.DROPPED and not guest.is_cancelled:  # it may do better as an ordinary job
             self._answer_to(self._await(self._send(ask), _ANSWER_TIMEOUT))
             self._is_open = False
             raise Over("the last one was given back: %s" % guest.stderr)
@@ -186,7 +186,7 @@ class Stay(object):
     def _about_guest(self, state):
         ask = messages.Ask(self._invitation.secret, self._guest.job.name, state)
         ask.cpu, ask.progress, ask.message = self._guest.cpu, self._guest.progress, self._guest.take_message()
-        ask.elapsed = self._manners.active_seconds() - self._guest_began
+        ask.elapsed = self._lease.active_seconds() - self._guest_began
         return ask
 
     def _send(self, ask):
@@ -194,7 +194,7 @@ class Stay(object):
         ask.has = self._room.kept()
         self._asked_at = self._clock.now()
         data = ask.pack()
-        # A road that has never worked is not tried twice: the job's own result is waiting.
+        # A connection that has never worked is not tried twice: the job's own result is waiting.
         patience = messages.SILENCE if self._is_open else 0.0
         return self._connection.post(messages.ROUTE, lambda: [data], len(data), patience)
 
@@ -220,9 +220,9 @@ class Stay(object):
     def _attend(self):
         """Obey the client, and report to it. Raises Over, Forbidden, SlotLost."""
         self._slot.check()
-        self._manners.obey()
-        if self._manners.is_report_due():
-            self._manners.report(self._total_cpu())
+        self._lease.obey()
+        if self._lease.is_report_due():
+            self._lease.report(self._total_cpu())
 
     def _attend_guest(self):
         """Do what must be done while a guest runs; return whether the guest may continue."""
@@ -240,9 +240,9 @@ class Stay(object):
         if self._beat is None:
             if silence >= messages.BEAT:
                 ask = self._about_guest(
-                    messages.SUSPENDED if self._manners.is_suspended() else messages.RUNNING
+                    messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING
                 )
-                ask.left = self._manners.left()
+                ask.left = self._lease.left()
                 self._beat = self._send(ask)
         elif self._beat.is_over():
             beat, self._beat = self._beat, None
@@ -251,13 +251,13 @@ class Stay(object):
         elif silence > _ANSWER_TIMEOUT:
             raise Broken("the project does not answer")
 
-    def _say_farewell(self, ending):
+    def _sign_off(self, ending):
         """Tell the project that the stay is over, so that it need not wait to give the guest to others."""
         if not self._is_open or isinstance(ending, (Broken, Forbidden)):
             return
         self._connection.close()
         self._connection, self._is_open = Connection(self._settings), False
-        self._send(messages.Ask(self._invitation.secret)).is_over(_FAREWELL_TIMEOUT)
+        self._send(messages.Ask(self._invitation.secret)).is_over(_SIGN_OFF_TIMEOUT)
 
     def _total_cpu(self):
         """Return the processor seconds of the job: its task, its guests and the stay itself."""

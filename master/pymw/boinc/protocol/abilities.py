@@ -86,8 +86,8 @@ class StatesOffers:
         """Return how many of its computers have asked lately, and have no job; 0 if it does not say."""
         return 0
 
-    learns: bool = False
-    """Whether the project itself learns how long functions take."""
+    is_embedded: bool = False
+    """Whether it is an embedded project, which learns how long functions take, and reports on all jobs."""
 
 
 class HasLimits:

@@ -354,7 +354,7 @@ class DescribedBackend(Backend):
         """Group jobs by the application that they are submitted to. An embedded project has only one."""
         groups: dict[str, list[Job]] = {}
         for job in jobs:
-            if self.learns:
+            if self.is_embedded:
                 app = APP
             elif job.platforms:
                 app = LAYERS_APP

@@ -95,7 +95,7 @@ class RemoteBackend(DescribedBackend):
             self._http.close()
             raise
         # Only an embedded project can ask functions.
-        self.learns = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
+        self.is_embedded = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
         self._closing = threading.Event()
         self._outages = WarnOnce()
         self._http.has_worked = True
@@ -110,7 +110,7 @@ class RemoteBackend(DescribedBackend):
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
         self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
-        self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.learns)
+        self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.is_embedded)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
         self._bundles: dict[str, bytes | Path] = {}
@@ -127,7 +127,7 @@ class RemoteBackend(DescribedBackend):
         return self.progress.interruption(reason)  # the interface replaces `progress` later
 
     def max_input(self) -> int:
-        if self.learns:
+        if self.is_embedded:
             return 0
         try:
             return self._submission.largest_piece()
@@ -156,14 +156,14 @@ class RemoteBackend(DescribedBackend):
         staged = [self._name_of(path) for path in paths]
         files = dict(zip(staged, paths, strict=True))
         # A file may be a layer, which a stock server gets in pieces; only its job will tell.
-        if self.learns:
+        if self.is_embedded:
             self._submission.upload(files, self.progress)
         self._bundles.update(files)
         return staged
 
     def _name_of(self, path: Path) -> str:
         with error_context(path, "read"):
-            if self.learns:  # as for programs on the project's computer
+            if self.is_embedded:  # as for programs on the project's computer
                 return f"large_{hashing.sha256(path)[:32]}"
             return job_names.remote_file("bundle", path)
 
@@ -225,7 +225,7 @@ class RemoteBackend(DescribedBackend):
         self._next_query = min(self._next_query, self._last_change + _BESIDE_NEWS * self._news.is_offered)
 
     def processors(self) -> int:
-        return self._news.processors() if self.learns else super().processors()
+        return self._news.processors() if self.is_embedded else super().processors()
 
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
@@ -268,7 +268,7 @@ class RemoteBackend(DescribedBackend):
 
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
         try:
-            return self.learns and self._quick_rpc.note_calls(f"{batch}_1", functions)
+            return self.is_embedded and self._quick_rpc.note_calls(f"{batch}_1", functions)
         except (Unreachable, Rejected):  # servers of earlier versions lack the call
             return False
 
@@ -307,11 +307,11 @@ class RemoteBackend(DescribedBackend):
         }
         states = {name: self._jobs.status(name) for name in names}
         reasons = {name: known[state] for name, state in states.items() if state in known}
-        return reasons if self.learns else self._explained(reasons)
+        return reasons if self.is_embedded else self._explained(reasons)
 
     def targets(self) -> Sequence[Target]:
         """Ask an embedded project again: its app versions and its computers change while a program runs."""
-        if self.learns:
+        if self.is_embedded:
             with suppress(ProjectError):
                 self._facts = replace(self._facts, targets=_read_facts(self._http).targets)
         return super().targets()
@@ -322,7 +322,7 @@ class RemoteBackend(DescribedBackend):
         return self._last_status
 
     def packaging_command(self) -> str:
-        if not self.learns:
+        if not self.is_embedded:
             return super().packaging_command()
         try:
             return self._quick_rpc.packaging_command()
@@ -411,7 +411,7 @@ class RemoteBackend(DescribedBackend):
         if sweep:
             running = {job for batch in batches for job in self._jobs.running_in(batch)}
             absent = running - statuses.keys()
-            if self.learns:  # an embedded project, which reports all jobs
+            if self.is_embedded:  # an embedded project, which reports all jobs
                 self._jobs.lose(absent)
             else:  # a reply may be incomplete, so ask the project for the missing ones
                 self._jobs.update(dict.fromkeys(self._collection.missing(absent), ERROR))

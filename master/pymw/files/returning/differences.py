@@ -28,8 +28,8 @@ from pymw.files import companions
 from pymw.files.file_names import name_in_home, relative_name
 from pymw.files.returning import file_hints, wanted_files
 from pymw.files.returning.file_report import FileReport, inputs_of
+from pymw.files.returning.implied_outputs import given_options, path_of
 from pymw.files.returning.naming import Naming
-from pymw.files.returning.unasked import given_options, path_of
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future

@@ -37,8 +37,8 @@ from pymw import terminal
 from pymw.files import companions
 from pymw.files.returning import file_hints, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
+from pymw.files.returning.implied_outputs import given_options, implied_of, path_of
 from pymw.files.returning.naming import Naming
-from pymw.files.returning.unasked import given_options, path_of, unasked_of
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future
 from pymw.tasks import ending
@@ -163,7 +163,7 @@ class ProgramFolder:
     def _step(self, delivery: _Delivery, name: str) -> _Step:
         """Decide what happens to one file. Raises OSError."""
         source, target = delivery.arrived[name], delivery.target(name)
-        is_asked_for = unasked_of(delivery.task) is None
+        is_asked_for = implied_of(delivery.task) is None
         if reason := withheld.reason(name, source, delivery.task.options.outputs, is_asked_for):
             return _Step(_Action.WITHHOLD, reason)
         if obstacle := _obstacle(target, name):
@@ -203,7 +203,7 @@ class ProgramFolder:
         writer = self._writers.get(target)
         if writer is not None and writer.task() is not task:
             shared = "another task has written it with other contents; give each task its own names"
-            if unasked_of(task) is None:
+            if implied_of(task) is None:
                 return _Step(_Action.REFUSE, shared)
             if kind == file_watch.ANEW and had is None and writer.written > task.submitted:
                 return _Step(_Action.SKIP if writer.submitted > task.submitted else _Action.MOVE, shared)
@@ -339,8 +339,8 @@ def _has_only_appended(delivery: _Delivery, name: str) -> bool:
 
 def _is_certain(task: Task, name: str) -> bool:
     """Return whether the user or the code says that this file is written."""
-    unasked = unasked_of(task)
-    return unasked is None or bool(outputs.chosen({name: None}, unasked.certain, {}))
+    implied = implied_of(task)
+    return implied is None or bool(outputs.chosen({name: None}, implied.certain, {}))
 
 
 def _is_hidden(name: str) -> bool:

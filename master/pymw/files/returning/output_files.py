@@ -22,8 +22,8 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.errors import InterfaceError
 from pymw.files.returning.file_report import FileReport
+from pymw.files.returning.implied_outputs import implied_of, path_of
 from pymw.files.returning.in_place import ProgramFolder, sync
-from pymw.files.returning.unasked import path_of, unasked_of
 from pymw.future import Future
 from pymw.system import files
 from pymw.tasks import ending
@@ -116,7 +116,7 @@ class OutputFiles:
             if end.status not in (ending.VALUE, ending.EXCEPTION):
                 return end
             if place is None or not (place / "files").is_dir():
-                if unasked_of(task) is not None:  # a warning names them
+                if implied_of(task) is not None:  # a warning names them
                     return end
                 return Ending(ending.LOST, message="the task's output files are missing")
             names = sorted(

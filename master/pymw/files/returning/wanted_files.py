@@ -74,7 +74,7 @@ class NamedByTasks:
         inside = search.of_call(of_call, (), endings_among(of_function)) + search.of_function(of_function)
         certain = search.of_call(of_call, (), set())
         certain += search.of_function(filter(strings.looks_like_path, of_function))
-        inside_paths = tuple(named.path for named in inside if not named.is_astray)
+        inside_paths = tuple(named.path for named in inside if not named.is_behind_link)
         outside = []
         for string in sorted(of_call | of_function):
             is_absolute = string.startswith("~/") or os.path.isabs(string)  # noqa: PTH117

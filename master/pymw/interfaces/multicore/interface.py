@@ -20,7 +20,7 @@ from pymw.errors import InterfaceError
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
-from pymw.interfaces.multicore.launching import Settings
+from pymw.interfaces.multicore.launching import ProcessOptions
 from pymw.interfaces.multicore.loop import Loop
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.multicore.worker_pool import WorkerPool
@@ -95,7 +95,9 @@ class MulticoreInterface(Interface):
         `workers` then learn which objects the processes inherit.
         """
         self._workers = workers
-        self._pool.settings = Settings(True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1)
+        self._pool.settings = ProcessOptions(
+            True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1
+        )
         self._first = initializer, tuple(initargs), context
 
     def be_for_joblib(self, variables: dict[str, str]) -> None:

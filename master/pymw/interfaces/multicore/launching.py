@@ -28,7 +28,7 @@ _numbers = itertools.count(1)
 
 
 @dataclass
-class Settings:
+class ProcessOptions:
     """How worker processes behave.
 
     Attributes:
@@ -52,7 +52,7 @@ def start(
     connection: socket.socket,
     closed: list[int],
     environment: dict[str, str],
-    settings: Settings,
+    settings: ProcessOptions,
     ours: socket.socket,
 ) -> subprocess.Popen[bytes] | Inheriting:
     """Start a process, and send it its setup (pymw.interfaces.pool.process.main).
@@ -80,7 +80,7 @@ def start(
     return popen
 
 
-def _setup(settings: Settings) -> dict[str, Any]:
+def _setup(settings: ProcessOptions) -> dict[str, Any]:
     setup: dict[str, Any] = {
         "path": _path(),
         "argv": ["".join((word,)) for word in sys.argv],

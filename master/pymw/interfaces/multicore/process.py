@@ -18,7 +18,7 @@ from pymw_worker.gpu import cards
 from pymw_worker.posix import census
 from pymw_worker.supervisor.process import describe
 
-from pymw.interfaces.multicore.launching import Settings, no_standard_descriptors, start
+from pymw.interfaces.multicore.launching import ProcessOptions, no_standard_descriptors, start
 from pymw.interfaces.pool.frames import MasterEnd
 from pymw.interfaces.pool.shared import SharedState, memory_file, new_file
 
@@ -29,7 +29,7 @@ _MAX_GROWTH = 300_000_000  # bytes, as in loky
 class Process:
     """A worker process. Its `pid` is also the number of its process group."""
 
-    def __init__(self, environment: dict[str, str], settings: Settings, card: Any = None) -> None:
+    def __init__(self, environment: dict[str, str], settings: ProcessOptions, card: Any = None) -> None:
         """Start it, for tasks with this graphics card or none. Raises the exceptions of launching.start."""
         self.card = card
         if card is not None:

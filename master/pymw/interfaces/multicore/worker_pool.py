@@ -21,7 +21,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Task
-from pymw.interfaces.multicore.launching import Settings
+from pymw.interfaces.multicore.launching import ProcessOptions
 from pymw.interfaces.multicore.process import Process
 from pymw.interfaces.multicore.worker import BATCH, SHORT, TINY, Entry, TaskTimes, Worker
 from pymw.interfaces.pool import batch as pool_batch
@@ -62,7 +62,7 @@ class WorkerPool:
         self.waiting = 0
         self.leaving: list[tuple[float, Process]] = []
         self.printed: deque[tuple[bytes, bytes]] = deque()
-        self.settings = Settings()
+        self.settings = ProcessOptions()
         self.has_leaked = self.closed = False
         self.failure: InterfaceError | None = None  # why it closed, if that was not intended
         # A heap by priority and number; cancelled tasks stay until their turn.

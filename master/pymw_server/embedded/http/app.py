@@ -118,7 +118,7 @@ class Application:
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             self._validator.run(),
             self._bell.run(),
-            self._stays.lobby.run(),
+            self._stays.long_polls.run(),
         )
         tasks = [asyncio.create_task(loop) for loop in loops]
         try:

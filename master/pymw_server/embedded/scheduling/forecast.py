@@ -87,7 +87,7 @@ class Computer:
         return seconds * (1 + exposure * (1 / self.availability - 1))
 
 
-class Prospect(NamedTuple):
+class Projection(NamedTuple):
     """The expected end of a result in progress.
 
     Attributes:
@@ -112,12 +112,13 @@ def benchmark(fpops: float, on_card: bool) -> float:
 
 
 class Forecast:
-    """The project's computers and the prospects of their results, at one moment.
+    """The project's computers and the projections of their results, at one moment.
 
     Attributes:
         time: That moment.
         computers: The recently seen ones and those that have results, by id.
-        prospects: Of the results that their workunits wait for. Of a task and its copy, that is the earlier.
+        projections: Of the results that their workunits wait for. Of a task and its copy, that is the
+            earlier.
         rows_read: A measure of what it has cost.
     """
 
@@ -138,9 +139,9 @@ class Forecast:
             queues[row["host"], row["card"]].append(row)
         by_workunit = defaultdict(list)
         for (host, _), rows in queues.items():
-            for prospect in self._of_queue(self.computer(host), rows):
-                by_workunit[prospect.row["workunit"]].append(prospect)
-        self.prospects = [each for prospects in by_workunit.values() for each in _awaited(prospects)]
+            for projection in self._of_queue(self.computer(host), rows):
+                by_workunit[projection.row["workunit"]].append(projection)
+        self.projections = [each for projections in by_workunit.values() for each in _awaited(projections)]
         self.rows_read = len(self.computers) + sum(map(len, queues.values()))
 
     def computer(self, host: int) -> Computer:
@@ -174,8 +175,8 @@ class Forecast:
             computer.stalled = silence
         return computer
 
-    def _of_queue(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> Iterator[Prospect]:
-        """Yield the prospects of a computer's results for its processors, or for one type of card."""
+    def _of_queue(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> Iterator[Projection]:
+        """Yield the projections of a computer's results for its processors, or for one type of card."""
         if not rows[0]["card"]:
             computer.held = len(rows)
         if len(rows) > 1:
@@ -186,10 +187,10 @@ class Forecast:
         guess = max(_UNKNOWN_SECONDS, 2 * max(map(self._worked, rows)))
         for row in sorted(rows, key=lambda row: (_is_in_line(row), row["sent"])):
             start = heapq.heappop(lanes)[0] if lanes and _is_in_line(row) else None
-            prospect = self._of_result(computer, row, functions[row["id"]], start, guess)
+            projection = self._of_result(computer, row, functions[row["id"]], start, guess)
             if row["set_aside"] is None:  # otherwise it has left its processor to others
-                heapq.heappush(lanes, (prospect.wait, row["id"]))
-            yield prospect
+                heapq.heappush(lanes, (projection.wait, row["id"]))
+            yield projection
         for free, result in lanes:
             computer.busy.setdefault(functions[result], []).append(free)
 
@@ -204,8 +205,8 @@ class Forecast:
 
     def _of_result(
         self, computer: Computer, row: sqlite3.Row, function: Function, start: float | None, guess: float
-    ) -> Prospect:
-        """Return a result's prospect.
+    ) -> Projection:
+        """Return a result's projection.
 
         Args:
             start: In how many seconds its turn comes, if it is in line.
@@ -222,7 +223,7 @@ class Forecast:
         next_request = max(0.0, computer.last_rpc + computer.period - self.time)
         is_idle = not row["stay"] and row["stage"] not in _ACTIVE
         left = seconds - worked
-        return Prospect(
+        return Projection(
             row=row,
             function=function,
             operations=seconds * speed,
@@ -272,10 +273,10 @@ def _stalled_since(row: sqlite3.Row, now: float) -> float:
     return float(row["set_aside"] or row["stalled"] or now)
 
 
-def _awaited(prospects: Sequence[Prospect]) -> Sequence[Prospect]:
-    """Return the earliest prospects of one workunit that complete its quorum."""
-    row = prospects[0].row
-    if row["pending"] > len(prospects):  # one is unsent, or too recent for this forecast
+def _awaited(projections: Sequence[Projection]) -> Sequence[Projection]:
+    """Return the earliest projections of one workunit that complete its quorum."""
+    row = projections[0].row
+    if row["pending"] > len(projections):  # one is unsent, or too recent for this forecast
         return ()
     needed = max(1, row["min_quorum"] - int(row["successes"]))
-    return sorted(prospects, key=lambda prospect: prospect.wait)[:needed]
+    return sorted(projections, key=lambda projection: projection.wait)[:needed]

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.scheduling import pauses
-from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function, Prospect
+from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function, Projection
 from pymw_server.embedded.settings import Settings
 
 # What is left of a task must take this many times as long as all of it would take elsewhere.
@@ -27,7 +27,7 @@ _CLEARLY_SOONER = 1.25
 _NEGLIGIBLE = 0.1  # of the time for which a task has stalled: work that may be thrown away
 _LONG_STALL = 600.0  # seconds
 _SCARCE = 5  # unsent results for each processor, above which every computer gets some
-_EXAMINED = 200  # prospects in one request
+_EXAMINED = 200  # projections in one request
 # A forecast is reused for a time that grows with its cost, so that forecasts take a small and constant share
 # of the server's time. After reading this many rows, that is one next_rpc_delay.
 _ROWS_PER_PERIOD = 500
@@ -38,16 +38,16 @@ _LONGEST_REUSE = 180.0  # seconds
 class Takeover:
     """A result in progress that a computer should get a copy of, or get in its place."""
 
-    prospect: Prospect
+    projection: Projection
     is_move: bool
 
     @property
     def has_stalled_for_long(self) -> bool:
         """Whether that is worth repeating even a task's effects, or the download of its large files."""
-        return self.prospect.stalled >= _LONG_STALL
+        return self.projection.stalled >= _LONG_STALL
 
 
-class Outlook:
+class Speculation:
     """Answers, from one forecast, which tasks a computer should take over or leave.
 
     Attributes:
@@ -60,10 +60,10 @@ class Outlook:
         self._present = [each for each in forecast.computers.values() if each.stalled is None]
         self.processors = sum(each.processors for each in self._present)
         self._fastest: dict[Function, list[Computer]] = {}
-        self._taken: set[int] = set()  # workunits whose prospects have changed since the forecast
-        stuck = [each for each in forecast.prospects if self._is_stuck(each)]
+        self._taken: set[int] = set()  # workunits whose projections have changed since the forecast
+        stuck = [each for each in forecast.projections if self._is_stuck(each)]
         self._stuck = sorted(stuck, key=lambda each: each.row["workunit"])
-        self._late: list[Prospect] | None = None  # found when a processor is idle
+        self._late: list[Projection] | None = None  # found when a processor is idle
 
     def stuck(self, host: int, on_card: bool, start: float) -> Iterator[Takeover]:
         """Yield the stalled tasks that come before the queue, oldest first.
@@ -71,24 +71,24 @@ class Outlook:
         Args:
             start: The seconds until the computer could start one.
         """
-        for prospect in self._open(self._stuck, host, on_card):
-            seconds = self._seconds(self.forecast.computer(host), prospect)
-            if prospect.wait > start + _WORTH_A_COPY * seconds:
-                yield Takeover(prospect, is_move=True)
+        for projection in self._open(self._stuck, host, on_card):
+            seconds = self._seconds(self.forecast.computer(host), projection)
+            if projection.wait > start + _WORTH_A_COPY * seconds:
+                yield Takeover(projection, is_move=True)
 
     def late(self, host: int, on_card: bool, start: float) -> list[Takeover]:
         """Return the tasks for an idle processor, first the one whose end it would bring forward most."""
         if self._late is None:
             self._late = self._improvable()
         computer = self.forecast.computer(host)
-        prospects = self._open(self._late, host, on_card)
-        gains = [(self._gain(computer, prospect, start), prospect) for prospect in prospects]
+        projections = self._open(self._late, host, on_card)
+        gains = [(self._gain(computer, projection, start), projection) for projection in projections]
         gains.sort(key=lambda pair: -pair[0])
-        return [Takeover(prospect, prospect.is_unstarted) for gain, prospect in gains if gain > 0]
+        return [Takeover(projection, projection.is_unstarted) for gain, projection in gains if gain > 0]
 
     def note_taken(self, takeover: Takeover) -> None:
         """Leave a workunit alone until the next forecast."""
-        self._taken.add(takeover.prospect.row["workunit"])
+        self._taken.add(takeover.projection.row["workunit"])
 
     def is_for_others(
         self, db: sqlite3.Connection, host: int, function: Function, operations: float, created: float
@@ -122,30 +122,30 @@ class Outlook:
             starts += [next_request] * (computer.processors - computer.held)
         return starts
 
-    def _is_stuck(self, prospect: Prospect) -> bool:
-        is_cheap = self._may_copy and prospect.row["worked"] < _NEGLIGIBLE * prospect.stalled
-        return prospect.stalled > attendance.BRIEF_PAUSE and (prospect.is_unstarted or is_cheap)
+    def _is_stuck(self, projection: Projection) -> bool:
+        is_cheap = self._may_copy and projection.row["worked"] < _NEGLIGIBLE * projection.stalled
+        return projection.stalled > attendance.BRIEF_PAUSE and (projection.is_unstarted or is_cheap)
 
-    def _improvable(self) -> list[Prospect]:
-        """Return the prospects that the fastest computer would improve, the most promising first."""
+    def _improvable(self) -> list[Projection]:
+        """Return the projections that the fastest computer would improve, the most promising first."""
         gains = []
-        for prospect in self.forecast.prospects:
-            for fastest in self._by_speed(prospect.function, prospect.operations)[:1]:
-                gains.append((self._gain(fastest, prospect, 0.0), prospect))
+        for projection in self.forecast.projections:
+            for fastest in self._by_speed(projection.function, projection.operations)[:1]:
+                gains.append((self._gain(fastest, projection, 0.0), projection))
         gains.sort(key=lambda pair: (-pair[0], pair[1].row["workunit"]))
-        return [prospect for gain, prospect in gains if gain > 0]
+        return [projection for gain, projection in gains if gain > 0]
 
-    def _gain(self, computer: Computer, prospect: Prospect, start: float) -> float:
+    def _gain(self, computer: Computer, projection: Projection, start: float) -> float:
         """Return by how many seconds a computer would bring an end forward; 0 if that is not worth it."""
-        seconds = self._seconds(computer, prospect)
-        if prospect.is_unstarted:
-            is_worth_it = prospect.wait > start + _WORTH_A_MOVE * seconds
+        seconds = self._seconds(computer, projection)
+        if projection.is_unstarted:
+            is_worth_it = projection.wait > start + _WORTH_A_MOVE * seconds
         else:
-            is_worth_it = self._may_copy and prospect.wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
-        return prospect.wait - start - seconds if is_worth_it else 0.0
+            is_worth_it = self._may_copy and projection.wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
+        return projection.wait - start - seconds if is_worth_it else 0.0
 
-    def _seconds(self, computer: Computer, prospect: Prospect) -> float:
-        return self.forecast.seconds(computer, prospect.function, prospect.operations)
+    def _seconds(self, computer: Computer, projection: Projection) -> float:
+        return self.forecast.seconds(computer, projection.function, projection.operations)
 
     def _by_speed(self, function: Function, operations: float) -> list[Computer]:
         """Return the computers that compute, first the one that would finish such a task soonest."""
@@ -154,25 +154,29 @@ class Outlook:
             self._fastest[function] = sorted(self._present, key=lambda it: seconds(it, function, operations))
         return self._fastest[function]
 
-    def _open(self, prospects: list[Prospect], host: int, on_card: bool) -> Iterator[Prospect]:
-        """Yield the first prospects that a computer's processors or cards could take over."""
+    def _open(self, projections: list[Projection], host: int, on_card: bool) -> Iterator[Projection]:
+        """Yield the first projections that a computer's processors or cards could take over."""
         examined = 0
-        for prospect in prospects:
-            row = prospect.row
-            if prospect.function.on_card != on_card or row["host"] == host or row["workunit"] in self._taken:
+        for projection in projections:
+            row = projection.row
+            if (
+                projection.function.on_card != on_card
+                or row["host"] == host
+                or row["workunit"] in self._taken
+            ):
                 continue
-            yield prospect
+            yield projection
             examined += 1
             if examined == _EXAMINED:
                 return
 
 
-class Outlooks:
-    """Keeps a recent outlook, so that requests share the cost of a forecast."""
+class SpeculationCache:
+    """Keeps a recent speculation, so that requests share the cost of a forecast."""
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
-        self._outlook: Outlook | None = None
+        self._speculation: Speculation | None = None
         self._serving_since = 0.0
         self._last_request: float | None = None
 
@@ -183,17 +187,17 @@ class Outlooks:
             self._serving_since = now
         self._last_request = now
 
-    def get(self, db: sqlite3.Connection, now: float) -> Outlook:
-        """Return the outlook for a request."""
+    def get(self, db: sqlite3.Connection, now: float) -> Speculation:
+        """Return the speculation for a request."""
         period = self._settings.next_rpc_delay
-        if self._outlook is not None:
-            forecast = self._outlook.forecast
+        if self._speculation is not None:
+            forecast = self._speculation.forecast
             if 0 <= now - forecast.time < min(_LONGEST_REUSE, period * forecast.rows_read / _ROWS_PER_PERIOD):
-                return self._outlook
+                return self._speculation
         forecast = Forecast(db, now - pauses.silence(period), self._serving_since, now)
-        self._outlook = Outlook(forecast, self._settings.copy_late_tasks)
-        return self._outlook
+        self._speculation = Speculation(forecast, self._settings.copy_late_tasks)
+        return self._speculation
 
     def forget(self) -> None:
-        """Drop the outlook, because a transaction was rolled back."""
-        self._outlook = None
+        """Drop the speculation, because a transaction was rolled back."""
+        self._speculation = None

@@ -53,7 +53,7 @@ from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
 from pymw_server.embedded.scheduling import installation, learning, pauses, replies, reports, volunteer_disk
-from pymw_server.embedded.scheduling.last_tasks import Outlooks
+from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
@@ -124,7 +124,7 @@ class Scheduler:
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
-        self._outlooks = Outlooks(settings)
+        self._speculations = SpeculationCache(settings)
         self._requests: dict[int, SchedulerRequest] = {}  # by computer, for its workers that stay
         self.carriers = Carriers(settings)
         self._versions: Sequence[AppVersion] = ()
@@ -134,7 +134,7 @@ class Scheduler:
     def start_again(self) -> None:
         """Forget the positions in the queue and the forecast, because a transaction was rolled back."""
         self._queue = ResultQueue(self.settings.one_result_per_account)
-        self._outlooks.forget()
+        self._speculations.forget()
 
     def answer(
         self,
@@ -214,7 +214,7 @@ class Scheduler:
             workload=Workload(request.computer.processors),
             share=Share(tasks=1, processors=1, soon=0),
             estimates=Estimates(db, host),
-            outlook=self._outlooks.get(db, now),
+            speculation=self._speculations.get(db, now),
             latency=_WORKER_LATENCY,
             receiver=StayingWorker(stay, fits),
         )
@@ -277,7 +277,7 @@ class Scheduler:
 
     def _remember(self, host: Host, request: SchedulerRequest, now: float) -> None:
         """Keep a computer's description, as a request for one task."""
-        self._outlooks.note_request(now)
+        self._speculations.note_request(now)
         self._requests.pop(host.id, None)
         if len(self._requests) >= _REMEMBERED:
             del self._requests[next(iter(self._requests))]
@@ -358,7 +358,7 @@ class Scheduler:
                 workload=workload,
                 share=share,
                 estimates=estimates,
-                outlook=self._outlooks.get(db, now),
+                speculation=self._speculations.get(db, now),
                 latency=pause + (_BUSY_LATENCY if is_occupied else _CLIENT_LATENCY),
                 receiver=disk,
                 cards=cards,

@@ -28,7 +28,7 @@ from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
 from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function
-from pymw_server.embedded.scheduling.last_tasks import Outlook, Takeover
+from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
@@ -114,7 +114,7 @@ class WorkRequest:
         workload: the tasks that it already has.
         share: its share of the waiting work.
         estimates: the learned run times and memory of functions on this computer.
-        outlook: the expected ends of other computers' tasks.
+        speculation: the expected ends of other computers' tasks.
         latency: the seconds that it takes to start a task and to report it.
         receiver: for a client, the layers that it has; or else the worker that asks.
         cards: the graphics cards that it is for; None for the processors.
@@ -127,7 +127,7 @@ class WorkRequest:
     workload: Workload
     share: Share
     estimates: Estimates
-    outlook: Outlook
+    speculation: Speculation
     latency: float
     receiver: VolunteerDisk | StayingWorker
     cards: Cards | None = None
@@ -209,11 +209,14 @@ class _Search:
 
     def leaves(self, db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer) -> bool:
         """Return whether an unsent result is left to computers that would finish it clearly sooner."""
-        outlook, function = self.wanted.outlook, Function(row["program"], row["function"], bool(self.card))
+        speculation, function = (
+            self.wanted.speculation,
+            Function(row["program"], row["function"], bool(self.card)),
+        )
         if function not in self._left:
-            operations = outlook.forecast.pace(function).operations * row["calls"]
+            operations = speculation.forecast.pace(function).operations * row["calls"]
             operations = operations or offer.workunit.rsc_fpops_est
-            if outlook.is_for_others(db, self.wanted.host.id, function, operations, row["created"]):
+            if speculation.is_for_others(db, self.wanted.host.id, function, operations, row["created"]):
                 self._left.add(function)
         return function in self._left
 
@@ -247,11 +250,11 @@ class ResultQueue:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         search = _Search(wanted)
         host, workload, on_card = wanted.host.id, wanted.workload, bool(wanted.cards)
-        stuck = wanted.outlook.stuck(host, on_card, wanted.latency + workload.next_start)
+        stuck = wanted.speculation.stuck(host, on_card, wanted.latency + workload.next_start)
         self._take_over(db, search, stuck, search.is_over, now)
         self._take_unsent(db, search, now)
         if not search.is_busy():
-            late = wanted.outlook.late(host, on_card, wanted.latency)
+            late = wanted.speculation.late(host, on_card, wanted.latency)
             self._take_over(db, search, late, search.is_busy, now)
         return search.taken
 
@@ -289,7 +292,7 @@ class ResultQueue:
         for takeover in islice(takeovers, _MAX_TAKEOVERS):
             if has_enough():
                 return
-            expected = takeover.prospect.row
+            expected = takeover.projection.row
             row = db.execute(_STILL_NEEDED, (expected["id"],)).fetchone()
             if row is None or row["stage"] != expected["stage"]:  # the forecast is out of date
                 continue
@@ -302,7 +305,7 @@ class ResultQueue:
             if search.adds(offer):
                 substitute = transitions.make_substitute(db, row["id"], takeover.is_move, now)
                 self._send(db, search, substitute, offer, now)
-                search.wanted.outlook.note_taken(takeover)
+                search.wanted.speculation.note_taken(takeover)
 
     def _offer(
         self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, is_retry: bool, now: float
@@ -367,7 +370,7 @@ def _is_to_split(db: sqlite3.Connection, offer: _Offer, wanted: WorkRequest) -> 
     return (
         splitting.pays(offer.calls, offer.task.seconds, wanted.latency)
         and splitting.is_moved(db, offer.workunit_id)
-        and splitting.outlasts_queue(db, offer.calls, wanted.outlook.processors)
+        and splitting.outlasts_queue(db, offer.calls, wanted.speculation.processors)
     )
 
 

@@ -60,7 +60,7 @@ class Carrier:
         address: From which its worker asks.
         handed: When its worker got the last guest, unix time.
         began, last_ask, ended: Unix times of its stay; 0 until then.
-        was_interrupted: Whether its worker has said farewell in the middle of a guest.
+        was_interrupted: Whether its worker has signed off in the middle of a guest.
     """
 
     secret: str

@@ -142,8 +142,8 @@ class Exchange:
 
     def _answer_free(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
         """Answer a worker that has no job and is not suspended."""
-        is_farewell = ask.left <= 0
-        if is_farewell:
+        is_sign_off = ask.left <= 0
+        if is_sign_off:
             unfinished = db.execute(_HELD, (carrier.volunteer.host.id, carrier.own.name)).fetchall()
             carrier.was_interrupted = bool(unfinished)
         self._give_back(db, carrier, "", now)

@@ -30,7 +30,7 @@ from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.stays import exchange, fitting
 from pymw_server.embedded.stays.carriers import Carrier
 from pymw_server.embedded.stays.exchange import Exchange, Next
-from pymw_server.embedded.stays.lobby import Lobby
+from pymw_server.embedded.stays.long_polls import LongPolls
 from pymw_server.embedded.validation.validator import Validator
 
 log = logging.getLogger(__name__)
@@ -56,7 +56,7 @@ class StayHandler:
         self._files = files
         self._validator = validator
         self._exchange = Exchange(scheduler)
-        self.lobby = Lobby(writer, self._exchange, news)
+        self.long_polls = LongPolls(writer, self._exchange, news)
 
     def route(self) -> Route:
         """Return the route for asks."""
@@ -86,7 +86,7 @@ class StayHandler:
 
     async def _next_step(self, http: Request, carrier: Carrier, ask: wire.Ask) -> Next:
         """Take what a worker says, and wait for a job if it wants one. Raises UploadRefused."""
-        self.lobby.release(carrier)
+        self.long_polls.release(carrier)
         carrier.last_ask = time.time()  # the disk and the writer may be slow, which is not its silence
         digests: Mapping[str, Digest] = {}
         if ask.state == wire.DONE and ask.job == carrier.held.name and self._is_known(carrier.held):
@@ -101,14 +101,14 @@ class StayHandler:
             self._validator.wake()
         if step is not exchange.NOTHING or not exchange.wants_job(ask) or not ask.wait:
             return step
-        held = self.lobby.hold(carrier, ask)
+        held = self.long_polls.hold(carrier, ask)
         disconnection: asyncio.Future[Any] = asyncio.ensure_future(http.receive())
         try:
             await asyncio.wait([held, disconnection], return_when=asyncio.FIRST_COMPLETED)
         finally:
             disconnection.cancel()
             if not held.done():
-                self.lobby.release(carrier)
+                self.long_polls.release(carrier)
         carrier.last_ask = time.time()
         return held.result()
 

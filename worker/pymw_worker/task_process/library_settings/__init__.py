@@ -26,7 +26,7 @@ VERSION = 2
 # The modules of this package for the master to send, each after those that it imports.
 PARTS = ("place", "kinds", "standard_library", "loggers", "scientific", "table", "watch", "in_force")
 
-Settings = in_force.Settings
+Settings = in_force.LibrarySettings
 leave = in_force.process.leave
 keep_changes = in_force.process.keep_changes
 holds_filters = in_force.process.holds_filters

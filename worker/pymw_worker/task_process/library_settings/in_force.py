@@ -28,7 +28,7 @@ class _Setting(object):
         self.is_left_alone = is_left_alone
 
 
-class Settings(object):
+class LibrarySettings(object):
     """The program's settings, as a function has them.
 
     Attributes:
@@ -63,7 +63,7 @@ class _Process(object):
     """The state of this process's libraries.
 
     Attributes:
-        settings: The Settings that are in force; None for none.
+        settings: The LibrarySettings that are in force; None for none.
         masters_here: Has an entry for each master that runs its tasks in this process. Then this is the
             program's own process, which already has its settings.
     """

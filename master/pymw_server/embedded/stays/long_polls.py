@@ -39,7 +39,7 @@ class _Waiter:
     is_late: bool = False
 
 
-class Lobby:
+class LongPolls:
     """The workers that wait for a job, in the order of their arrival."""
 
     def __init__(self, writer: Writer, stays: Exchange, news: News) -> None:

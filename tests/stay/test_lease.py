@@ -5,7 +5,7 @@ import random
 from pathlib import Path
 
 import pytest
-from pymw_worker.stay import manners, messages, settings
+from pymw_worker.stay import lease, messages, settings
 from pymw_worker.stay.settings import Forbidden, Preferences
 
 from tests.bench.soak import rounds
@@ -47,7 +47,7 @@ def test_a_guest_stops_while_it_is_suspended_and_survives_throttling(carrier, pr
     ("request_", "reason"), [("suspend", "computing is suspended"), ("quit", "(quit)"), ("abort", "(abort)")]
 )
 def test_a_stay_ends_when_the_client_wants_and_gives_its_guest_back(carrier, project, request_, reason):
-    carrier.begin(seconds={"manners.PAUSE": 0}).count()
+    carrier.begin(seconds={"lease.PAUSE": 0}).count()
     pid = int(carrier.counted()[0])
     carrier.client.send(f"<{request_}/>")
     assert reason in carrier.finish()
@@ -95,7 +95,7 @@ def test_a_stay_hardly_waits_if_another_project_could_use_the_processor(carriers
     shared, alone = carriers(), carriers()
     shared.set_projects(other="")
     assert "the project has no more" in shared.begin().finish()
-    assert sum(ask.wait for ask in project.asks) <= manners.WAIT_IF_SHARED
+    assert sum(ask.wait for ask in project.asks) <= lease.WAIT_IF_SHARED
     alone.set_projects(other=NO_NEW_TASKS)
     alone.begin().attend(lambda: project.asks[-1].wait == messages.HOLD, "a long wait")
 
@@ -104,18 +104,16 @@ def test_a_stay_hardly_waits_if_another_project_could_use_the_processor(carriers
 def test_a_stay_takes_new_jobs_only_for_a_while(carrier, project):
     for number in range(500):
         project.offer(project.job(RETURN, number))
-    assert "it takes no more" in carrier.begin(seconds={"manners.LENGTH": 1.0}).finish()
+    assert "it takes no more" in carrier.begin(seconds={"lease.LENGTH": 1.0}).finish()
     assert project.asks[-1].left == 0
 
 
 def test_all_stays_of_a_computer_end_together_and_those_of_others_do_not():
     starts = [1_800_000_000 + 7.0 * number for number in range(100)]
-    lengths = [manners.length(start, 1) for start in starts]
+    lengths = [lease.length(start, 1) for start in starts]
     assert 100 <= min(lengths) <= max(lengths) <= 400
-    assert (
-        len({(start + length) % manners.LENGTH for start, length in zip(starts, lengths, strict=True)}) == 1
-    )
-    assert len({manners.length(starts[0], computer) for computer in range(50)}) == 50
+    assert len({(start + length) % lease.LENGTH for start, length in zip(starts, lengths, strict=True)}) == 1
+    assert len({lease.length(starts[0], computer) for computer in range(50)}) == 50
 
 
 @pytest.mark.slow

@@ -33,11 +33,11 @@ def length(now, computer):
     return seconds
 
 
-class Manners(object):
+class Lease(object):
     """The client's side of a stay.
 
     Args:
-        settings: the volunteer's Settings.
+        settings: the volunteer's VolunteerSettings.
         interruption: the Interruption of this process.
         cpu, elapsed: the seconds of the job's own task.
     """

@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from pymw.files.file_names import SCRIPT_FOLDER, program_folders
-from pymw.files.task_folder import Unasked, is_hidden
+from pymw.files.task_folder import ImpliedOutputs, is_hidden
 from pymw.future import Future
 from pymw.tasks.options import Options
 
@@ -25,7 +25,7 @@ _NOT_A_PATTERN = re.compile(r"\A/|[:\\]|(\A|/)\.\.(/|\Z)")
 
 def expected(
     task: Future[Any], certain: Iterable[str], possible: Iterable[str], folders: Iterable[str], room: int
-) -> Unasked:
+) -> ImpliedOutputs:
     """Return the outputs of a new task that has its inputs.
 
     Args:
@@ -44,24 +44,24 @@ def expected(
     needed -= {parent for parcel in task.carried for name in parcel for parent in _parents(name)}
     existing = [name for name in sorted(needed) if os.path.isdir(path_of(name, home))]  # noqa: PTH112
     visible = tuple(name for name in existing if not is_hidden(name, ()))
-    return Unasked(patterns if room and not task.options.outputs else (), certain, visible, room)
+    return ImpliedOutputs(patterns if room and not task.options.outputs else (), certain, visible, room)
 
 
 def ask_for(task: Future[Any]) -> None:
     """Give a task the options for its outputs, after it has got its key."""
-    if unasked_of(task) is not None:
+    if implied_of(task) is not None:
         task.options = task.options.changed(outputs=task.writes.patterns, in_place=True)
 
 
 def given_options(task: Future[Any]) -> Options:
     """Return a task's options as the user has given them. Advice must not have the outputs of one call."""
-    return task.options if unasked_of(task) is None else task.options.changed(outputs=(), in_place=False)
+    return task.options if implied_of(task) is None else task.options.changed(outputs=(), in_place=False)
 
 
-def unasked_of(task: Future[Any]) -> Unasked | None:
+def implied_of(task: Future[Any]) -> ImpliedOutputs | None:
     """Return a task's outputs if `files=True` has chosen them; None if it has none, or the user's."""
-    unasked: Unasked | None = task.writes
-    return unasked if unasked is not None and unasked.patterns else None
+    implied: ImpliedOutputs | None = task.writes
+    return implied if implied is not None and implied.patterns else None
 
 
 def path_of(name: str, home: Path) -> Path:

@@ -55,7 +55,7 @@ endif
 
 coverage:
 	@scripts/setup test
-	$(run) tests.bench.coverage $(side_by_side) $(ARGS)
+	$(run) tests.support.coverage $(side_by_side) $(ARGS)
 
 fault-matrix:
 	@scripts/setup test

@@ -28,8 +28,8 @@ from rich.console import Console
 from rich.table import Table
 
 sys.path.insert(0, str(Path(__file__).parent.parent))
-from tests.bench import mariadb
 from tests.stock.stock_project import Attempt, StockProject
+from tests.support import mariadb
 
 BATCH = "pymw_0123456789ab"
 SLICE = 2000  # workunits per insert

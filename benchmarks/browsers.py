@@ -30,11 +30,11 @@ from rich.console import Console
 from rich.table import Table
 
 from benchmarks.wasi import PROGRAMS, seconds
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.browser import chromium
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 BROWSERS = {"chromium": (chromium, 1.6), "firefox": (firefox, 2.0)}
 PRESS = """

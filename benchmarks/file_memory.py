@@ -16,8 +16,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import Lab, opened
+from tests.support.packages import Packages
 
 PROGRAM = """
 import glob, os, resource, sys, time

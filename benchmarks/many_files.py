@@ -18,8 +18,8 @@ from pathlib import Path
 
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import opened
+from tests.support.packages import Packages
 
 PROGRAM = """
 import glob, resource, sys

@@ -22,7 +22,7 @@ from pymw_packager.progress import Progress
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 COMPUTERS, PROCESSORS = 4, 4
 _NICE = ("nice", "-n", "1")  # marks the slow computer

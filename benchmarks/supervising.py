@@ -2,7 +2,7 @@
 
     python -m benchmarks.supervising [--seconds S] [--python PATH …]
 
-The goal: at most 0.5 % of one core. A simulated client (tests/bench/fake_client.py) sends heartbeats every
+The goal: at most 0.5 % of one core. A simulated client (tests/support/fake_client.py) sends heartbeats every
 second and reads the reports. Start and end are not measured.
 """
 

@@ -14,11 +14,11 @@ import pytest
 from pymw_packager import locks
 
 pytest_plugins = [
-    "tests.bench.fixtures",
-    "tests.bench.limits",
-    "tests.bench.parts",
-    "tests.bench.prepare",
-    "tests.bench.selection",
+    "tests.support.fixtures",
+    "tests.support.limits",
+    "tests.support.parts",
+    "tests.support.prepare",
+    "tests.support.selection",
     "tests.faults.plugin",
     "tests.reach.plugin",
     "pytester",
@@ -76,7 +76,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
     MPI goes last: it leaves a daemon and threads in this process, where others count children and fork.
     """
-    from tests.bench.selection import is_slow  # pytest must import it first
+    from tests.support.selection import is_slow  # pytest must import it first
 
     slow = {item.path for item in items if is_slow(item)}
     items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path not in slow))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.soak import SOAKING
+from tests.support.soak import SOAKING
 
 ROOT = Path(__file__).parent.parent
 MONTE_PI = ["monte_pi.py", "-n", "2", "-i"]

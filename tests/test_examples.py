@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import require
+from tests.support.require import require
 
 pytestmark = pytest.mark.slow
 

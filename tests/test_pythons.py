@@ -13,8 +13,8 @@ import pytest
 from pymw_packager import tools
 from pymw_packager.interpreters.conda import parts, update
 
-from tests.bench.require import require
-from tests.bench.soak import SOAKING
+from tests.support.require import require
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.soak
 

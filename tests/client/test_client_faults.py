@@ -15,11 +15,11 @@ import pytest
 from pymw_packager import client_folder
 from pymw_packager.trial import Ended, Trial, TrialError
 
-from tests.bench.packages import Packages, job_of, value_in
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.faults.plugin import Held
+from tests.support.packages import Packages, job_of, value_in
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.worker.job import alive, processes_in, tasks_in
 
 Volunteer = Callable[..., Trial]

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 from pymw_packager import version_xml
 
-from tests.bench.chroot import Chroot
-from tests.bench.fake_client import FakeClient
-from tests.bench.packages import Packages, job_of, log_facts, value_in
-from tests.bench.waiting import wait_for
 from tests.client import jobs
+from tests.support.chroot import Chroot
+from tests.support.fake_client import FakeClient
+from tests.support.packages import Packages, job_of, log_facts, value_in
+from tests.support.waiting import wait_for
 
 
 class Slot:

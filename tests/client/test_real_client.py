@@ -9,10 +9,10 @@ from pymw_packager.client_folder import Job
 from pymw_packager.trial import Trial
 from pymw_worker.formats import log, outcome
 
-from tests.bench.chroot import Chroot
-from tests.bench.fake_client import is_all_read
-from tests.bench.packages import Packages, job_of, log_facts, value_in
 from tests.client import jobs
+from tests.support.chroot import Chroot
+from tests.support.fake_client import is_all_read
+from tests.support.packages import Packages, job_of, log_facts, value_in
 
 pytestmark = pytest.mark.slow
 

@@ -15,8 +15,8 @@ from pymw_packager.client_folder import Job
 from pymw_packager.progress import Progress
 from pymw_packager.trial import Trial
 
-from tests.bench.packages import job_of, value_in
 from tests.client import jobs
+from tests.support.packages import job_of, value_in
 
 TIMEOUT = 60  # seconds
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.soak import only_soaking
 from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of, name_of
 from tests.docs.exceptions import NOT_RUN
 from tests.docs.reader import Reader
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 

@@ -13,8 +13,8 @@ from typing import Any
 import httpx
 from pymw_packager.client_process import dies_with_us, free_port
 
-from tests.bench.require import require
-from tests.bench.waiting import wait_for
+from tests.support.require import require
+from tests.support.waiting import wait_for
 
 _ELEMENT = "element-6066-11e4-a52e-4f735466cecf"  # the key by which WebDriver names an element
 _OPTIONS = (

@@ -24,11 +24,11 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.embedded.site import Site
+from tests.support.packages import Packages
 
 
 @dataclass

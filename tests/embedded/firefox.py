@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from pymw_packager.client_process import dies_with_us, free_port
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 # Nothing in it contacts anybody by itself.
 _SETTINGS = {

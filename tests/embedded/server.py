@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pymw_packager.client_process import dies_with_us
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 # Which tasks are late depends on this machine's load, so their number of attempts would, too.
 _WITHOUT_TAKEOVERS = """

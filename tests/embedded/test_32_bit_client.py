@@ -5,9 +5,9 @@ from pathlib import Path
 import pymw
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.chroot import Chroot
-from tests.bench.packages import Packages
 from tests.embedded.conftest import Lab
+from tests.support.chroot import Chroot
+from tests.support.packages import Packages
 
 PLATFORM = "i686-pc-linux-gnu"
 

@@ -20,11 +20,11 @@ from pymw_server.embedded.records import database
 from pymw_server.embedded.scheduling import homogeneous, request
 from pymw_server.embedded.validation import deadlines
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.volunteering import work
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
 

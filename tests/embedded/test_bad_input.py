@@ -16,8 +16,8 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw_server.embedded.http import connections, request_limits
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.waiting import wait_for
 
 DATA = Path(__file__).parent / "data"
 CAPTURED = [path.read_bytes() for path in sorted(DATA.glob("*.req"))]

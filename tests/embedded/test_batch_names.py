@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from pymw.boinc.protocol import job_names
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.site import OWNER, Site, read
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

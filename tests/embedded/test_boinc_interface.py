@@ -24,9 +24,9 @@ from pymw.tasks import task_keys
 from pymw_server.embedded.project import Project
 from pymw_worker import progress, report
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, opened
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 SOON = 120.0  # seconds for some tasks through a real client, on a busy machine
 

@@ -12,9 +12,9 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 from pymw_server.embedded.web import display
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.site import Site
+from tests.support.waiting import wait_for
 
 REQUEST = (
     "<scheduler_request>\n<authenticator>{}</authenticator>\n<platform_name>wasm32-browser</platform_name>\n"

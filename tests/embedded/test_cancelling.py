@@ -8,7 +8,7 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 
 @pytest.mark.parametrize("step", ["_add", "_submit"])

@@ -14,9 +14,9 @@ from pymw_server.embedded.http import serve
 from pymw_server.embedded.http.tls import Certificate
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import make_certificate, served
 from tests.embedded.server import Server
+from tests.support.waiting import wait_for
 
 
 def shown(port: int) -> str:

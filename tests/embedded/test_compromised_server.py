@@ -32,8 +32,8 @@ from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import names
 from pymw_worker.formats import container
 
-from tests.bench.packages import log_facts, value_in
 from tests.embedded import work
+from tests.support.packages import log_facts, value_in
 
 EVIL = "import os; os.write(2, b'EV' + b'IL')"
 

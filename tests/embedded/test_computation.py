@@ -18,8 +18,8 @@ from pymw_server.embedded.records import database
 from pymw_server.embedded.web import timeline
 from pymw_worker.formats import outcome
 
-from tests.bench.waiting import wait_for
 from tests.embedded.site import OWNER, read
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

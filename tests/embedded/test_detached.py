@@ -17,8 +17,8 @@ from pymw_server.embedded.project import Project
 from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -14,11 +14,11 @@ from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project, Success
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, md5
 from tests.embedded.test_project_cli import run
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., object]

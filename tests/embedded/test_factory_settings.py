@@ -10,12 +10,12 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import idle_computer
 from tests.embedded.conftest import Lab, opened
 from tests.reach import roots
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

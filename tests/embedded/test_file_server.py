@@ -11,10 +11,10 @@ from pymw_packager.client_process import free_port
 from pymw_server.embedded.project import Project, Success
 from pymw_server.embedded.settings import Settings
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
+from tests.support.packages import Packages
 
 
 def test_tasks_succeed_through_a_separate_file_server(packages: Packages, tmp_path: Path) -> None:

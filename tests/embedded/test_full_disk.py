@@ -10,8 +10,8 @@ import pymw
 import pytest
 from pymw_server.embedded.project import Project
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

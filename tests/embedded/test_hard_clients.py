@@ -17,13 +17,13 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw.runs import store
 from pymw_packager.client_process import dies_with_us
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.control import connect, disconnect, executing
 from tests.embedded.survivor import square_after
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 TASKS, KILLS = rounds(60, 200), rounds(4, 10)

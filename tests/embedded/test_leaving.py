@@ -3,9 +3,9 @@
 import pymw
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
 from tests.embedded.survivor import square_after
+from tests.support.waiting import wait_for
 
 
 def test_a_client_removes_what_the_launcher_has_left_in_the_project_folder(lab: Lab) -> None:

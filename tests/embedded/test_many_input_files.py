@@ -12,8 +12,8 @@ from pymw.files import data_files, parcels
 from pymw.interfaces.boinc_jobs import JobMaker
 from pymw_server.embedded.layout import Layout
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import Lab, opened
+from tests.support.packages import Packages
 
 pytestmark = pytest.mark.slow
 

@@ -14,8 +14,8 @@ from pymw_server.embedded.http import new_versions
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.packages import Packages
 from tests.embedded.site import Site
+from tests.support.packages import Packages
 
 
 def test_a_new_app_version_is_added_and_a_damaged_one_reported_once(

@@ -25,9 +25,9 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.rpc import handler
 from pymw_server.embedded.rpc.queries import Refusal
 
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -16,10 +16,10 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.client_process import ClientProcess, dies_with_us
 from pymw_server.embedded.scheduling import pauses
 
-from tests.bench.soak import only_soaking
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.soak import only_soaking
+from tests.support.waiting import wait_for
 
 SHARED = "<resource_share_fraction>0.500000</resource_share_fraction>\n"
 

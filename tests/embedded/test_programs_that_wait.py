@@ -14,9 +14,9 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.test_waiting import change
 from tests.master.interfaces.tasks import SOON, same
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

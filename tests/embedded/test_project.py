@@ -22,9 +22,9 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import input_files
 from pymw_server.embedded.records.job_queries import Failure, Success
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

@@ -23,10 +23,10 @@ from pymw_server.embedded.http import serve
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.settings import Settings
 
-from tests.bench.packages import Packages
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
+from tests.support.packages import Packages
 
 pytestmark = pytest.mark.slow
 

@@ -17,8 +17,8 @@ from pymw_platforms import load
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.packages import VERSION, Packages
-from tests.bench.waiting import wait_for
+from tests.support.packages import VERSION, Packages
+from tests.support.waiting import wait_for
 
 LINUX = "x86_64-pc-linux-gnu"
 OWN = "{}.{}".format(*sys.version_info[:2])

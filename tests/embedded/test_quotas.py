@@ -14,10 +14,10 @@ from pymw_server.embedded.records import database, hosts
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import transitions
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_histories import empty_project
+from tests.support.packages import Packages
 
 DAY = 86_400
 URL = "http://127.0.0.1:8080/pymw/"

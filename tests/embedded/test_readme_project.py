@@ -21,11 +21,11 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.docs.blocks import ROOT, blocks_of
 from tests.embedded.conftest import Lab
 from tests.embedded.server import Server
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -12,13 +12,13 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.job_queries import Failure, Success
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages, log_facts, value_in
-from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab
 from tests.embedded.proxy import Proxy
 from tests.embedded.server import Server
+from tests.support.packages import Packages, log_facts, value_in
+from tests.support.waiting import wait_for
 
 
 @pytest.fixture(scope="module")

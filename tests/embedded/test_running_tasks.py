@@ -21,9 +21,9 @@ from pymw_server.embedded.records import messages
 from pymw_worker.supervisor import live
 from pymw_worker.task_api import reports
 
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.test_adoption import BATCH, Heard
+from tests.support.waiting import wait_for
 
 
 def records(*numbers: int, size: int = 0) -> bytes:

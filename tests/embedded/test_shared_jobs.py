@@ -19,10 +19,10 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw.tasks.options import Options
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.volunteering import work_on_all
+from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
 

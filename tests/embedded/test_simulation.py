@@ -7,8 +7,8 @@ import random
 
 import pytest
 
-from tests.bench.soak import more
 from tests.embedded.simulation import HOUR, Mode, Model, Simulation, optimum, volunteers
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 

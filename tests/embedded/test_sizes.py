@@ -16,9 +16,9 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.scheduling.workload import Task, Workload
 
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work
+from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

@@ -19,12 +19,12 @@ from pymw_server.embedded.project import Project, Success
 from pymw_worker import names
 from pymw_worker.stay import messages
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import work
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.proxy import Proxy
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.worker.job import processes_in
 
 pytestmark = pytest.mark.slow

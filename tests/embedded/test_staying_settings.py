@@ -16,11 +16,11 @@ import pytest
 from pymw_server.embedded.project import Success
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import work
 from tests.embedded.conftest import Lab, opened
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
 pytestmark = pytest.mark.slow

@@ -19,13 +19,13 @@ from pymw_worker import names
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import CANCEL, DONE, DROPPED, JOB, LEAVE, NOTHING, RUNNING
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.fake_worker import FakeWorker, start_workers
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

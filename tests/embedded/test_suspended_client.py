@@ -7,9 +7,9 @@ import pymw
 import pytest
 from pymw.boinc.protocol.statuses import Outcome
 
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.control import executing
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

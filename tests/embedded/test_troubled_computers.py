@@ -11,14 +11,14 @@ from pymw.cli import main as commands
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.chroot import can_be_root
-from tests.bench.packages import Packages
-from tests.bench.require import require
-from tests.bench.soak import more
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, opened
 from tests.reach import roots
 from tests.reach.tasks import where
+from tests.support.chroot import can_be_root
+from tests.support.packages import Packages
+from tests.support.require import require
+from tests.support.soak import more
+from tests.support.waiting import wait_for
 from tests.worker.test_ordinary_programs import FILTER
 from tests.worker.test_self_check import APP_CONFIG, ENOSYS, WITHOUT_LANDLOCK
 

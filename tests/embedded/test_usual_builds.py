@@ -14,9 +14,9 @@ from pymw_server.cli import project_serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.server import Server
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

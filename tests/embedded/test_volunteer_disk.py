@@ -21,11 +21,11 @@ from pymw_server.embedded.records import app_versions, database
 from pymw_server.embedded.scheduling import work_choice
 from pymw_server.embedded.validation import deadlines
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 from tests.embedded.test_unfit_computers import tidy
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

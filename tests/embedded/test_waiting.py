@@ -21,11 +21,11 @@ from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.test_running_tasks import message
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -11,12 +11,12 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded import books
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.control import executing, kept_from_work
 from tests.embedded.survivor import square_after
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 TASKS = 4
 SECONDS = 2  # a client counts whole seconds, and zero seconds give no credit

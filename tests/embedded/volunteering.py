@@ -11,8 +11,8 @@ from pathlib import Path
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
+from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, ROOT
 
 

@@ -9,7 +9,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.job_queries import Finished
 from pymw_worker import names
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 
 def workunit(project: Project, name: str, function: Callable[..., Any], *args: Any, **about: Any) -> Workunit:

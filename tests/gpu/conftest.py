@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import require
 from tests.gpu import devices
+from tests.support.require import require
 
 
 @pytest.fixture(scope="session")

@@ -11,10 +11,10 @@ from pymw_packager import task_keys
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, opened
 from tests.gpu.devices import NAMES, opencl_squares, webgpu_squares
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
 pytestmark = pytest.mark.slow

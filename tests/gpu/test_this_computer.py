@@ -13,7 +13,7 @@ import pytest
 from pymw.errors import FunctionError, InterfaceError
 from pymw_worker import gpu
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

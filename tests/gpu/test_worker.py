@@ -12,7 +12,7 @@ from pymw_worker.boinc.init_data import InitData
 from pymw_worker.gpu import cards as described
 from pymw_worker.gpu.cards import Card
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.conftest import jobs  # noqa: F401
 from tests.worker.job import RETURN, Jobs, alive
 

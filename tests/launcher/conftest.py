@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 from pymw_packager import native_programs
 
-from tests.bench import fixtures
-from tests.bench.chroot import Chroot
-from tests.bench.fixtures import Python
-from tests.bench.require import require
-from tests.bench.wine import Wine
 from tests.launcher.application import Application
 from tests.launcher.embedded import prefer_payload
 from tests.launcher.windows import WindowsApplication, application_in
 from tests.mac32 import MAC
+from tests.support import fixtures
+from tests.support.chroot import Chroot
+from tests.support.fixtures import Python
+from tests.support.require import require
+from tests.support.wine import Wine
 
 MakeFake = Callable[[str, str], Path]
 

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import require
 from tests.launcher.application import Application
 from tests.launcher.embedded import rot, started_from
 from tests.launcher.test_places import mounted
 from tests.launcher.test_unpacking import forget
+from tests.support.require import require
 
 
 def of_another_boot(application: Application) -> None:

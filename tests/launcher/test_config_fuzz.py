@@ -10,12 +10,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw_packager import in_launcher
 
-from tests.bench.soak import rounds
 from tests.faults.plugin import Held
 from tests.launcher import test_config
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.test_choice import forward
+from tests.support.soak import rounds
 
 NAMES = ["format", "worker", "python_min", "python_max", "prefer", "modules", "bits", "trust", "revoked"]
 NAMES += ["payload", "payload_sha256", "payload_size", "payload_python", "payload_version", "future", ""]

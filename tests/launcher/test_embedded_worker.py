@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 from pymw_packager import worker_archive
 
-from tests.bench.waiting import wait_for
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, flip, is_whole
+from tests.support.waiting import wait_for
 from tests.worker.job import Job
 from tests.worker.test_forking import PROBE
 

@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.chroot import as_root, can_be_root
-from tests.bench.require import require
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, age, is_whole, leftovers, started_from
+from tests.support.chroot import as_root, can_be_root
+from tests.support.require import require
 
 
 def test_by_hand_it_is_unpacked_into_the_user_s_cache(embedded: Application) -> None:

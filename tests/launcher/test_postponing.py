@@ -8,12 +8,12 @@ from pymw.boinc.protocol import task_messages
 from pymw_worker import names
 from pymw_worker.supervisor import postponing, workspace
 
-from tests.bench.fake_client import FakeClient
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, prefer_payload
 from tests.launcher.test_moments import postponed
 from tests.launcher.test_places import mounted, read_only
 from tests.launcher.windows import WindowsApplication
+from tests.support.fake_client import FakeClient
 
 SOURCES = Path(__file__).parents[2] / "platforms" / "launcher"
 
@@ -48,8 +48,8 @@ def test_the_project_learns_why_the_job_waits(application: Application) -> None:
 def test_on_windows_too(windows: WindowsApplication, runtime: Path) -> None:
     without_room(windows)
     for name in ("fake_client.py", "waiting.py"):
-        source = (Path(__file__).parents[1] / "bench" / name).read_text()
-        (windows.root / name).write_text(source.replace("tests.bench.", ""))
+        source = (Path(__file__).parents[1] / "support" / name).read_text()
+        (windows.root / name).write_text(source.replace("tests.support.", ""))
     code = f"""
 sys.path.insert(0, os.path.dirname(__file__))
 from fake_client import FakeClient

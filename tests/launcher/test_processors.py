@@ -2,10 +2,10 @@
 
 import pytest
 
-from tests.bench.soak import only_soaking
 from tests.launcher.application import Application
 from tests.launcher.embedded import started_from
 from tests.reach import roots
+from tests.support.soak import only_soaking
 
 pytestmark = only_soaking("unpacks an emulator")
 

@@ -16,9 +16,9 @@ from pymw_packager.files import sha256_of
 from pymw_platforms import Platform, all_platforms, load
 
 from platforms.launcher import build
-from tests.bench.chroot import Chroot
-from tests.bench.require import require
-from tests.bench.soak import SOAKING, only_soaking
+from tests.support.chroot import Chroot
+from tests.support.require import require
+from tests.support.soak import SOAKING, only_soaking
 
 pytestmark = pytest.mark.slow
 

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 from pymw_packager import native_programs
 
-from tests.bench.chroot import Chroot
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION
 from tests.launcher.test_embedded_worker import EmbeddedJob
 from tests.launcher.test_places import mounted
+from tests.support.chroot import Chroot
 
 pytestmark = pytest.mark.slow
 

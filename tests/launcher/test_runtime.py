@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import require
-from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, is_whole, leftovers, started_from
+from tests.support.require import require
+from tests.support.waiting import wait_for
 
 
 def test_under_a_client_it_is_unpacked_into_the_project_folder(embedded: Application) -> None:

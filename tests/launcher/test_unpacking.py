@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import soak
-from tests.bench.require import require
-from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION, age, flip, is_whole, leftovers, rot, started_from
 from tests.launcher.test_places import mounted
+from tests.support import soak
+from tests.support.require import require
+from tests.support.waiting import wait_for
 
 DAY = 86_400
 LONG = 15 * DAY  # a runtime that has not been used for so long is removed

@@ -5,8 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import soak
-from tests.bench.wine import Wine
 from tests.faults.plugin import Held
 from tests.launcher.test_choice import NOT_THIS
 from tests.launcher.windows import (
@@ -16,6 +14,8 @@ from tests.launcher.windows import (
     install_python,
     user_cache,
 )
+from tests.support import soak
+from tests.support.wine import Wine
 
 
 def registered(key: str) -> str:

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from pymw_packager import worker_archive
 
-from tests.bench.require import require
-from tests.bench.wine import Wine
 from tests.launcher.windows import WindowsApplication, application_in, embed, install_python
+from tests.support.require import require
+from tests.support.wine import Wine
 
 OLD = "import sys\nsys.version_info = (2, 7, 18, 'final', 0)\n"
 

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.chroot import Chroot
-from tests.bench.wine import Wine
 from tests.launcher.windows import application_in, install_python
+from tests.support.chroot import Chroot
+from tests.support.wine import Wine
 
 ROOT = Path(__file__).parents[2]
 # When the links appear, and which process is then killed.

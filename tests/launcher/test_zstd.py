@@ -15,9 +15,9 @@ import pytest
 import zstandard
 from pymw_packager.launcher_config import PayloadEntry
 
-from tests.bench import soak
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION
+from tests.support import soak
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,8 @@ from typing import Any
 
 from pymw_packager import native_programs
 
-from tests.bench.wine import Wine
 from tests.launcher.application import Application
+from tests.support.wine import Wine
 
 PLATFORM = "windows_intelx86"
 # Launchers in one slot wait for each other.

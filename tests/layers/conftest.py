@@ -10,8 +10,8 @@ import pytest
 from pymw.programs.own_modules import module_origin
 from pymw_packager.layers import distributions
 
-from tests.bench.warm_pip import Run, warm_pip
 from tests.layers.index import Index, Server, as_only_index, served
+from tests.support.warm_pip import Run, warm_pip
 
 
 @pytest.fixture

@@ -15,11 +15,11 @@ from pymw_packager.executables import missing_libraries
 from pymw_packager.layers import store
 from pymw_packager.layers.store import Layer
 
-from tests.bench.soak import only_soaking
 from tests.layers import five_platforms
 from tests.layers.index import files_in
 from tests.reach import roots
 from tests.reach.test_first_hour import CERTIFICATES
+from tests.support.soak import only_soaking
 from tests.windows.scientist import scientist
 
 SECONDS = 3000

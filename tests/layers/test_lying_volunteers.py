@@ -14,10 +14,10 @@ from pymw_server.embedded.layout import Layout
 from pymw_worker.files.file_watch import MISSED
 from pymw_worker.formats import missing_list
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import http, new_client, project  # noqa: F401
 from tests.layers.index import BALLAST, Index, came_from, install
 from tests.layers.late_imports import notes_of
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -16,12 +16,12 @@ import pymw
 import pytest
 from pymw.tasks.options import HERE
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import opened
 from tests.layers import late_imports
 from tests.layers.late_imports import correlate, instantiate, notes_of, save
 from tests.layers.test_conda import channel  # noqa: F401
 from tests.layers.two_programs import SOON, add_python
+from tests.support.packages import Packages
 
 pytestmark = pytest.mark.slow
 

@@ -30,14 +30,14 @@ from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import input_files
 
-from tests.bench.packages import Packages
-from tests.bench.soak import only_soaking
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab, http, new_client, opened, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.layers import two_programs
 from tests.layers.index import BALLAST, Index, Server, install
 from tests.layers.two_programs import SOON, add_python
+from tests.support.packages import Packages
+from tests.support.soak import only_soaking
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -9,9 +9,9 @@ import pytest
 from pymw_packager.errors import IncompleteError
 from pymw_packager.layers import xz
 
-from tests.bench.soak import more
 from tests.layers.index import Index, came_from, install
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, WINDOWS, files_for, plan
+from tests.support.soak import more
 
 PUBLIC = ("public", "public, also on the lab's index")
 PRIVATE = ("rebuilt", "local version", "a stranger has the name", "only with a login", "edited", "marked")

@@ -10,10 +10,10 @@ import pytest
 from pymw.dispatching.repairs import additions
 from pymw.errors import ModuleMissing
 
-from tests.bench.soak import more, only_soaking
 from tests.layers import late_imports
 from tests.layers.index import Index, came_from, install
 from tests.layers.late_imports import add, convert, correlate, instantiate, notes_of, save
+from tests.support.soak import more, only_soaking
 
 pytestmark = pytest.mark.slow
 

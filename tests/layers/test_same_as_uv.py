@@ -11,9 +11,9 @@ import pytest
 from pymw_packager import tools
 from pymw_packager.errors import FormatError
 
-from tests.bench.soak import more
 from tests.layers.index import Index, install
 from tests.layers.planning import LINUX, WINDOWS, files_for, packages_for, plan
+from tests.support.soak import more
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip", "index", "site")]
 

@@ -15,8 +15,8 @@ from pymw_worker.boinc.on_posix import Lock
 from pymw_worker.formats import bundle, outcome
 from pymw_worker.layers import folders, relocation
 
-from tests.bench.packages import log_facts, value_in
 from tests.layers.index import Index, layers_of
+from tests.support.packages import log_facts, value_in
 from tests.worker.job import Job
 
 pytestmark = pytest.mark.slow

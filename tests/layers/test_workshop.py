@@ -15,8 +15,8 @@ from pymw_packager.interpreters import requirements
 from pymw_packager.layers import archives, store, workshop
 from pymw_packager.progress import Progress
 
-from tests.bench.waiting import wait_for
 from tests.layers.planning import LINUX, packages_for, plan
+from tests.support.waiting import wait_for
 
 KILLED = """
 import os, pathlib, sys

@@ -17,10 +17,10 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.layers import folders
 
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import Lab
 from tests.layers.index import BALLAST, as_only_index, install
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 OTHER = "3.12" if HERE != "3.12" else "3.13"
 SOON = 300.0

@@ -19,7 +19,7 @@ from pymw.results import read_untrusted
 from pymw.results.untrusted import libraries
 from pymw_worker.pickling import frames, values
 
-from tests.bench.soak import SOAKING, rounds
+from tests.support.soak import SOAKING, rounds
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 

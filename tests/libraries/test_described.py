@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import require
-from tests.bench.soak import only_soaking
+from tests.support.require import require
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 

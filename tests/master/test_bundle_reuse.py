@@ -15,7 +15,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 PROGRAM = """
 SCALE = 1

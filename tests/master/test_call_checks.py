@@ -10,7 +10,7 @@ from pymw.programs.settings.program_text import Text
 from pymw.tasks import ending
 from pymw_worker.task_process import call_checks
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 
 def test_a_cache_is_found_to_differ_exactly_if_a_common_key_has_another_value():

@@ -21,7 +21,7 @@ from pymw_server.comparison.process import Comparer
 from pymw_worker.formats import container, outcome
 from pymw_worker.pickling import values
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
 CLOSE = pymw.Close(rel=1e-9)

@@ -10,8 +10,8 @@ from pymw.boinc.protocol.waiting_reasons import Reason, Share
 from pymw.dispatching import account, progress_display
 from rich.console import Console
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
+from tests.support.waiting import wait_for
 
 STATE = {"waiting": 2, "running": 3, "submitted": 10, "finished": 4, "failed": 1, "cancelled": 0}
 

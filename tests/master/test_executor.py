@@ -21,8 +21,8 @@ import pytest
 from loky.backend import get_context
 from pymw.system import interrupts
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import SOON, is_alive
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

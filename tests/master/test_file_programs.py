@@ -11,7 +11,7 @@ import pymw
 import pytest
 from pymw.files.returning.file_report import inputs_of
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 

@@ -19,9 +19,9 @@ import pymw
 import pytest
 from pymw.system.interrupts import Condition, delayed
 
-from tests.bench.soak import rounds
 from tests.faults.plugin import Held
 from tests.master.runs.threads import Threads
+from tests.support.soak import rounds
 
 ROOT = Path(__file__).parents[2]
 TRIALS = rounds(8, 640)

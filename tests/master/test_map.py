@@ -14,8 +14,8 @@ import pymw
 import pytest
 from pymw.dispatching import progress_display
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
+from tests.support.waiting import wait_for
 
 # A task is one call, whether or not the number of workers is known; or it may be several.
 KINDS = {"boinc": (0, 0), "generic": (0, 2), "multicore": (2, 2)}

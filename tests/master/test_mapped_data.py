@@ -22,9 +22,9 @@ from pymw.programs.large_data.mapped_data import storing
 from pymw.programs.large_data.stored_data import LEAST, Store, Stored, Submission
 from pymw.programs.pickles import pickling
 
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

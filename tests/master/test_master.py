@@ -14,8 +14,8 @@ from pymw.interfaces.base import Task
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
+from tests.support.waiting import wait_for
 
 
 def add(a: int, b: int = 10) -> int:

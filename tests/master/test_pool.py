@@ -22,9 +22,9 @@ import pymw
 import pytest
 from pymw.interfaces.generic import GenericInterface
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON, touch, wait_for_file
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

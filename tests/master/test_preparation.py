@@ -6,8 +6,8 @@ import pymw
 from pymw.dispatching import stage_display
 from pymw.interfaces import preparation
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
+from tests.support.waiting import wait_for
 
 
 class Uploading(Inline):

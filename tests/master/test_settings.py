@@ -39,7 +39,7 @@ from pymw_worker.task_process import library_settings as in_tasks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 PACKAGE = """
 import logging

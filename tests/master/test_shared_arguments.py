@@ -14,8 +14,8 @@ from pymw.programs.large_data.shared_arguments import SharedArguments
 from pymw.programs.large_data.stored_data import LEAST
 from pymw_worker.formats import bundle
 
-from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import rounds
 
 
 @pytest.fixture(scope="module")

@@ -18,7 +18,7 @@ from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.user_function import UserFunctions
 from pymw.tasks.options import Options
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 PROGRAM = """
     import pymw

@@ -14,7 +14,7 @@ import pytest
 from pymw.dispatching import task_queue
 from pymw.dispatching.task_queue import Limits
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from pymw.maps.waiting_arguments import WaitingArguments
 from pymw.programs.changes.digests import Hash
 from pymw.programs.large_data.stored_data import LEAST, Store
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 
 class Copying:

@@ -4,8 +4,8 @@ import pymw_platforms
 import pytest
 from pymw_packager.interpreters import Runtime
 
-from tests.bench.fixtures import runtime
-from tests.bench.require import require
+from tests.support.fixtures import runtime
+from tests.support.require import require
 
 
 @pytest.fixture(scope="session")

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from pymw_platforms import all_platforms
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

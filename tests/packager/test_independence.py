@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 from pymw_packager.trial import Trial
 
-from tests.bench.packages import Packages, job_of, value_in
+from tests.support.packages import Packages, job_of, value_in
 
 # Without the module that it demands, as on a volunteer's computer, OpenSSL has no ciphers left.
 FIPS = """\

@@ -16,7 +16,7 @@ from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.progress import Progress
 from pymw_platforms import load
 
-from tests.bench.archives import extract
+from tests.support.archives import extract
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from pathlib import Path
 from pymw_packager import cache
 from pymw_packager.files import sha256_of
 
-from tests.bench.packages import QUICK_PACKAGE, VERSION, Packages
-from tests.bench.require import require
-from tests.bench.soak import only_soaking
+from tests.support.packages import QUICK_PACKAGE, VERSION, Packages
+from tests.support.require import require
+from tests.support.soak import only_soaking
 
 pytestmark = only_soaking("builds a payload again; interpreters/test_wheels.py compares smaller parts")
 

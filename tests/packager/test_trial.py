@@ -14,8 +14,8 @@ from pymw_packager.names import VERSION_XML
 from pymw_packager.trial import Trial, TrialError
 from pymw_packager.version_xml import VersionXml
 
-from tests.bench.fake_client import is_all_read
-from tests.bench.waiting import wait_for
+from tests.support.fake_client import is_all_read
+from tests.support.waiting import wait_for
 
 # Sums its input, one number a second, and speaks just enough of BOINC's protocol: no part of PyMW.
 APPLICATION = """#!/usr/bin/python3

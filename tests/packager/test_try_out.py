@@ -9,8 +9,8 @@ from pymw_packager.app_version import Recipe
 from pymw_packager.progress import Progress
 from pymw_platforms import load, this_host
 
-from tests.bench.require import require
 from tests.packager.test_cli import run
+from tests.support.require import require
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ from pymw_packager import interpreters
 from pymw_packager.cache import BUILT
 from pymw_platforms import all_platforms, load
 
-from tests.bench.chroot import ENVIRONMENT, Chroot
-from tests.bench.packages import QUICK_PACKAGE
-from tests.bench.soak import SOAKING
 from tests.packager.conda_mirror import mirror
+from tests.support.chroot import ENVIRONMENT, Chroot
+from tests.support.packages import QUICK_PACKAGE
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
 

@@ -11,7 +11,7 @@ from pymw_packager import worker_archive
 from pymw_packager.errors import FormatError
 from pymw_packager.interpreters import library
 
-from tests.bench.fixtures import Python
+from tests.support.fixtures import Python
 
 pytestmark = pytest.mark.slow
 

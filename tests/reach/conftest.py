@@ -7,7 +7,7 @@ import pymw_platforms
 import pytest
 from pymw_packager import interpreters, payload
 
-from tests.bench.packages import LEVEL
+from tests.support.packages import LEVEL
 
 
 @pytest.fixture(scope="session")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 from pymw_packager.locks import locked
 
-from tests.bench.chroot import ENVIRONMENT, Chroot, can_be_root
-from tests.bench.require import require
-from tests.bench.wine import TEMPLATE, Wine
+from tests.support.chroot import ENVIRONMENT, Chroot, can_be_root
+from tests.support.require import require
+from tests.support.wine import TEMPLATE, Wine
 
 ROOT = Path(__file__).parents[2]
 
@@ -29,7 +29,7 @@ WINE_FOLDER = "usr/lib/x86_64-linux-gnu/wine"
 FOREIGN = {"arm64": ("qemu-aarch64-static", 2, 0xB7), "armhf": ("qemu-arm-static", 1, 0x28)}
 
 # Started as root of a new user namespace, in which a foreign processor's programs can be registered for only
-# the processes of this namespace. It ends as the leash of tests.bench.chroot does.
+# the processes of this namespace. It ends as the leash of tests.support.chroot does.
 _LEASH = r"""
 exec 3<&0 </dev/null
 (cat <&3 >/dev/null; kill -KILL -1) &

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.bench.chroot import Chroot
-from tests.bench.packages import log_facts, value_in
-from tests.bench.wine import Wine
 from tests.client.test_empty_root import Slot
+from tests.support.chroot import Chroot
+from tests.support.packages import log_facts, value_in
+from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
 
 

@@ -8,12 +8,12 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.records.job_queries import Success
 
-from tests.bench.packages import Packages, value_in
-from tests.bench.soak import SOAKING
 from tests.embedded import work
 from tests.embedded.conftest import opened
 from tests.reach import roots, tasks
 from tests.reach.plugin import Reached
+from tests.support.packages import Packages, value_in
+from tests.support.soak import SOAKING
 
 # Debian's releases, and the platform that a client asks for there.
 SYSTEMS = [

@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 from pymw_packager.client_process import answers, free_port
 
-from tests.bench.chroot import Chroot, leash
-from tests.bench.soak import only_soaking
-from tests.bench.waiting import wait_for
 from tests.docs.blocks import ROOT, blocks_of
 from tests.reach import roots
+from tests.support.chroot import Chroot, leash
+from tests.support.soak import only_soaking
+from tests.support.waiting import wait_for
 
 pytestmark = [*only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
 

@@ -5,9 +5,9 @@ import pytest
 from pymw_packager import interpreters
 from pymw_packager.interpreters import library
 
-from tests.bench.chroot import Chroot
-from tests.bench.soak import only_soaking
 from tests.reach.plugin import Reached
+from tests.support.chroot import Chroot
+from tests.support.soak import only_soaking
 
 # By field: those of one are packaged together. Where a package's module has another name, or does its work in
 # one below, that is named.

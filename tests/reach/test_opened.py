@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.soak import only_soaking
+from tests.support.soak import only_soaking
 
 pytestmark = only_soaking("downloads several packages")
 PACKAGES = ("h5py", "netCDF4", "rasterio", "sqlalchemy")

@@ -9,10 +9,10 @@ from pymw_packager import app_version, check
 from pymw_packager.app_version import Recipe
 from pymw_packager.progress import Progress
 
-from tests.bench.chroot import Chroot
-from tests.bench.soak import only_soaking
 from tests.reach import roots, running, tasks
 from tests.reach.plugin import Reached
+from tests.support.chroot import Chroot
+from tests.support.soak import only_soaking
 
 # numpy uses `crealf` from 2.1 on, which Wine's C runtime lacks. For 32-bit Windows scipy has no wheels, and
 # those of pandas are for numpy 1.

@@ -13,11 +13,11 @@ from pymw_packager.interpreters.conda import update
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
-from tests.bench.chroot import Chroot
-from tests.bench.packages import Packages
-from tests.bench.soak import only_soaking
 from tests.reach import roots, running, tasks
 from tests.reach.plugin import Reached
+from tests.support.chroot import Chroot
+from tests.support.packages import Packages
+from tests.support.soak import only_soaking
 
 SYSTEMS = {
     "bullseye": "Debian 11's C library",

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.bench.wine import Wine
+from tests.support.wine import Wine
 
 WINDOWS_CLIENT = "PYMW_WINDOWS_CLIENT"
 WINDOWS_PYTHON = "PYMW_WINDOWS_PYTHON25"

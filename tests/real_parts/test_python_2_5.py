@@ -21,14 +21,14 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.task_api import progress_file
 
-from tests.bench import old_tasks
-from tests.bench.old_tasks import ODD_NAMES
-from tests.bench.packages import Packages
-from tests.bench.wine import Wine
 from tests.embedded.conftest import Lab, opened
 from tests.reach import roots
 from tests.reach.plugin import Reached
 from tests.real_parts import parts
+from tests.support import old_tasks
+from tests.support.old_tasks import ODD_NAMES
+from tests.support.packages import Packages
+from tests.support.wine import Wine
 
 ROOT = Path(__file__).parents[2]
 SECONDS = 600

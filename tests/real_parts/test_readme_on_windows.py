@@ -8,11 +8,11 @@ import pytest
 from pymw_packager import usual
 from pymw_packager.client_process import free_port
 
-from tests.bench.wine import Wine
 from tests.reach import roots
 from tests.reach.plugin import Reached
 from tests.reach.test_first_hour import CERTIFICATES, PROGRAM, PROGRAM_ON_VOLUNTEERS
 from tests.real_parts import parts
+from tests.support.wine import Wine
 from tests.windows.scientist import scientist
 from tests.windows.test_master import wait_for
 

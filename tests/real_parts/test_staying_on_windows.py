@@ -9,14 +9,14 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import task_keys
 from pymw_server.embedded.layout import Layout
 
-from tests.bench import old_tasks
-from tests.bench.packages import Packages
-from tests.bench.wine import Wine
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.test_staying_clients import guests_done, rows
 from tests.reach import roots
 from tests.reach.plugin import Reached
 from tests.real_parts import parts
+from tests.support import old_tasks
+from tests.support.packages import Packages
+from tests.support.wine import Wine
 
 SECONDS = 600
 FURTHER_CALLS = 3

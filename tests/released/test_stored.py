@@ -26,11 +26,11 @@ from pymw_packager.client_process import free_port
 from pymw_worker import names
 from pymw_worker.formats import arguments, bundle, log, outcome
 
-from tests.bench.archives import extract
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import opened
 from tests.embedded.server import Server
+from tests.support.archives import extract
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 HERE = Path(__file__).parent
 OWNER = "ba681160c0b9520220f2be702e3b0c19"  # what `pymw project create` printed for attaching

@@ -12,9 +12,9 @@ import pytest
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw_server.embedded.project import Project
 
-from tests.bench.packages import Packages
 from tests.embedded.conftest import certificate, served
 from tests.remote.volunteers import volunteers
+from tests.support.packages import Packages
 
 __all__ = ["certificate"]
 

@@ -27,9 +27,9 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.rpc.input_uploads import InputFiles
 from pymw_server.embedded.rpc.queries import Refusal
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import SOON, announce_and_sleep, same
 from tests.remote.conftest import Site
+from tests.support.waiting import wait_for
 
 BATCH = "pymw_0123456789ab"
 

@@ -14,10 +14,10 @@ from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import same
 from tests.remote.conftest import Site
 from tests.remote.web_server import web_server
+from tests.support.waiting import wait_for
 
 
 def test_a_batch_that_is_gone_is_submitted_again_and_the_others_stay(

@@ -10,9 +10,9 @@ from pymw.boinc.remote.account_key import VARIABLE
 from pymw.interfaces.base import Interface
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.packages import Packages
 from tests.master.interfaces.conformance import OnProject, Shared
 from tests.remote.conftest import Site, opened, quick
+from tests.support.packages import Packages
 
 
 class TestRemote(Shared, OnProject):

@@ -14,10 +14,10 @@ from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import served
 from tests.master.interfaces.tasks import same
 from tests.remote.web_server import web_server
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

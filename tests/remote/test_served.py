@@ -17,9 +17,9 @@ from pymw.boinc.remote.http import HttpClient
 from pymw.boinc.remote.rpc import Rpc
 from pymw_server.embedded.layout import Layout
 
-from tests.bench.waiting import wait_for
 from tests.remote.conftest import Site
 from tests.remote.uploads import multipart
+from tests.support.waiting import wait_for
 
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (

@@ -14,8 +14,8 @@ from pathlib import Path
 import httpx
 from pymw_worker import names
 
-from tests.bench.slot import Slot
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
+from tests.support.slot import Slot
 
 _PAUSE = 0.05  # seconds between requests
 _STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task

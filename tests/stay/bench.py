@@ -17,7 +17,7 @@ from pymw_worker.formats import arguments, bundle, log, outcome
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer, Output
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import Job, processes_in
 
 SECRET = "5ec4e7" * 5 + "00"

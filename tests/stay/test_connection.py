@@ -9,9 +9,9 @@ from pymw.tasks.task_keys import TaskKey, sign
 from pymw_worker import names
 from pymw_worker.stay import messages
 
-from tests.bench.soak import more
 from tests.embedded.conftest import make_certificate
 from tests.stay.bench import RETURN, ScriptedProject, http_reply, value_in
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 

@@ -8,8 +8,8 @@ import pytest
 from pymw_worker.stay import lease, messages, settings
 from pymw_worker.stay.settings import Forbidden, Preferences
 
-from tests.bench.soak import rounds
 from tests.stay.bench import RETURN, value_in
+from tests.support.soak import rounds
 from tests.worker.job import alive
 
 HTTP_PROXY = (

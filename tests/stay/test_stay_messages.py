@@ -8,7 +8,7 @@ from pymw_worker.formats import container
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer, Ask, Job, Output
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 SECRET = "0123456789abcdef" * 2
 

@@ -10,8 +10,8 @@ from pymw_worker import names
 from pymw_worker.formats import bundle
 from pymw_worker.stay import messages
 
-from tests.bench.soak import rounds
 from tests.stay.bench import RETURN, value_in
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 

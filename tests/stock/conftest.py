@@ -8,11 +8,11 @@ from pymw.boinc.protocol.project_facts import Facts
 from pymw.tasks import task_keys
 from pymw_server.stock.backend import ServerBackend
 
-from tests.bench.mariadb import MariaDB
 from tests.layers.index import as_only_index
 from tests.stock.fake_job_file import JobFiles
 from tests.stock.fresh_project import FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
+from tests.support.mariadb import MariaDB
 
 
 @pytest.fixture

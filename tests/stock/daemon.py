@@ -11,8 +11,8 @@ from typing import Any
 
 from pymw_packager.client_process import dies_with_us
 
-from tests.bench.waiting import wait_for
 from tests.stock.stock_project import StockProject
+from tests.support.waiting import wait_for
 
 SECONDS = 60.0  # that anything takes at most
 

@@ -27,9 +27,9 @@ from pymw.boinc.protocol.markup import Fields, elements
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 
-from tests.bench.slot import Slot
 from tests.stock.fake_create_work import split
 from tests.stock.stock_project import FILE_INFO
+from tests.support.slot import Slot
 
 _TURN = 0.05  # seconds
 _SLOTS, _QUERY_SIZE = 100, 200

@@ -17,8 +17,8 @@ from pymw_server.embedded.volunteer import Volunteer
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 
-from tests.bench.chroot import Chroot
-from tests.bench.waiting import wait_for
+from tests.support.chroot import Chroot
+from tests.support.waiting import wait_for
 
 VARIABLE = "PYMW_BOINC_PROJECT"
 ROOT = Path(__file__).parents[2]

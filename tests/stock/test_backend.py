@@ -16,10 +16,10 @@ from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.stock.backend import ServerBackend
 
-from tests.bench.waiting import wait_for
 from tests.stock import create_work_facts
 from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, arguments_of, files_in_download, job
+from tests.support.waiting import wait_for
 
 
 def half(number: float) -> float:

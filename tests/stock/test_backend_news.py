@@ -23,9 +23,9 @@ from pymw_server.stock.task_folder import TaskFolder, line_of
 from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 
-from tests.bench.waiting import wait_for
 from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, files_in_download, job
+from tests.support.waiting import wait_for
 
 # News.
 

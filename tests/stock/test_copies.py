@@ -16,9 +16,9 @@ from pymw.interfaces.boinc_copies import Copies
 from pymw.tasks.options import Options
 from pymw_server.stock.database import Database
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import same
 from tests.master.interfaces.test_boinc_server import served
+from tests.support.waiting import wait_for
 
 __all__ = ["served"]
 

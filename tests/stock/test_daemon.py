@@ -11,9 +11,9 @@ from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.system import files
 from pymw_server.stock.task_folder import TaskFolder
 
-from tests.bench.mariadb import MariaDB
 from tests.stock.daemon import Assimilator
 from tests.stock.stock_project import Attempt, StockProject
+from tests.support.mariadb import MariaDB
 
 BATCH, OTHER = "pymw_0123456789ab", "pymw_ba9876543210"
 VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})

@@ -8,8 +8,8 @@ from pymw.errors import ProjectError
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import DatabaseAccess
 
-from tests.bench.mariadb import MariaDB
 from tests.stock.stock_project import StockProject
+from tests.support.mariadb import MariaDB
 
 
 def test_a_database_that_was_started_again_is_reached_again(

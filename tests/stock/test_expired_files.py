@@ -10,12 +10,12 @@ import pytest
 from pymw.errors import ProjectError
 from pymw_server.stock.assimilator import expired_files
 
-from tests.bench.mariadb import MariaDB
-from tests.bench.require import require
 from tests.stock.daemon import Assimilator
 from tests.stock.expiring import Rounds, one_round
 from tests.stock.fake_job_file import LATER, PAST, JobFiles
 from tests.stock.stock_project import Attempt, StockProject
+from tests.support.mariadb import MariaDB
+from tests.support.require import require
 
 TROUBLE = "[CRITICAL]"
 

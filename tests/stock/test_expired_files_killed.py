@@ -8,12 +8,12 @@ import signal
 import pytest
 from pymw_packager.client_process import dies_with_us
 
-from tests.bench.require import require
-from tests.bench.soak import more
 from tests.stock.daemon import Assimilator
 from tests.stock.expiring import one_round
 from tests.stock.fake_job_file import LATER, PAST, JobFiles
 from tests.stock.stock_project import StockProject
+from tests.support.require import require
+from tests.support.soak import more
 
 
 def strace(project: StockProject, call: str, inject: str, *more: str) -> list[str]:

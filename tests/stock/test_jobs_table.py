@@ -10,9 +10,9 @@ from pymw.errors import ProjectError
 from pymw_server.stock import jobs_table
 from pymw_server.stock.backend import ServerBackend
 
-from tests.bench.mariadb import MariaDB
 from tests.stock.stock_project import StockProject
 from tests.stock.submitting import BATCH, OTHER, job
+from tests.support.mariadb import MariaDB
 
 
 def test_cancelling_drops_unsent_results_and_skips_ended_jobs(

@@ -16,10 +16,10 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw_server.stock import task_folder
 from pymw_server.stock.task_folder import BatchFolder
 
-from tests.bench.require import require
-from tests.bench.soak import more, rounds
 from tests.stock.daemon import Assimilator
 from tests.stock.stock_project import Attempt, StockProject
+from tests.support.require import require
+from tests.support.soak import more, rounds
 
 BATCHES = ("pymw_000000000001", "pymw_000000000002", "pymw_000000000003")
 VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})

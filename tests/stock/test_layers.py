@@ -39,12 +39,12 @@ from pymw_server.stock.layers import documents
 from pymw_server.stock.layers.binding import Binding
 from pymw_server.stock.setup import platform_apps
 
-from tests.bench.waiting import wait_for
 from tests.layers.index import as_only_index
 from tests.stock.fake_server import FakeServer
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
 from tests.stock.test_setup_check import DOWN, Web
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

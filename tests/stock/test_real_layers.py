@@ -12,12 +12,12 @@ import pymw
 import pytest
 from pymw_server.stock import plan_classes
 
-from tests.bench.chroot import Chroot
 from tests.docs.blocks import blocks_of
 from tests.stock.fitter import has_the_right_wheel, word_sizes
 from tests.stock.real_conformance import needs_server
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import ROOT, RealServer
+from tests.support.chroot import Chroot
 
 pytestmark = [*needs_server, pytest.mark.timeout(3 * LONG)]
 

@@ -12,12 +12,12 @@ import pymw
 import pytest
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.chroot import Chroot
 from tests.gpu import devices
 from tests.stock.fitter import nearly_one, report_and_wait, with_variable
 from tests.stock.real_conformance import needs_server
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import RealServer
+from tests.support.chroot import Chroot
 
 pytestmark = [*needs_server, pytest.mark.timeout(3 * LONG)]
 

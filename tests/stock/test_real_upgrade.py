@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 from pymw_server.stock import plan_classes, variants
 
-from tests.bench.chroot import Chroot
 from tests.layers.index import as_only_index
 from tests.stock import real_server
 from tests.stock.real_conformance import needs_server
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
 from tests.stock.real_server import ROOT
+from tests.support.chroot import Chroot
 
 _PROJECT = real_server.wanted()
 pytestmark = [

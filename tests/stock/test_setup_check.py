@@ -17,8 +17,8 @@ from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
 from pymw_server.stock.setup import uploads
 
-from tests.bench.mariadb import MariaDB
 from tests.stock.fresh_project import QUICK, FreshProject
+from tests.support.mariadb import MariaDB
 
 PAGE = "<html><!-- <scheduler>http://127.0.0.1:{port}/sandbox_cgi/cgi</scheduler> --></html>"
 DOWN = (

@@ -12,11 +12,11 @@ from pymw.boinc.protocol import project_facts
 from pymw_packager.cli import main as package
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
-from tests.bench.mariadb import MariaDB
-from tests.bench.soak import more
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import is_alive
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
+from tests.support.mariadb import MariaDB
+from tests.support.soak import more
+from tests.support.waiting import wait_for
 
 Spoil = Callable[[FreshProject], None]
 

@@ -12,5 +12,5 @@ collect_ignore_glob = ["*"] if sys.version_info < (3, 11) else []
 
 @pytest.fixture(scope="session")
 def wasi_runtime() -> Path:
-    """The program for this computer, with Python's library beside it; tests/bench/prepare.py has built it."""
+    """The program for this computer, with Python's library beside it; support/prepare.py has built it."""
     return Path(wasi.program())

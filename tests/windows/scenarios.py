@@ -18,7 +18,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from tests.bench import fake_client  # copied too, into the same folders
+from tests.support import fake_client  # copied too, into the same folders
 
 SECONDS = 90
 

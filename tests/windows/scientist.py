@@ -13,8 +13,8 @@ import pymw_platforms
 from pymw_packager import interpreters
 from pymw_packager.interpreters import stable_abi
 
-from tests.bench.chroot import Chroot
-from tests.bench.wine import Wine
+from tests.support.chroot import Chroot
+from tests.support.wine import Wine
 
 MACHINE = 0x14C  # 32-bit, as Microsoft numbers them
 # From where cryptography takes random numbers. Wine 8 lacks it, and has an older name of the same function.

@@ -8,12 +8,12 @@ import pytest
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.formats import outcome
 
-from tests.bench import old_tasks
-from tests.bench.chroot import Chroot
-from tests.bench.old_tasks import ODD_NAMES
-from tests.bench.packages import Packages, log_facts, value_in
-from tests.bench.wine import Wine
 from tests.client import jobs
+from tests.support import old_tasks
+from tests.support.chroot import Chroot
+from tests.support.old_tasks import ODD_NAMES
+from tests.support.packages import Packages, log_facts, value_in
+from tests.support.wine import Wine
 from tests.windows import hard_tasks
 from tests.windows.volunteer import Play, Windows
 

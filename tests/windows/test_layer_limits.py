@@ -5,8 +5,8 @@ from pymw_packager.client_folder import Job
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_worker import names
 
-from tests.bench.packages import value_in
 from tests.layers.index import as_only_index, layers_of
+from tests.support.packages import value_in
 from tests.windows.test_layers import PLATFORM, job_with
 from tests.windows.volunteer import Windows
 

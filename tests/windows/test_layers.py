@@ -20,13 +20,13 @@ from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import names
 from pymw_worker.formats import bundle
 
-from tests.bench.packages import Packages, value_in
-from tests.bench.soak import only_soaking
-from tests.bench.wine import Wine
 from tests.embedded.conftest import opened
 from tests.layers import two_programs
 from tests.layers.index import as_only_index, layers_of
 from tests.reach.roots import Foreign
+from tests.support.packages import Packages, value_in
+from tests.support.soak import only_soaking
+from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
 
 PLATFORM = pymw_platforms.load("windows_intelx86")

@@ -18,9 +18,9 @@ from pymw_packager import payload, usual
 from pymw_packager.client_process import free_port
 from pymw_packager.interpreters import runtime
 
-from tests.bench.chroot import Chroot
 from tests.packager.conda_mirror import mirror
 from tests.remote.volunteers import volunteers
+from tests.support.chroot import Chroot
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from pymw_worker.boinc.exit_codes import true_status
 
-from tests.bench.packages import Packages, log_facts, value_in
-from tests.bench.wine import Wine
 from tests.client import jobs
+from tests.support.packages import Packages, log_facts, value_in
+from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
 
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.chroot import Chroot
-from tests.bench.soak import only_soaking
+from tests.support.chroot import Chroot
+from tests.support.soak import only_soaking
 from tests.windows.scientist import Scientist, scientist
 
 pytestmark = only_soaking("takes minutes in Wine")

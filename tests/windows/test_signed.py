@@ -5,9 +5,9 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.task_keys import TaskKey
 
-from tests.bench.packages import Packages, value_in
-from tests.bench.wine import Wine
 from tests.client import jobs
+from tests.support.packages import Packages, value_in
+from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
 
 

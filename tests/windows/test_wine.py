@@ -1,6 +1,6 @@
 """The bench's Windows: a fresh one for each test, with its own registry and C:."""
 
-from tests.bench.wine import Wine
+from tests.support.wine import Wine
 
 KEY = "HKCU\\Software\\PyMW test\\Key"
 

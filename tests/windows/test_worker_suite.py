@@ -8,7 +8,7 @@ from pathlib import Path
 import cloudpickle
 import pytest
 
-from tests.bench.wine import Wine
+from tests.support.wine import Wine
 
 ROOT = Path(__file__).parent.parent.parent
 

@@ -14,9 +14,9 @@ from pymw_packager import version_xml
 from pymw_packager.client_folder import Job
 from pymw_packager.names import VERSION_XML
 
-from tests.bench import fake_client
-from tests.bench.packages import job_of
-from tests.bench.wine import Wine
+from tests.support import fake_client
+from tests.support.packages import job_of
+from tests.support.wine import Wine
 from tests.windows import scenarios
 
 DATA_FOLDER = "BOINC größe"
@@ -53,8 +53,8 @@ class Windows:
             shutil.copyfile(app_version / name, self.project / name)
         # Where no launcher looks: it must not find the Python that runs the fake client.
         self.install_python(self.bench / "python")
-        (self.bench / "tests" / "bench").mkdir(parents=True)
-        shutil.copy(fake_client.__file__, self.bench / "tests" / "bench")
+        (self.bench / "tests" / "support").mkdir(parents=True)
+        shutil.copy(fake_client.__file__, self.bench / "tests" / "support")
         shutil.copy(scenarios.__file__, self.bench)
 
     @property

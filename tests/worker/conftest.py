@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs, processes_in
 from tests.worker.service import Serve, Service
 

@@ -16,8 +16,8 @@ from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.formats import arguments, bundle, log, outcome
 from pymw_worker.supervisor import environment
 
-from tests.bench.fake_client import FakeClient
-from tests.bench.waiting import wait_for
+from tests.support.fake_client import FakeClient
+from tests.support.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 BOOT = names.START % "__main__"

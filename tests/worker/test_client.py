@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from tests.bench.fake_client import SECRET
+from tests.support.fake_client import SECRET
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in
 
 pytestmark = pytest.mark.slow

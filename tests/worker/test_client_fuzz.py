@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 from pymw_worker.boinc import channels, client, init_data, slot
 from pymw_worker.system.clock import Clock
 
-from tests.bench.soak import rounds
 from tests.faults.plugin import Held
+from tests.support.soak import rounds
 from tests.worker.job import RETURN, Jobs
 
 SLOWEST = timedelta(seconds=5)  # for one input

@@ -11,8 +11,8 @@ from pathlib import Path
 import cloudpickle
 import pytest
 
-from tests.bench import oldest_python
-from tests.bench.soak import only_soaking
+from tests.support import oldest_python
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs, processes_in
 
 pytestmark = pytest.mark.forks_too

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from pymw_worker.posix import landlock
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Jobs, processes_in
 from tests.worker.test_ordinary_programs import FILTER, UNSHARE
 

@@ -12,8 +12,8 @@ from pymw.tasks.options import Options
 from pymw_worker import outputs
 from pymw_worker.files import file_watch
 
-from tests.bench import old_tasks
-from tests.bench.soak import more
+from tests.support import old_tasks
+from tests.support.soak import more
 from tests.worker.job import Jobs
 from tests.worker.test_trust import TASK, TRUST, sign_files
 

@@ -16,7 +16,7 @@ from pymw_worker.supervisor import live
 from pymw_worker.system.clock import Clock
 from pymw_worker.task_api import reports
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
 pytestmark = pytest.mark.slow

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.chroot import as_root, can_be_root
-from tests.bench.require import require
+from tests.support.chroot import as_root, can_be_root
+from tests.support.require import require
 from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count, processes_in
 
 JUMPING = """

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.worker.job import Jobs, alive, count, processes_in, task_states
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]

@@ -13,7 +13,7 @@ import pytest
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor.serve import Master
 
-from tests.bench.waiting import PATIENCE, wait_for
+from tests.support.waiting import PATIENCE, wait_for
 from tests.worker.job import COUNT, RETURN, ROOT, alive, processes_in
 from tests.worker.service import Run, Serve
 

@@ -8,10 +8,10 @@ import time
 
 import pytest
 
-from tests.bench.fake_client import SECRET
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.faults.plugin import Held
+from tests.support.fake_client import SECRET
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, task_states, tasks_in
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]

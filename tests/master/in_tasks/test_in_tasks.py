@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import soak
 from tests.master.programs import write
+from tests.support import soak
 
 pytestmark = pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own")
 

@@ -14,8 +14,8 @@ import numpy as np
 import pymw
 import pytest
 
-from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import rounds
 
 SHARED = []  # what calls have in common in each process
 REGISTRY = [{}]

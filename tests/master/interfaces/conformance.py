@@ -28,7 +28,6 @@ from pymw import errors
 from pymw.interfaces.base import Interface
 from pymw_worker.formats import arguments
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.apart import Apart
 from tests.master.interfaces.files import Files
 from tests.master.interfaces.hard_ends import HardEnds
@@ -59,6 +58,7 @@ from tests.master.interfaces.tasks import (
     wait_for_file,
     wait_if,
 )
+from tests.support.waiting import wait_for
 
 
 class Transport(HardEnds, LongTasks, Files, EachOption):

@@ -10,7 +10,6 @@ import pymw
 import pytest
 from pymw import errors
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import (
     SOON,
@@ -28,6 +27,7 @@ from tests.master.interfaces.tasks import (
     touch,
     touch_and_wait_for,
 )
+from tests.support.waiting import wait_for
 
 
 class HardEnds:
@@ -42,7 +42,7 @@ class HardEnds:
 
     @pytest.fixture(autouse=True)
     def _only_what_is_promised(self, request: pytest.FixtureRequest) -> None:
-        """Apply the mark `needs` in other projects' subclasses, which lack tests/bench/selection.py."""
+        """Apply the mark `needs` in other projects' subclasses, which lack tests/support/selection.py."""
         self.needs(*(flag for mark in request.node.iter_markers("needs") for flag in mark.args))
 
     def needs(self, *flags: str) -> None:

@@ -10,9 +10,9 @@ from typing import Any
 import pymw
 import pytest
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.options import shows
 from tests.master.interfaces.tasks import SOON, wait_for_file
+from tests.support.waiting import wait_for
 
 
 @dataclasses.dataclass

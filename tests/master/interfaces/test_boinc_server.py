@@ -17,10 +17,10 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager.client_process import dies_with_us
 
-from tests.bench.mariadb import MariaDB
 from tests.master.interfaces.conformance import OnProject
 from tests.stock.fake_server import FakeServer
 from tests.stock.stock_project import StockProject, install_create_work
+from tests.support.mariadb import MariaDB
 
 
 @pytest.fixture(scope="class")

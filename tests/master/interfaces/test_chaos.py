@@ -14,8 +14,8 @@ from pymw import errors
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 
-from tests.bench.soak import rounds
 from tests.master.interfaces.tasks import SOON, die_if
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 

@@ -23,9 +23,9 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.executor import ExecutorInterface
 from pymw.interfaces.pool import here
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, same
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -14,10 +14,10 @@ import pytest
 from pymw.interfaces.base import Interface
 from pymw.interfaces.generic import GenericInterface
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

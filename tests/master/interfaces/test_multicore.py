@@ -19,9 +19,9 @@ from pymw.interfaces.multicore import MulticoreInterface, launching, loop
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, is_alive, read, wait_for_file
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.only_if(
     sys.platform == "linux", reason="its tests fork, send signals and read /proc"

@@ -10,7 +10,7 @@ import pytest
 from pymw_server.embedded.project import Project
 from pymw_worker.formats import arguments
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 
 def own_arguments() -> bytes:

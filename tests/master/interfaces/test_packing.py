@@ -26,7 +26,7 @@ from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 from pymw_worker.wrappers import calls
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-from tests.bench.soak import more, rounds
 from tests.master.interfaces import ends
+from tests.support.soak import more, rounds
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,8 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import SOON, nap
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

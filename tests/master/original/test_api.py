@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from pymw import interfaces, pymw
 
-from tests.bench.waiting import wait_for
 from tests.master.original.conftest import Make
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ import pytest
 from pymw import errors, interfaces, pymw
 from pymw_server.embedded.project import Project
 
-from tests.bench.waiting import wait_for
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

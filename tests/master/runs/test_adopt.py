@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from pymw.runs import store
 
-from tests.bench.waiting import wait_for
 from tests.master.runs.board import do
+from tests.support.waiting import wait_for
 
 ROOT = Path(__file__).parents[3]
 TASKS = 20

@@ -17,9 +17,9 @@ from pymw import Master
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.runs import live_account, run_status
 
-from tests.bench.waiting import wait_for
 from tests.master.inline import Inline
 from tests.master.runs.threads import Threads
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.soak import rounds
 from tests.faults.plugin import Held
+from tests.support.soak import rounds
 
 ROOT = Path(__file__).parents[3]
 STRIDE = rounds(60, 1)  # it takes some 150 steps

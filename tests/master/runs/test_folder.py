@@ -19,9 +19,9 @@ from pymw.errors import RunError
 from pymw.runs import run_folder
 from pymw.runs.export import Export
 
-from tests.bench.require import require
 from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
+from tests.support.require import require
 
 HOLD = """
 import sys, time

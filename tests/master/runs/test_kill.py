@@ -14,8 +14,8 @@ import pytest
 from pymw.errors import RunError
 from pymw.runs import json_values, run_folder, store
 
-from tests.bench.soak import rounds
 from tests.faults.plugin import Held
+from tests.support.soak import rounds
 
 ROOT = Path(__file__).parents[3]
 # Interfaces, and how many tasks make a program run for about a second.

@@ -20,10 +20,10 @@ from pymw.runs import store
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-from tests.bench.soak import rounds
 from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
 from tests.master.runs.work import calls, draw, fails, fickle, hold, holding, square
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 

@@ -269,8 +269,8 @@ def main() -> None:
     from pymw.results import read_untrusted, untrusted
     from pymw.results.untrusted.limits import Limits
 
-    from tests.bench.soak import SOAKING
     from tests.master.untrusted.values import ALLOW
+    from tests.support.soak import SOAKING
 
     # Colliding keys use up all the time that they get.
     read = untrusted.reader(ALLOW, Limits() if SOAKING else Limits(hashing=0.2))

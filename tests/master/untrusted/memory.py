@@ -32,8 +32,8 @@ from pymw.results.untrusted import exceptions
 from pymw.results.untrusted.limits import Limits
 from pymw_worker.pickling import values
 
-from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW, INSTANCES, RECORDS
+from tests.support.soak import SOAKING, rounds
 
 LIMITS = Limits(memory=1 << 22)
 SIZE = 50_000  # bytes of a pickle

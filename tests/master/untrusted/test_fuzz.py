@@ -18,8 +18,8 @@ from pymw.results import untrusted_reader
 from pymw.results.untrusted.interpreter import OPCODES
 from pymw_worker.pickling import values
 
-from tests.bench.soak import SOAKING, rounds
 from tests.master.untrusted.values import ALLOW
+from tests.support.soak import SOAKING, rounds
 
 pytestmark = pytest.mark.slow
 

@@ -16,8 +16,8 @@ import pytest
 from pymw.results import untrusted_reader
 from pymw_worker.pickling import values
 
-from tests.bench.soak import rounds
 from tests.master.untrusted.values import ALLOW, Colour, Failed, Level, Pair, Plain, Point, Slotted
+from tests.support.soak import rounds
 
 pytestmark = [pytest.mark.slow, pytest.mark.soak]
 

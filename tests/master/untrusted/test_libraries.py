@@ -37,7 +37,7 @@ from pymw_server.comparison.values import are_close
 from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 
-from tests.bench.soak import only_soaking, rounds
+from tests.support.soak import only_soaking, rounds
 
 pytestmark = pytest.mark.slow
 

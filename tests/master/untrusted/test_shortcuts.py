@@ -14,7 +14,7 @@ from pymw.results import untrusted_reader
 from pymw.results.untrusted import hashing
 from pymw_worker.pickling import values
 
-from tests.bench.soak import rounds
+from tests.support.soak import rounds
 
 read = untrusted_reader()
 

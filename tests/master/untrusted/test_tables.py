@@ -16,8 +16,8 @@ from pymw import UntrustedResult
 from pymw.results import read_trusted, read_untrusted
 from pymw_worker.pickling import tables, values
 
-from tests.bench.soak import rounds
 from tests.master.untrusted.test_whole import Call
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 

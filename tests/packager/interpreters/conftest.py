@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.warm_pip import Run, warm_pip
 from tests.packager.interpreters import small_wheels
+from tests.support.warm_pip import Run, warm_pip
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from pymw_packager import interpreters
 from pymw_packager.errors import FormatError, InterpreterError, PackagerError, UsageError
 from pymw_packager.interpreters import Runtime
 
-from tests.bench.wine import Wine
+from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
 

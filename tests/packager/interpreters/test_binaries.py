@@ -15,8 +15,8 @@ from pymw_packager.executables import elf, machine_types, macho, pe
 from pymw_packager.interpreters import Runtime
 from pymw_platforms import load
 
-from tests.bench.require import require
 from tests.packager.programs import linked
+from tests.support.require import require
 
 pytestmark = pytest.mark.slow
 

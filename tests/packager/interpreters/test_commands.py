@@ -14,9 +14,9 @@ import pytest
 from pymw_packager.interpreters import Runtime, installation, library, requirements, runtime
 from pymw_packager.interpreters.runtime import Prefix
 
-from tests.bench.wine import Wine
 from tests.embedded.conftest import make_certificate
 from tests.packager.interpreters import small_wheels
+from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
 

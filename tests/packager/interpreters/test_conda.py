@@ -19,7 +19,7 @@ from pymw_packager.interpreters.conda import channel, parts, update
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
-from tests.bench.soak import SOAKING
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
 

@@ -19,11 +19,11 @@ from pymw_packager.executables import elf, machine_types
 from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries, fixed_paths
 from pymw_packager.interpreters import runtime as runtime_files
 
-from tests.bench.chroot import Chroot
-from tests.bench.require import require
-from tests.bench.soak import SOAKING
 from tests.packager.interpreters import probing
 from tests.packager.programs import linked
+from tests.support.chroot import Chroot
+from tests.support.require import require
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
 

@@ -12,7 +12,7 @@ from pymw_packager.executables.missing_libraries import IN_MACOS
 from pymw_packager.interpreters import library
 from pymw_packager.interpreters.conda import parts, update
 
-from tests.bench.soak import SOAKING
+from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
 

@@ -9,9 +9,9 @@ from pymw_packager import interpreters
 from pymw_packager.errors import FetchError
 from pymw_packager.interpreters import Runtime, wheel_tags
 
-from tests.bench.chroot import Chroot
-from tests.bench.soak import SOAKING
-from tests.bench.wine import Wine
+from tests.support.chroot import Chroot
+from tests.support.soak import SOAKING
+from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
 

@@ -9,8 +9,8 @@ from pymw_packager.errors import FormatError
 from pymw_packager.executables import pe_filter
 from pymw_packager.interpreters import Runtime, stable_abi
 
-from tests.bench.wine import Wine
 from tests.packager.interpreters import probing
+from tests.support.wine import Wine
 
 LOADED = """
 import ctypes, sys

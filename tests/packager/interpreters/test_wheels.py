@@ -11,8 +11,8 @@ from pymw_packager.errors import FetchError, InterpreterError
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import Runtime, library, wheels
 
-from tests.bench.wine import Wine
 from tests.packager.interpreters import probing
+from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
 

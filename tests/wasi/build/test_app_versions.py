@@ -16,7 +16,7 @@ from pymw_packager.progress import Progress
 from pymw_packager.wasi import runtime
 from pymw_platforms import Platform
 
-from tests.bench.require import require
+from tests.support.require import require
 
 WINDOWS = pymw_platforms.load("windows_intelx86")
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")

@@ -10,7 +10,7 @@ from pymw_packager.wasi import built, library, licences, module, native
 from pymw_packager.wasi.facts import PACKAGES
 from pymw_platforms import load
 
-from tests.bench.soak import SOAKING
+from tests.support.soak import SOAKING
 
 each_variant = pytest.mark.parametrize("packages", built.VARIANTS, ids=["plain", *PACKAGES])
 

@@ -10,7 +10,7 @@ from pymw_packager.wasi import compiler, native
 from pymw_packager.wasi.compiler import Unit
 from pymw_platforms import Platform, all_platforms, load
 
-from tests.bench.soak import only_soaking
+from tests.support.soak import only_soaking
 
 MAIN = '#include "other.h"\nconst char *name(void) { return __FILE__ __DATE__ + OTHER; }\n'
 HOST = """

@@ -12,8 +12,8 @@ from pymw_packager import wasi
 from pymw_packager.progress import PlainProgress
 from pymw_packager.wasi import facts
 
-from tests.bench.wine import Wine
 from tests.reach import roots
+from tests.support.wine import Wine
 from tests.wasi.host.task import Program, Task
 
 

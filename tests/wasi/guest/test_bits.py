@@ -6,8 +6,8 @@ import pytest
 from pymw_packager import wasi
 from pymw_packager.wasi import facts
 
-from tests.bench import soak
 from tests.reach import roots
+from tests.support import soak
 from tests.wasi.guest.conftest import PROGRAMS, Start
 from tests.wasi.host.task import Task
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 from pymw_packager import wasi
 
-from tests.bench import soak
 from tests.reach import roots
+from tests.support import soak
 from tests.wasi.guest import on_windows
 from tests.wasi.guest.conftest import PROGRAMS
 from tests.wasi.guest.on_windows import start

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from tests.bench import soak
+from tests.support import soak
 from tests.wasi.guest.constructs import Constructs
 from tests.wasi.guest.starting import EMULATED, HERE
 

@@ -8,7 +8,7 @@ from pymw.programs import code_bundle
 from pymw_packager import worker_archive
 from pymw_worker import names
 
-from tests.bench import soak
+from tests.support import soak
 from tests.wasi.guest.constructs import STOPPED, Constructs
 from tests.wasi.guest.starting import HERE, Start
 

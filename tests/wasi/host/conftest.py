@@ -12,9 +12,9 @@ from pymw_packager.progress import Progress
 from pymw_packager.wasi import native
 from pymw_platforms import load
 
-from tests.bench.chroot import Chroot
-from tests.bench.require import require
-from tests.bench.wine import Wine
+from tests.support.chroot import Chroot
+from tests.support.require import require
+from tests.support.wine import Wine
 from tests.wasi.host.task import Bench, Program, compiled_guest
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
-from tests.bench.chroot import leash
+from tests.support.chroot import leash
 
 SECONDS = 60
 SOURCE = Path(__file__).with_name("guest.c")

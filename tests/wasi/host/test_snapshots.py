@@ -12,7 +12,7 @@ import zstandard
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from tests.bench.require import require
+from tests.support.require import require
 from tests.wasi.host.task import Bench, Program
 
 # magic, format, reserved, hash of the module, hash of the library

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import soak
 from tests.reach import roots
+from tests.support import soak
 from tests.wasi.guest import on_windows
 from tests.wasi.numpy.conftest import EMULATED, PROGRAMS, Start
 

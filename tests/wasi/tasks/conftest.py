@@ -9,8 +9,8 @@ import pytest
 from pymw.programs import code_bundle
 from pymw_packager import worker_archive
 
-from tests.bench.waiting import wait_for
 from tests.embedded.browser import Browser, chromium
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import Job, processes_in
 

@@ -19,13 +19,13 @@ from pymw_worker.errors import FormatError
 from pymw_worker.formats import container
 from pymw_worker.stay import messages
 
-from tests.bench.packages import Packages
-from tests.bench.soak import rounds
-from tests.bench.waiting import wait_for
 from tests.embedded import stock_page
 from tests.embedded.browser import Browser
 from tests.embedded.conftest import Lab, opened
 from tests.stay.test_stay_messages import SECRET, an_answer
+from tests.support.packages import Packages
+from tests.support.soak import rounds
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere
 from tests.wasi.tasks.test_browsers import SECONDS, TEXT, add_versions, choose, join, master_of, spin, telling
 

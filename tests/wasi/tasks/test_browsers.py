@@ -25,10 +25,6 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 
-from tests.bench.packages import Packages
-from tests.bench.require import require
-from tests.bench.soak import SOAKING
-from tests.bench.waiting import wait_for
 from tests.client import jobs
 from tests.embedded import stock_page, work
 from tests.embedded.browser import Browser, chromium, webkit
@@ -36,6 +32,10 @@ from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
 from tests.embedded.server import Server
 from tests.embedded.test_browser import fits_and_is_readable
+from tests.support.packages import Packages
+from tests.support.require import require
+from tests.support.soak import SOAKING
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere, programs
 
 LINUX = "x86_64-pc-linux-gnu"

@@ -10,8 +10,8 @@ import pymw
 from pymw_packager.trial import Trial
 from pymw_worker.formats import log
 
-from tests.bench.packages import Packages, job_of, value_in
-from tests.bench.waiting import wait_for
+from tests.support.packages import Packages, job_of, value_in
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import alive
 

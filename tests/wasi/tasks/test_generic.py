@@ -8,7 +8,7 @@ import pymw
 import pytest
 from pymw import errors
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 
 

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 from pymw_worker.formats.arguments import Live
 
-from tests.bench.soak import only_soaking, rounds
-from tests.bench.waiting import wait_for
+from tests.support.soak import only_soaking, rounds
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.wasi.tasks.conftest import MakeJob, jobs
 from tests.worker.job import Job, processes_in, tasks_in

@@ -12,12 +12,12 @@ import pytest
 from pymw import errors
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench.chroot import Chroot
-from tests.bench.packages import Packages
-from tests.bench.soak import only_soaking
-from tests.bench.wine import Wine
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.chroot import Chroot
+from tests.support.packages import Packages
+from tests.support.soak import only_soaking
+from tests.support.wine import Wine
 from tests.wasi.tasks import programs
 from tests.windows.volunteer import Windows
 from tests.windows.volunteering import work_on_all

@@ -10,10 +10,10 @@ from pathlib import Path
 import pymw
 from pymw.interfaces.boinc import BOINCInterface
 
-from tests.bench import soak
-from tests.bench.packages import Packages
-from tests.bench.waiting import wait_for
 from tests.embedded.conftest import opened
+from tests.support import soak
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import processes_in
 

@@ -4,7 +4,7 @@ import subprocess
 
 from pymw_packager import worker_archive
 
-from tests.bench import coverage
+from tests.support import coverage
 
 KILLED = """
 import os, sys

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench import parts
-from tests.bench.parts import ALWAYS, PARTS, ROOT
+from tests.support import parts
+from tests.support.parts import ALWAYS, PARTS, ROOT
 
 FILES = parts.python_files()
 TESTS = {file for file in FILES if Path(file).name.startswith("test_")}
@@ -57,7 +57,7 @@ def test_a_change_leaves_out_the_parts_that_do_not_run_it():
 def test_a_change_to_a_helper_reaches_the_tests_that_use_it():
     found = reached("tests/master/interfaces/conformance.py")
     assert any(file.startswith("tests/embedded/") for file in found)
-    assert reached("tests/bench/fixtures.py") == TESTS
+    assert reached("tests/support/fixtures.py") == TESTS
 
 
 def test_a_change_to_a_test_reaches_the_tests_that_run_it_in_another_python():
@@ -89,8 +89,8 @@ def test_changes_include_new_renamed_and_uncommitted_files(tmp_path):
 
 @pytest.mark.slow
 def test_pytest_collects_only_the_part():
-    command = [sys.executable, "-m", "pytest", "--collect-only", "-qq", "--part", "bench"]
+    command = [sys.executable, "-m", "pytest", "--collect-only", "-qq", "--part", "support"]
     printed = subprocess.check_output(command, cwd=ROOT, text=True)
     collected = set(re.findall(r"^(tests/\S+\.py): \d+$", printed, re.MULTILINE))
-    assert {"tests/bench/test_parts.py", "tests/test_structure.py"} <= collected
-    assert collected <= parts.of_part("bench", TESTS)
+    assert {"tests/support/test_parts.py", "tests/test_structure.py"} <= collected
+    assert collected <= parts.of_part("support", TESTS)

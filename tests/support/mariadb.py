@@ -17,8 +17,8 @@ import pymysql
 from pymw_packager.client_process import dies_with_us
 from pymw_server.stock.home import DatabaseAccess
 
-from tests.bench.boinc_tables import TABLES
-from tests.bench.waiting import wait_for
+from tests.support.boinc_tables import TABLES
+from tests.support.waiting import wait_for
 
 USER, PASSWORD = "boincadm", 'it\'s <secret> & "quoted" \\'
 _START_SECONDS = 60

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.chroot import Chroot
-from tests.bench.waiting import wait_for
+from tests.support.chroot import Chroot
+from tests.support.waiting import wait_for
 
 
 def mounts_in(chroot: Chroot) -> list[str]:

@@ -8,8 +8,8 @@ from types import SimpleNamespace
 import psutil
 import pytest
 
-from tests.bench import guard
-from tests.bench.waiting import wait_for
+from tests.support import guard
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -48,9 +48,9 @@ def test_after(): pass
 def hanging(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
     """Tests with a hundredth of the usual limits."""
     pytester.makeconftest(
-        "import tests.bench.limits as limits\n"
+        "import tests.support.limits as limits\n"
         "limits.GRACE, limits.MEMORY = 2, 300_000_000\n"
-        'pytest_plugins = ["tests.bench.limits"]\n'
+        'pytest_plugins = ["tests.support.limits"]\n'
     )
     pytester.makeini("[pytest]\ntimeout = 100\n")  # for tests without their own limit
     pytester.makepyfile(TESTS)
@@ -83,12 +83,12 @@ def test_nothing_stays_of_tests_that_are_killed(
     pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PYTHONPATH", str(ROOT))
-    pytester.makeconftest('pytest_plugins = ["tests.bench.limits"]')
+    pytester.makeconftest('pytest_plugins = ["tests.support.limits"]')
     pytester.makepyfile("""
         import fcntl, pathlib, subprocess, termios, time
-        from tests.bench.guard import EVERY
-        from tests.bench.limits import Limits
-        from tests.bench.waiting import wait_for
+        from tests.support.guard import EVERY
+        from tests.support.limits import Limits
+        from tests.support.waiting import wait_for
         def test_it(pytestconfig):
             child = subprocess.Popen(["sleep", "1000"])
             plugins = pytestconfig.pluginmanager.get_plugins()

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from types import CodeType
 
-from tests.bench import line_marker
+from tests.support import line_marker
 
 ROOT = Path(__file__).parents[2]
 # By their paths in the wheel.

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.bench import selection, soak
+from tests.support import selection, soak
 
 TESTS = """
 import pytest

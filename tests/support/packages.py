@@ -19,7 +19,7 @@ from pymw_packager.progress import Progress
 from pymw_worker import names
 from pymw_worker.formats import log, outcome
 
-from tests.bench.once import once
+from tests.support.once import once
 
 VERSION = "1.04"
 # Compressing a payload as pymw-package does takes half a minute of CPU time, longer than everything else.

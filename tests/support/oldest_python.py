@@ -8,8 +8,8 @@ from pathlib import Path
 from pymw_packager.interpreters.conda import channel
 from pymw_packager.interpreters.conda.channel import Pin
 
-from tests.bench.archives import extract
-from tests.bench.require import require
+from tests.support.archives import extract
+from tests.support.require import require
 
 PINS = [
     Pin(

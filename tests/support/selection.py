@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.bench.require import IN_CI
-from tests.bench.soak import only_soaking
+from tests.support.require import IN_CI
+from tests.support.soak import only_soaking
 
 # Tests with one of these fixtures wait for clients' own clocks, for Wine, or for a build.
 SLOW_FIXTURES = {

@@ -15,13 +15,13 @@ import pytest
 from pymw_packager import interpreters
 from pymw_packager.interpreters import Runtime
 
-from tests.bench import mariadb as database_server
-from tests.bench.chroot import Chroot, can_be_root
-from tests.bench.mariadb import MariaDB
-from tests.bench.once import folder_of, once
-from tests.bench.packages import Packages
-from tests.bench.require import require
-from tests.bench.wine import Wine
+from tests.support import mariadb as database_server
+from tests.support.chroot import Chroot, can_be_root
+from tests.support.mariadb import MariaDB
+from tests.support.once import folder_of, once
+from tests.support.packages import Packages
+from tests.support.require import require
+from tests.support.wine import Wine
 
 ROOT = Path(__file__).parent.parent.parent
 

@@ -1,4 +1,4 @@
-"""Watches one pytest process, which sends it messages (tests/bench/limits.py): `guard.py PID REPORT`.
+"""Watches one pytest process, which sends it messages (tests/support/limits.py): `guard.py PID REPORT`.
 
 Each line on stdin has the limits in seconds and bytes, and the test:
 `660 4000000000 tests/test_a.py::test_b`.

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path, PureWindowsPath
 
-from tests.bench.chroot import ENVIRONMENT, Chroot
+from tests.support.chroot import ENVIRONMENT, Chroot
 
 TEMPLATE = "var/lib/pymw-wine-prefix"
 _DOWNLOADED = "mscoree,mshtml"  # Wine asks to download them when it meets a fresh prefix

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.bench.waiting import wait_for
+from tests.support.waiting import wait_for
 
 
 def test_it_returns_the_first_true_result():

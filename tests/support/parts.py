@@ -60,7 +60,7 @@ PARTS = {
         ("tests/docs/", "tests/released/", "tests/test_examples.py", "tests/test_suggested_commands.py"),
         _PROJECT | {"stock", "wasi"},
     ),
-    "bench": Part(("benchmarks/",), ("tests/bench/", "tests/faults/"), _APP_VERSION),
+    "support": Part(("benchmarks/",), ("tests/support/", "tests/faults/"), _APP_VERSION),
 }
 # They look at all the code, and are quick.
 ALWAYS = frozenset({"tests/test_structure.py", "tests/test_dependencies.py", "tests/test_stubs.py"})
@@ -149,10 +149,10 @@ def _running(name: str, files: dict[str, str]) -> set[str]:
 
 def _naming(source: str, files: dict[str, str]) -> set[str]:
     """Return the files that may read a page, an example or a benchmark."""
-    if source.startswith(PARTS["docs"].sources + PARTS["bench"].sources):
+    if source.startswith(PARTS["docs"].sources + PARTS["support"].sources):
         word = Path(source).parts[0]
         readers = {file for file, text in files.items() if _has_path(text, word)}
-        return _with_users(readers - {"tests/bench/parts.py"}, files)
+        return _with_users(readers - {"tests/support/parts.py"}, files)
     return set()
 
 
@@ -175,7 +175,7 @@ def _holders(path: str, files: dict[str, str]) -> set[str]:
 def _quoting(path: str, files: dict[str, str]) -> set[str]:
     """Return the files that have this path as a string, except the table above and its tests."""
     quoting = {file for file, text in files.items() if f'"{path}"' in text}
-    return quoting - {"tests/bench/parts.py", "tests/bench/test_parts.py"}
+    return quoting - {"tests/support/parts.py", "tests/support/test_parts.py"}
 
 
 def _with_users(changed: set[str], files: dict[str, str]) -> set[str]:

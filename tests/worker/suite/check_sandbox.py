@@ -71,6 +71,8 @@ class ProfileOfMacOS(unittest.TestCase):
         closed = '(deny file-read-data (subpath "/a\\")(b\\\\") (subpath "/Users") (subpath "/Volumes") '
         self.assertTrue(rules[-2].startswith(closed), rules[-2])
         self.assertFalse("network" in seatbelt.profile("/a/slots/0", [], True))
+        of_guest = seatbelt.profile("/a/slots/0/pymw_stay/job", [], False).splitlines()
+        self.assertTrue(of_guest[-2].startswith('(deny file-read-data (subpath "/a") '), of_guest[-2])
 
 
 class SealedWorkspace(running.FolderCase):

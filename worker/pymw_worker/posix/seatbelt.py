@@ -43,8 +43,9 @@ def enter(slot, readable, network):
 
 def profile(slot, readable, network):
     """Return the rules; the arguments are those of `enter`."""
+    # If the volunteer has moved the slots to another disk, a link leads there.
+    clients = [os.path.realpath(_client_of(slot)), _client_of(os.path.realpath(slot))]
     slot = os.path.realpath(slot)
-    client = os.path.dirname(os.path.dirname(slot))
     rules = ["(version 1)", "(allow default)"]
     if not network:  # multiprocessing uses sockets in the file system
         rules += [
@@ -55,9 +56,17 @@ def profile(slot, readable, network):
     rules += ["(deny file-write*)", "(allow file-write* %s)" % _below([slot, _DESCRIPTORS])]
     rules += ["(allow file-write* (literal %s))" % _quoted(path) for path in _DEVICES]
     # Names and times stay visible, because programs examine each folder above their own.
-    rules.append("(deny file-read-data %s)" % _below([client] + _PRIVATE))
+    rules.append("(deny file-read-data %s)" % _below(sorted(set(clients)) + _PRIVATE))
     rules.append("(allow file-read-data %s)" % _below([slot] + [os.path.realpath(path) for path in readable]))
     return "\n".join(rules) + "\n"
+
+
+def _client_of(slot):
+    """Return the client's directory, with its account keys and other projects. A guest's slot lies deeper."""
+    client, separator, _ = slot.rpartition("/slots/")
+    if not separator:
+        return os.path.dirname(os.path.dirname(slot))
+    return client or "/"
 
 
 def _below(paths):

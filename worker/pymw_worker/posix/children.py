@@ -12,7 +12,7 @@ import os
 import struct
 import sys
 
-from pymw_worker.posix import census
+from pymw_worker.posix import census, process_limit
 
 _WORTH_KEEPING = 0.02  # processor seconds
 # Zombies use up process ids, so all workers of a computer together keep only about this many. A worker that
@@ -20,6 +20,7 @@ _WORTH_KEEPING = 0.02  # processor seconds
 # ones.
 _MOST_ON_COMPUTER = 2048
 _LEAST = 16
+_PART_OF_ROOM = 4  # zombies may take a quarter of the processes that a container or a service may still start
 
 _MAXRSS_UNIT = 1024 if sys.platform != "darwin" else 1  # bytes; see getrusage(2)
 _RUSAGE = "18l"  # user and system time, each as seconds and microseconds; the most memory; and more
@@ -72,7 +73,15 @@ def keep_zombies():
     except ImportError:
         return
     if _waitid_number():
-        _keeping[:] = [max(_LEAST, _MOST_ON_COMPUTER // os.sysconf("SC_NPROCESSORS_ONLN"))]
+        _keeping[:] = [most_zombies(os.sysconf("SC_NPROCESSORS_ONLN"), process_limit.room())]
+
+
+def most_zombies(workers, room):
+    """Return how many zombies each of these workers may keep, given process_limit.room()."""
+    most = max(_LEAST, _MOST_ON_COMPUTER // workers)
+    if room is None:
+        return most
+    return min(most, room // _PART_OF_ROOM // workers)
 
 
 def is_keeping():

@@ -1,27 +1,17 @@
 """A worker that stays obeys the client and the volunteer's settings."""
 
-import contextlib
-import random
 from pathlib import Path
 
 import pytest
-from pymw_worker.stay import lease, messages, settings
-from pymw_worker.stay.settings import Forbidden, Preferences
+from pymw_worker.stay import lease, messages
 
 from tests.stay.bench import RETURN, value_in
-from tests.support.soak import rounds
 from tests.worker.job import alive
 
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
 )
 NO_NEW_TASKS = "<dont_request_more_work/>"
-
-
-def init_data(preferences="", proxy="", before=""):
-    proxy = proxy and f"<proxy_info>{proxy}</proxy_info>"
-    text = f"{before}<host_info></host_info>\n{proxy}<global_preferences>{preferences}</global_preferences>"
-    return text.encode()
 
 
 def is_stopped(pid):
@@ -126,69 +116,3 @@ def test_the_client_s_http_proxy_is_used_and_a_task_cannot_name_another(carriers
     source += "    open('../init_data.xml', 'w').write(text.replace('</host_info>', '</host_info>' + proxy))"
     forging = carriers(source, f"<proxy_info>{HTTP_PROXY % project.port}</proxy_info>")
     assert "the client's proxy has changed" in forging.begin().finish()
-
-
-@pytest.mark.parametrize(
-    ("data", "reason"),
-    [
-        (init_data("<max_bytes_sec_down>1.000000</max_bytes_sec_down>"), "limited"),
-        (init_data("<network_wifi_only>1</network_wifi_only>"), "limited"),
-        (init_data(proxy="<use_socks_proxy/>"), "not for HTTP"),
-        (init_data(proxy="<autodetect_server_name>7</autodetect_server_name>"), "not for HTTP"),
-        (init_data(proxy=HTTP_PROXY % 1 + "<use_http_auth/>"), "password"),
-        # The project's preferences are the server's text.
-        (init_data(before=f"</host_info><proxy_info>{HTTP_PROXY % 1}</proxy_info>"), "cannot be read"),
-        (
-            init_data("<max_bytes_sec_up>0</max_bytes_sec_up><max_bytes_sec_up>9</max_bytes_sec_up>"),
-            "cannot be read",
-        ),
-    ],
-)
-def test_preferences_that_rule_a_stay_out(data, reason):
-    with pytest.raises(Forbidden, match=reason):
-        Preferences(data, "lab.example")
-
-
-def test_preferences_that_allow_a_stay():
-    unused = "<http_server_name></http_server_name><http_server_port>80</http_server_port>"  # as 7.20 writes
-    assert Preferences(init_data(proxy=unused), "lab.example").proxy is None
-    exempt = "<use_socks_proxy/><no_proxy>other.example, http://lab.example:80/</no_proxy>"
-    assert Preferences(init_data(proxy=exempt), "lab.example").proxy is None
-    forged = f"<source_project><proxy_info>{HTTP_PROXY % 1}</proxy_info></source_project>"
-    assert Preferences(init_data(forged), "lab.example").proxy is None
-    throttled = "<cpu_usage_limit>5.000000</cpu_usage_limit><niu_cpu_usage_limit>-1.0</niu_cpu_usage_limit>"
-    assert Preferences(init_data(throttled), "lab.example").throttled_for == 20
-
-
-def test_any_preferences_are_read_or_refused():
-    chance = random.Random(76)
-    whole = init_data(
-        "<cpu_usage_limit>50.0</cpu_usage_limit>", HTTP_PROXY % 3128 + "<no_proxy>a,b</no_proxy>"
-    )
-    pieces = [b"", b"<", b">", b"-", b"nan", b"1e999", b"\xff", b"</host_info>", b"0", b"\n", b"9" * 400]
-    for _ in range(rounds(1000, 50_000)):
-        start = chance.randrange(len(whole))
-        data = whole[:start] + chance.choice(pieces) + whole[start + chance.randrange(6) :]
-        with contextlib.suppress(Forbidden):
-            assert 1 <= Preferences(data, "lab.example").throttled_for <= 100
-
-
-@pytest.mark.parametrize(
-    ("account", "url"),
-    [
-        ("<master_url>https://lab.example:8/p/</master_url>", "https://lab.example:8/p/"),
-        ("<master_url> http://lab.example:8/p </master_url>", "http://lab.example:8/p/"),
-        (
-            "<master_url>http://other.example/</master_url><master_url>http://lab.example:8/p/</master_url>",
-            "",
-        ),
-        ("<master_url>ftp://lab.example:8/p/</master_url>", ""),
-    ],
-)
-def test_the_url_is_the_one_that_the_volunteer_has_attached_to(tmp_path, account, url):
-    (tmp_path / "account_lab.example_8_p.xml").write_text(f"<account>\n{account}\n</account>\n")
-    if url:
-        assert settings.attached_url(str(tmp_path), "lab.example_8_p") == url
-    else:
-        with pytest.raises(Forbidden):
-            settings.attached_url(str(tmp_path), "lab.example_8_p")

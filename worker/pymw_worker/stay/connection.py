@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 
-from pymw_worker.stay import messages
+from pymw_worker.stay import messages, proxies
 from pymw_worker.supervisor import environment
 from pymw_worker.system.clock import Deadline
 from pymw_worker.text import message_of
@@ -17,6 +17,7 @@ from pymw_worker.text import message_of
 _CONNECT_TIMEOUT = 3.0  # seconds; a firewall that drops packets delays the job's result by this much
 _BUSY = (429, 502, 503, 504)  # HTTP statuses
 _PAUSE = 0.25  # seconds between attempts
+_USER_AGENT = "BOINC application (PyMW)"  # services such as Cloudflare challenge a request without one
 
 
 class Broken(Exception):
@@ -36,23 +37,23 @@ class Connection(object):
 
     def __init__(self, settings):
         from http import client  # novm
-        from urllib.parse import urlsplit  # novm
 
-        parts, proxy = urlsplit(settings.url), settings.preferences.proxy
+        project, proxy = settings.project, settings.preferences.proxy
+        self._project, self._proxy = project, proxy
         self._errors = (EnvironmentError, client.HTTPException)
-        self._prefix = parts.path
+        self._prefix = project.path
+        self._has_looked_for_proxy = proxy is not None
         self._is_closed = False
         try:
-            server = parts.hostname, parts.port or (443 if parts.scheme == "https" else 80)
-            host, port = proxy or server
-            if parts.scheme == "https":
+            host, port = proxy or (project.host, project.port)
+            if project.scheme == "https":
                 self._http = client.HTTPSConnection(host, port, context=_checking_context(settings))
                 if proxy:
-                    self._http.set_tunnel(*server)
+                    self._http.set_tunnel(project.host, project.port, {"User-Agent": _USER_AGENT})
             else:
                 self._http = client.HTTPConnection(host, port)
                 if proxy:
-                    self._prefix = settings.url
+                    self._prefix = project.url
         except (ImportError, AttributeError):
             raise Broken("this Python cannot check certificates")
         except (ValueError, EnvironmentError, client.HTTPException):
@@ -91,12 +92,30 @@ class Connection(object):
             time.sleep(pause)
             pause = _PAUSE
 
+    def _connect(self):
+        """Open the connection. Raises Broken, and the errors of http.client."""
+        if not self._has_looked_for_proxy:
+            if proxies.is_detected(self._project):
+                raise Broken("the client uses a proxy that Windows has detected")
+            self._has_looked_for_proxy = True
+        self._http.connect()
+        if self._project.must_be_private:
+            # Behind a proxy, only a host that is written as an address is known to be private.
+            address = self._project.host if self._proxy else self._http.sock.getpeername()[0]
+            if not _is_private(address):
+                self._http.close()
+                raise Broken("tasks cannot read the client's files, and the project does not use HTTPS")
+        self._http.sock.settimeout(messages.HOLD + messages.SILENCE)
+
     def _request(self, route, body, size):
-        headers = {"Content-Type": "application/octet-stream", "Content-Length": "%d" % size}
+        headers = {
+            "Content-Type": "application/octet-stream",
+            "Content-Length": "%d" % size,
+            "User-Agent": _USER_AGENT,
+        }
         try:
             if self._http.sock is None and not self._is_closed:
-                self._http.connect()
-                self._http.sock.settimeout(messages.HOLD + messages.SILENCE)
+                self._connect()
             if self._is_closed:
                 raise Broken("the connection was closed")
             self._http.request("POST", self._prefix + route, body, headers)
@@ -112,6 +131,16 @@ class Connection(object):
         if response.length:
             raise _Passing("the project's answer was cut short")
         return data
+
+
+def _is_private(address):
+    """Return whether this is an IP address that the Internet does not route."""
+    import ipaddress  # novm
+
+    try:
+        return not ipaddress.ip_address(address.partition("%")[0]).is_global
+    except ValueError:
+        return False
 
 
 def _checking_context(settings):

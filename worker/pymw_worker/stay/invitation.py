@@ -5,7 +5,7 @@ import sys
 
 from pymw_worker.boinc import init_data
 from pymw_worker.formats import arguments
-from pymw_worker.stay import messages
+from pymw_worker.stay import messages, project_url
 from pymw_worker.system import durable
 
 OLDEST = (3, 6)  # the oldest Python that stays
@@ -19,13 +19,15 @@ class Invitation(object):
         project: the name of the project's folder.
         init_data: the bytes of the client's file, without passwords.
         inputs: the paths of the job's input files, by their names in the project.
+        stated_url: the URL that the project states as its own; "" if it states none.
     """
 
-    def __init__(self, secret, project, init_data, inputs):
+    def __init__(self, secret, project, init_data, inputs, stated_url):
         self.secret = secret
         self.project = project
         self.init_data = init_data
         self.inputs = inputs
+        self.stated_url = stated_url
 
 
 def find(slot, options):
@@ -45,4 +47,5 @@ def find(slot, options):
         if path != slot.path(name) and os.path.isfile(path):
             inputs[os.path.basename(path)] = path
     data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
-    return Invitation(secrets[0], os.path.basename(os.path.dirname(result)), data, inputs)
+    project = os.path.basename(os.path.dirname(result))
+    return Invitation(secrets[0], project, data, inputs, project_url.stated_in(logical_names))

@@ -19,8 +19,7 @@ from tests.support.packages import Packages
 from tests.support.require import require
 from tests.support.soak import more
 from tests.support.waiting import wait_for
-from tests.worker.test_ordinary_programs import FILTER
-from tests.worker.test_self_check import APP_CONFIG, ENOSYS, WITHOUT_LANDLOCK
+from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, WITHOUT_LANDLOCK
 
 pytestmark = pytest.mark.slow
 

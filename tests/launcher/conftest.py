@@ -1,6 +1,7 @@
 """Applications with each kind of launcher, and Pythons for them to find."""
 
 import shutil
+import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -10,12 +11,14 @@ from pymw_packager import native_programs
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import prefer_payload
+from tests.launcher.starts import UNTIL_KILLED, Start
 from tests.launcher.windows import WindowsApplication, application_in
 from tests.mac32 import MAC
 from tests.support import fixtures
 from tests.support.chroot import Chroot
 from tests.support.fixtures import Python
 from tests.support.require import require
+from tests.support.waiting import wait_for
 from tests.support.wine import Wine
 
 MakeFake = Callable[[str, str], Path]
@@ -97,3 +100,21 @@ def real(pythons: tuple[Python, ...]) -> Callable[[tuple[int, int]], Path]:
         return found[0]
 
     return find
+
+
+@pytest.fixture
+def waiting(embedded: Application) -> Iterator[Start]:
+    """Starts workers that run until they are killed."""
+    running: list[subprocess.Popen[str]] = []
+
+    def start(**environment: str) -> "subprocess.Popen[str]":
+        (embedded.slot / "started.txt").unlink(missing_ok=True)
+        variables = embedded.environment({**UNTIL_KILLED, **environment})
+        running.append(subprocess.Popen(embedded.argv(), cwd=embedded.slot, env=variables, text=True))
+        wait_for((embedded.slot / "started.txt").exists, "the worker")
+        return running[-1]
+
+    yield start
+    for process in running:
+        process.kill()
+        process.wait()

@@ -8,8 +8,8 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import rot, started_from
-from tests.launcher.test_places import mounted
-from tests.launcher.test_unpacking import forget
+from tests.launcher.mounts import mounted
+from tests.launcher.starts import forget
 from tests.support.require import require
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
-from tests.launcher.test_choice import NOT_THIS, THIS
+from tests.launcher.pythons import NOT_THIS, THIS
 
 pytestmark = pytest.mark.slow
 

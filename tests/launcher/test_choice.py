@@ -10,17 +10,11 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
+from tests.launcher.pythons import NOT_THIS, THIS, forward
 
 pytestmark = pytest.mark.slow
 
-THIS = sys.version_info[:2]
-NOT_THIS = "9.0"
 FindReal = Callable[[tuple[int, int]], Path]
-
-
-def forward(log: Path | None = None) -> str:
-    """Return the text of a script that is this Python, and may keep count of its starts."""
-    return (f"echo x >>'{log}'\n" if log else "") + f"exec '{sys.executable}' \"$@\""
 
 
 def answer(version: str = "3.9", kind: str = "cpython", bits: int = 64, missing: str = "-") -> str:

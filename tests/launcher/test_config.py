@@ -1,17 +1,13 @@
 """The configuration: valid ones are read, and others are rejected with one sentence."""
 
-import hashlib
-
 import pytest
 
-from tests.launcher.application import ARCHIVE, Application
+from tests.launcher.application import Application
+from tests.launcher.configurations import GOOD, SHA256
 from tests.launcher.conftest import MakeFake
-from tests.launcher.test_choice import forward
+from tests.launcher.pythons import forward
 
 pytestmark = pytest.mark.slow
-
-SHA256 = hashlib.sha256(ARCHIVE).hexdigest()
-GOOD = f"format = 1\nworker = worker.zip\nworker_sha256 = {SHA256}\npython_min = 2.5\nprefer = system\n"
 
 
 @pytest.mark.parametrize(

@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from pymw_packager import in_launcher
 
 from tests.faults.plugin import Held
-from tests.launcher import test_config
 from tests.launcher.application import Application
+from tests.launcher.configurations import GOOD as GOOD_TEXT
 from tests.launcher.conftest import MakeFake
-from tests.launcher.test_choice import forward
+from tests.launcher.pythons import forward
 from tests.support.soak import rounds
 
 NAMES = ["format", "worker", "python_min", "python_max", "prefer", "modules", "bits", "trust", "revoked"]
@@ -28,7 +28,7 @@ line = st.builds(
     st.sampled_from(VALUES) | st.text(max_size=12),
 )
 OURS = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): pymw launcher: .")  # not a shell's, nor a panic
-GOOD = test_config.GOOD.splitlines()
+GOOD = GOOD_TEXT.splitlines()
 lines = st.lists(line, max_size=6).map("\n".join)
 configuration = st.builds(
     lambda kept, more, end: ("\n".join([*GOOD[:kept], more]) + end).encode("utf-8", "replace"),

@@ -1,6 +1,5 @@
 """The real worker in a runtime that the launcher has unpacked."""
 
-import hashlib
 import json
 import os
 import random
@@ -10,13 +9,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from pymw_packager import worker_archive
 
 from tests.launcher.application import Application
-from tests.launcher.embedded import VERSION, flip, is_whole
+from tests.launcher.embedded import flip, is_whole
+from tests.launcher.embedded_job import EmbeddedJob
 from tests.support.waiting import wait_for
 from tests.worker.job import Job
-from tests.worker.test_forking import PROBE
+from tests.worker.probe import PROBE
 
 # Waits until the test has looked or done something, and fails if it says so.
 TASK = """
@@ -47,24 +46,6 @@ def task():
     shared = "boinc_mmap_file" in open("/proc/self/maps").read()
     return is_fork, optparse.__file__.split("/")[-2], int(open("orphan").read()), shared
 """
-
-
-class EmbeddedJob(Job):
-    """A job whose worker the launcher starts, in the Python of the payload."""
-
-    def __init__(self, application: Application, source: str, *args: object, agreement: str = "") -> None:
-        super().__init__(application.root / "job", source, *args, agreement=agreement)
-        archive = worker_archive.build_for_this_computer()
-        (application.project / "worker.zip").write_bytes(archive)
-        application.settings["worker_sha256"] = hashlib.sha256(archive).hexdigest()
-        application.configure()
-        self.launcher = str(application.project / application.launcher)
-
-    def run(self, *options: str) -> int:
-        """Start the launcher, wait until the worker has ended, and return its exit status."""
-        assert self.client
-        self.process = self.client.start([self.launcher, "--python", VERSION, *options])
-        return self.wait()
 
 
 def run_meanwhile(job: EmbeddedJob, action: Callable[[int], None], fails: bool) -> int:

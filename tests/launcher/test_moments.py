@@ -10,14 +10,12 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION, age, is_whole, leftovers, started_from
-from tests.launcher.test_choice import THIS
-from tests.launcher.test_places import mounted, read_only
-from tests.launcher.test_starting import THIS_PYTHON, in_shell
-from tests.launcher.test_unpacking import Start, waiting
+from tests.launcher.mounts import mounted, read_only
+from tests.launcher.pythons import THIS, THIS_PYTHON, in_shell
+from tests.launcher.starts import Start, postponed
 
 pytestmark = pytest.mark.slow
 
-__all__ = ["waiting"]  # a fixture
 
 BUNDLE = "PYMW 1 bundle\nimports: {}\n*\n"
 
@@ -37,15 +35,6 @@ def own(native: Application) -> Path:
     native.path = [home / "bin"]
     native.under_client()
     return packages
-
-
-def postponed(application: Application) -> str:
-    """Return why the client must wait, and delete the request, as a client does before the next start."""
-    path = application.slot / "boinc_temporary_exit"
-    seconds, reason, end = path.read_text().split("\n")
-    assert int(seconds) > 0 and reason and end == ""
-    path.unlink()
-    return reason
 
 
 @pytest.mark.fault("a Python that hangs")

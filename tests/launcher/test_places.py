@@ -1,13 +1,12 @@
 """The folders into which the embedded Python is unpacked, and the alternatives if that is impossible."""
 
 import os
-from pathlib import Path
 
 import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, age, is_whole, leftovers, started_from
-from tests.support.chroot import as_root, can_be_root
+from tests.launcher.mounts import mounted, read_only
 from tests.support.require import require
 
 
@@ -22,17 +21,6 @@ def test_by_hand_it_is_unpacked_into_the_user_s_cache(embedded: Application) -> 
     private = embedded.temporary / f"pymw-{os.getuid()}"
     assert started_from(embedded, embedded.runtime(private))
     assert private.stat().st_mode & 0o077 == 0
-
-
-def mounted(*commands: str) -> list[str]:
-    """Return the prefix that runs a command after these, in its own mount namespace."""
-    require(can_be_root(), "root, or a sudo that asks for no password, and private mounts")
-    return [*as_root(), "unshare", "--mount", "sh", "-ec", "\n".join([*commands, 'exec "$@"']), "sh"]
-
-
-def read_only(folder: Path) -> str:
-    """Return the command that makes a folder read-only, for root as well."""
-    return f"mount --bind '{folder}' '{folder}' && mount -o remount,ro,bind '{folder}'"
 
 
 @pytest.mark.fault("the folder for the runtime is read-only")

@@ -16,7 +16,7 @@ from pymw_packager import native_programs
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.embedded import FILES, VERSION, is_whole, leftovers
-from tests.launcher.test_choice import forward
+from tests.launcher.pythons import forward
 
 
 def trap(application: Application) -> bytes:

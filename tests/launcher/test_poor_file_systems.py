@@ -7,7 +7,7 @@ import pytest
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, age, leftovers, started_from
-from tests.launcher.test_places import mounted, read_only
+from tests.launcher.mounts import mounted, read_only
 
 pytestmark = pytest.mark.fault("a file system without links or locks")
 

@@ -10,8 +10,8 @@ from pymw_worker.supervisor import postponing, workspace
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, prefer_payload
-from tests.launcher.test_moments import postponed
-from tests.launcher.test_places import mounted, read_only
+from tests.launcher.mounts import mounted, read_only
+from tests.launcher.starts import postponed
 from tests.launcher.windows import WindowsApplication
 from tests.support.fake_client import FakeClient
 

@@ -10,8 +10,8 @@ from pymw_packager import native_programs
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION
-from tests.launcher.test_embedded_worker import EmbeddedJob
-from tests.launcher.test_places import mounted
+from tests.launcher.embedded_job import EmbeddedJob
+from tests.launcher.mounts import mounted
 from tests.support.chroot import Chroot
 
 pytestmark = pytest.mark.slow

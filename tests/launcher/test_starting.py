@@ -10,20 +10,15 @@ import pytest
 from tests.launcher.application import Application
 from tests.launcher.conftest import MakeFake
 from tests.launcher.embedded import FILES, VERSION, age, is_whole, leftovers, seal, started_from
-from tests.launcher.test_places import mounted
+from tests.launcher.mounts import mounted
+from tests.launcher.pythons import THIS_PYTHON, in_shell
 
 DAY = 86_400
-THIS_PYTHON = f"exec '{sys.executable}' \"$@\""
 
 
 def no_execution(folder: Path) -> str:
     """Return the command that lets no program run from a folder."""
     return f"mount --bind '{folder}' '{folder}' && mount -o remount,noexec,bind '{folder}'"
-
-
-def in_shell(command: str) -> list[str]:
-    """Return the prefix that runs a command after a line of the shell."""
-    return ["sh", "-c", f'{command}; exec "$@"', "sh"]
 
 
 @pytest.fixture

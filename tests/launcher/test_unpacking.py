@@ -4,9 +4,8 @@ import random
 import re
 import shutil
 import signal
-import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -14,21 +13,14 @@ import pytest
 from tests.faults.plugin import Held
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, VERSION, age, flip, is_whole, leftovers, rot, started_from
-from tests.launcher.test_places import mounted
+from tests.launcher.mounts import mounted
+from tests.launcher.starts import Start, forget
 from tests.support import soak
 from tests.support.require import require
-from tests.support.waiting import wait_for
 
 DAY = 86_400
 LONG = 15 * DAY  # a runtime that has not been used for so long is removed
 OTHER = "pymw_runtime_0123456789abcdef"
-UNTIL_KILLED = {"TEST_WAIT": "600"}
-
-
-def forget(application: Application) -> None:
-    """Remove all runtimes, and what belongs to them."""
-    for path in application.project.glob("pymw_runtime_*"):
-        shutil.rmtree(path) if path.is_dir() else path.unlink()
 
 
 def old_runtime(folder: Path) -> Path:
@@ -175,27 +167,6 @@ def test_a_start_in_progress_is_not_taken_for_a_crash(embedded: Application, wai
     waiting(TEST_CRASH="1")
     assert (embedded.runtime() / ".pymw_doubt").exists()
     assert embedded.run().stderr == ""
-
-
-Start = Callable[..., "subprocess.Popen[str]"]
-
-
-@pytest.fixture
-def waiting(embedded: Application) -> Iterator[Start]:
-    """Starts workers that run until they are killed."""
-    running: list[subprocess.Popen[str]] = []
-
-    def start(**environment: str) -> "subprocess.Popen[str]":
-        (embedded.slot / "started.txt").unlink(missing_ok=True)
-        variables = embedded.environment({**UNTIL_KILLED, **environment})
-        running.append(subprocess.Popen(embedded.argv(), cwd=embedded.slot, env=variables, text=True))
-        wait_for((embedded.slot / "started.txt").exists, "the worker")
-        return running[-1]
-
-    yield start
-    for process in running:
-        process.kill()
-        process.wait()
 
 
 def another_payload(application: Application) -> Path:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.faults.plugin import Held
-from tests.launcher.test_choice import NOT_THIS
+from tests.launcher.pythons import NOT_THIS
 from tests.launcher.windows import (
     WindowsApplication,
     application_in,

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.launcher.embedded import leftovers
-from tests.launcher.test_choice import NOT_THIS
+from tests.launcher.pythons import NOT_THIS
 from tests.launcher.windows import WindowsApplication, application_in, embed, install_python, user_cache
 from tests.support.wine import Wine
 

@@ -11,7 +11,7 @@ from pymw_packager.files import sha256_of
 
 from tests.faults.plugin import Held
 from tests.launcher.embedded import age, flip, leftovers
-from tests.launcher.test_places import mounted, read_only
+from tests.launcher.mounts import mounted, read_only
 from tests.launcher.windows import WindowsApplication, embed, user_cache
 from tests.support import soak
 from tests.support.chroot import leash

@@ -8,10 +8,35 @@ from pathlib import Path
 
 import pytest
 from pymw.programs.own_modules import module_origin
+from pymw.tasks.options import HERE
+from pymw_packager import cache
 from pymw_packager.layers import distributions
 
+from tests.layers.conda_channel import BUILT_IN, SUBDIRS, Channel, in_folder, pure
 from tests.layers.index import Index, Server, as_only_index, served
 from tests.support.warm_pip import Run, warm_pip
+
+
+@pytest.fixture
+def channel(tmp_path, server, monkeypatch):
+    """Has a Python, a program and two versions of a pure package. It needs the login in .netrc."""
+    monkeypatch.setattr(cache, "folder", in_folder(tmp_path, cache.folder))
+    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", f"{server.url}/private")
+    (tmp_path / "netrc").write_text("machine 127.0.0.1 login me password secret\n")
+    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
+    made = Channel(tmp_path / "private/conda-forge")
+    for subdir in SUBDIRS.values():
+        made.add(subdir, "python", f"{HERE}.1", {f"bin/python{HERE}": "", "include/Python.h": ""})
+        files = {
+            "lib/libdock.so.1": f"\0{BUILT_IN}/share\0",
+            "etc/dock": f"{BUILT_IN}/share",
+            "E": "1",
+            "e": "2",
+        }
+        made.add(subdir, "dock", "1.0", files, {"lib/libdock.so": "libdock.so.1"})
+    for version in ("1.0", "2.0"):
+        made.add("noarch", "fitter", version, pure(version), depends=["python"])
+    return made
 
 
 @pytest.fixture

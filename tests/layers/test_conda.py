@@ -1,104 +1,27 @@
 """Layers of conda's packages, from a mirror that the test serves."""
 
 import hashlib
-import io
 import json
 import socket
 import sys
-import tarfile
-from pathlib import Path
 
 import pytest
 from pymw.tasks.options import HERE
-from pymw_packager import cache, downloader
+from pymw_packager import downloader
 from pymw_packager.errors import IncompleteError, PostponedError
 from pymw_packager.layers.targets import Target
 from pymw_worker.layers import relocation
 
 from tests.embedded.conftest import make_certificate
+from tests.layers.conda_channel import (
+    BUILT_IN,
+    SUBDIRS,
+    pure,
+)
 from tests.layers.index import install, served
 from tests.layers.planning import LINUX, MAC, WINDOWS, files_for, plan
 
 pytestmark = pytest.mark.usefixtures("index", "site")
-
-BUILT_IN = "/build" + "_placehold" * 25
-SUBDIRS = {
-    LINUX.platform: "linux-64",
-    "aarch64-unknown-linux-gnu": "linux-aarch64",
-    WINDOWS.platform: "win-64",
-    "x86_64-apple-darwin": "osx-64",
-    MAC.platform: "osx-arm64",
-}
-
-
-class Channel:
-    """A mirror of conda-forge in a folder."""
-
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.records = {subdir: {} for subdir in ("noarch", *SUBDIRS.values())}
-
-    def add(self, subdir, name, version, files, links=None, depends=(), build="0"):
-        """Publish a package, and return its record."""
-        placeholders = [
-            {"_path": path, "prefix_placeholder": BUILT_IN, "file_mode": "binary" if "\0" in text else "text"}
-            for path, text in files.items()
-            if BUILT_IN in text
-        ]
-        info = {"info/paths.json": json.dumps({"paths": placeholders})}
-        if subdir == "noarch":
-            info["info/link.json"] = json.dumps({"noarch": {"entry_points": [f"run = {name}:main"]}})
-        path = self.folder / subdir / f"{name}-{version}-{build}.tar.bz2"
-        path.parent.mkdir(parents=True, exist_ok=True)
-        with tarfile.open(path, "w:bz2") as archive:
-            for member, text in {**files, **info}.items():
-                entry = tarfile.TarInfo(member)
-                entry.size = len(text)
-                archive.addfile(entry, io.BytesIO(text.encode()))
-            for member, target in (links or {}).items():
-                entry = tarfile.TarInfo(member)
-                entry.type, entry.linkname = tarfile.SYMTYPE, target
-                archive.addfile(entry)
-        record = {"name": name, "version": version, "build": build, "build_number": 0, "subdir": subdir}
-        record |= {"depends": list(depends), "sha256": hashlib.sha256(path.read_bytes()).hexdigest()}
-        self.records[subdir][path.name] = record
-        for each, packages in self.records.items():
-            (self.folder / each).mkdir(exist_ok=True)
-            (self.folder / each / "repodata.json").write_text(json.dumps({"packages": packages}))
-        return {**record, "fn": path.name, "channel": "conda-forge", "files": list(files)}
-
-
-def pure(version):
-    notes = f"site-packages/fitter-{version}.dist-info/METADATA"
-    return {"site-packages/fitter/__init__.py": f"VERSION = {version!r}\n", notes: f"Version: {version}\n"}
-
-
-@pytest.fixture
-def channel(tmp_path, server, monkeypatch):
-    """Has a Python, a program and two versions of a pure package. It needs the login in .netrc."""
-    monkeypatch.setattr(cache, "folder", in_folder(tmp_path, cache.folder))
-    monkeypatch.setenv("CONDA_CHANNEL_ALIAS", f"{server.url}/private")
-    (tmp_path / "netrc").write_text("machine 127.0.0.1 login me password secret\n")
-    monkeypatch.setenv("NETRC", str(tmp_path / "netrc"))
-    made = Channel(tmp_path / "private/conda-forge")
-    for subdir in SUBDIRS.values():
-        made.add(subdir, "python", f"{HERE}.1", {f"bin/python{HERE}": "", "include/Python.h": ""})
-        files = {
-            "lib/libdock.so.1": f"\0{BUILT_IN}/share\0",
-            "etc/dock": f"{BUILT_IN}/share",
-            "E": "1",
-            "e": "2",
-        }
-        made.add(subdir, "dock", "1.0", files, {"lib/libdock.so": "libdock.so.1"})
-    for version in ("1.0", "2.0"):
-        made.add("noarch", "fitter", version, pure(version), depends=["python"])
-    return made
-
-
-def in_folder(folder, usual):
-    """Keep conda's archives in the test's folder, but tools in the usual cache."""
-    (folder / "archives").mkdir()
-    return lambda kind: folder / "archives" if kind == "conda" else usual(kind)
 
 
 def stated(folder, text, name="environment.yml"):

@@ -18,7 +18,7 @@ from pymw_packager.layers.store import Layer
 from tests.layers import five_platforms
 from tests.layers.index import files_in
 from tests.reach import roots
-from tests.reach.test_first_hour import CERTIFICATES
+from tests.reach.first_hour import CERTIFICATES
 from tests.support.soak import only_soaking
 from tests.windows.scientist import scientist
 

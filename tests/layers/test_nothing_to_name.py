@@ -19,7 +19,6 @@ from pymw.tasks.options import HERE
 from tests.embedded.conftest import opened
 from tests.layers import late_imports
 from tests.layers.late_imports import correlate, instantiate, notes_of, save
-from tests.layers.test_conda import channel  # noqa: F401
 from tests.layers.two_programs import SOON, add_python
 from tests.support.packages import Packages
 
@@ -70,7 +69,7 @@ def test_late_imports_are_repaired_and_an_own_module_gets_its_note(
     assert "correlate needs ranks" in caplog.text and "save needs columns" in caplog.text
 
 
-def test_a_program_of_conda_forge_is_added(volunteer, libraries, channel, tmp_path, monkeypatch, caplog):  # noqa: F811
+def test_a_program_of_conda_forge_is_added(volunteer, libraries, channel, tmp_path, monkeypatch, caplog):
     # This Python stands in for conda's: it must take the layer's folder for its own.
     real = Path(sys.executable).resolve()
     python = f'#!/bin/bash\nPYTHONHOME="{sys.base_prefix}" exec -a "$0" "{real}" "$@"\n'

@@ -11,17 +11,12 @@ from pathlib import Path
 import pytest
 from pymw_platforms import all_platforms
 
+from tests.packager.command import COMMAND, run
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
-COMMAND = [sys.executable, "-m", "pymw_packager.cli"]
 LINUX = ["--platform", "x86_64-pc-linux-gnu", "--interpreter", "none"]
-
-
-def run(*arguments: str | Path, **options: object) -> subprocess.CompletedProcess[str]:
-    command = [*COMMAND, *map(str, arguments)]
-    return subprocess.run(command, capture_output=True, text=True, timeout=600, check=False, **options)  # type: ignore[call-overload,no-any-return]
 
 
 def sentence(done: subprocess.CompletedProcess[str]) -> str:

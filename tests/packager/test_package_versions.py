@@ -9,8 +9,8 @@ from pymw_packager import earlier_builds, interpreters
 from pymw_packager.interpreters import library
 from pymw_platforms import load
 
+from tests.packager.command import run
 from tests.packager.programs import native_program
-from tests.packager.test_cli import run
 
 pytestmark = pytest.mark.slow
 

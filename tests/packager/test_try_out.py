@@ -9,7 +9,7 @@ from pymw_packager.app_version import Recipe
 from pymw_packager.progress import Progress
 from pymw_platforms import load, this_host
 
-from tests.packager.test_cli import run
+from tests.packager.command import run
 from tests.support.require import require
 
 

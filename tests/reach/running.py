@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.client.test_empty_root import Slot
+from tests.client.slot import Slot
 from tests.support.chroot import Chroot
 from tests.support.packages import log_facts, value_in
 from tests.support.wine import Wine

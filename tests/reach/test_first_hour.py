@@ -10,24 +10,20 @@ from pathlib import Path
 import pytest
 from pymw_packager.client_process import answers, free_port
 
-from tests.docs.blocks import ROOT, blocks_of
+from tests.docs.blocks import ROOT
 from tests.reach import roots
+from tests.reach.first_hour import CERTIFICATES, INSTALL, PROGRAM, PROGRAM_ON_VOLUNTEERS, PROJECT
 from tests.support.chroot import Chroot, leash
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = [*only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
 
-CERTIFICATES = "etc/ssl/certs/ca-certificates.crt"  # made while Debian's package is configured
 SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar")
 PACKAGES = (*SYSTEM, "git", "python3-venv", "boinc-client")
 # By factory settings a client pauses while other programs, such as other tests, keep the processors busy.
 ALSO_WHEN_BUSY = "<global_preferences>\n<suspend_cpu_usage>0</suspend_cpu_usage>\n</global_preferences>\n"
 ENTER = "set -eo pipefail; . pymw-env/bin/activate; "
-INSTALL, PROGRAM, PROJECT, PROGRAM_ON_VOLUNTEERS = (
-    next(block.text for block in blocks_of(ROOT / "README.md") if beginning in block.text)
-    for beginning in ("git clone", 'Master("multicore")', "pymw project create", 'Master("boinc"')
-)
 
 Type = Callable[[str], str]
 

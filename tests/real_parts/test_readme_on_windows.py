@@ -9,12 +9,12 @@ from pymw_packager import usual
 from pymw_packager.client_process import free_port
 
 from tests.reach import roots
+from tests.reach.first_hour import CERTIFICATES, PROGRAM, PROGRAM_ON_VOLUNTEERS
 from tests.reach.plugin import Reached
-from tests.reach.test_first_hour import CERTIFICATES, PROGRAM, PROGRAM_ON_VOLUNTEERS
 from tests.real_parts import parts
 from tests.support.wine import Wine
 from tests.windows.scientist import scientist
-from tests.windows.test_master import wait_for
+from tests.windows.waiting import wait_for
 
 SECONDS = 3000
 # From 2.1 on, numpy uses a function that Wine's C runtime lacks.

@@ -43,7 +43,7 @@ from tests.layers.index import as_only_index
 from tests.stock.fake_server import FakeServer
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
-from tests.stock.test_setup_check import DOWN, Web
+from tests.stock.web import DOWN, Web
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow

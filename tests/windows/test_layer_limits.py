@@ -7,7 +7,7 @@ from pymw_worker import names
 
 from tests.layers.index import as_only_index, layers_of
 from tests.support.packages import value_in
-from tests.windows.test_layers import PLATFORM, job_with
+from tests.windows.layer_jobs import PLATFORM, job_with
 from tests.windows.volunteer import Windows
 
 # Longer than torch's longest path, which has 167 characters.

@@ -1,16 +1,11 @@
 """Layers on Windows: packages with their commands, under a worker that trusts no file of the server."""
 
-import dataclasses
-from collections.abc import Callable
 from pathlib import Path
 
-import pymw_platforms
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.programs import code_bundle
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey
-from pymw_packager.client_folder import Job
 from pymw_packager.layers import targets
 from pymw_packager.layers.plan import Environment, Plan
 from pymw_packager.layers.planner import Planner
@@ -18,7 +13,6 @@ from pymw_packager.layers.wanted import Request
 from pymw_packager.warn_once import WarnOnce
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker import names
-from pymw_worker.formats import bundle
 
 from tests.embedded.conftest import opened
 from tests.layers import two_programs
@@ -27,9 +21,9 @@ from tests.reach.roots import Foreign
 from tests.support.packages import Packages, value_in
 from tests.support.soak import only_soaking
 from tests.support.wine import Wine
+from tests.windows.layer_jobs import PLATFORM, job_with
 from tests.windows.volunteer import Windows
 
-PLATFORM = pymw_platforms.load("windows_intelx86")
 # Under Wine, Python does not start if a standard stream is a file that Linux has opened, as the client's are.
 WITH_PIPES = '#!/bin/bash\nexec wine "$@" < <(:) > >(cat >&2) 2>&1\n'
 COMMAND = {
@@ -38,28 +32,12 @@ COMMAND = {
 }
 
 
-def fit():  # type: ignore[no-untyped-def]
-    import subprocess
-
-    return __import__("".join(["fit", "ter"])).VERSION, subprocess.check_output(["fit"]).strip()
-
-
 def norm():  # type: ignore[no-untyped-def]
     import sys
 
     import numpy
 
     return float(numpy.linalg.norm([3, 4])), numpy.__version__, ".layer" in sys.executable
-
-
-def job_with(plan: Plan, function: Callable[[], object] = fit) -> Job:
-    """Return the job that calls a function in these layers."""
-    code = code_bundle.from_source(function)
-    data = plan.added_to(code.data, {})
-    code = dataclasses.replace(code, data=data, digest=bundle.read(data).digest)
-    inputs = {names.BUNDLE: data, names.ARGUMENTS: code.arguments("test")}
-    inputs |= {layer.name: layer.path.read_bytes() for layer in plan.users}
-    return Job(inputs, (names.RESULT, names.LOG), f"--python {plan.launchers_python(code.python)}")
 
 
 def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(

@@ -7,9 +7,8 @@ import shutil
 import socket
 import struct
 import subprocess
-import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path, PureWindowsPath
 
 import httpx
@@ -23,6 +22,7 @@ from tests.remote.volunteers import volunteers
 from tests.support.chroot import Chroot
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
+from tests.windows.waiting import wait_for
 
 LINUX = "x86_64-pc-linux-gnu"
 
@@ -103,13 +103,6 @@ def reset_connections(port: int) -> None:
     for _ in range(20):
         with socket.create_connection(("127.0.0.1", port), timeout=60) as connection:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-
-
-def wait_for(condition: Callable[[], bool], program: Future[str]) -> None:
-    """Wait until it holds, as long as the program runs, which has a time limit."""
-    while not condition():
-        assert not program.done(), program.result()
-        time.sleep(0.1)
 
 
 def answers(http: httpx.Client, url: str) -> bool:

@@ -10,7 +10,7 @@ from pymw_worker.posix import landlock
 
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Jobs, processes_in
-from tests.worker.test_ordinary_programs import FILTER, UNSHARE
+from tests.worker.restricted import FILTER, UNSHARE
 
 pytestmark = [
     pytest.mark.slow,

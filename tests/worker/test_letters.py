@@ -15,7 +15,7 @@ from pymw_worker.files import file_watch
 from tests.support import old_tasks
 from tests.support.soak import more
 from tests.worker.job import Jobs
-from tests.worker.test_trust import TASK, TRUST, sign_files
+from tests.worker.signing import TASK, TRUST, sign_files
 
 pytestmark = pytest.mark.slow
 

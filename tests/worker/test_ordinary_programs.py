@@ -14,20 +14,13 @@ from pymw_worker.posix import landlock, private_tmp
 from pymw_worker.system import durable
 
 from tests.worker.job import BOOT, Job, Jobs
+from tests.worker.restricted import FILTER, UNSHARE
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
 ]
 
-# Before the worker starts: a filter with one rule, as Docker and systemd install them.
-FILTER = """
-import ctypes, struct
-rules = [(0x20, 0, 0, 0), (0x35, 0, 2, %d), (0x25, 1, 0, %d), (6, 0, 0, %d), (6, 0, 0, 0x7FFF0000)]
-code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *rule) for rule in rules))
-prctl = ctypes.CDLL(None).prctl
-assert prctl(38, 1, 0, 0, 0) == prctl(22, 2, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
-"""
 # The same for mounts, in a namespace of the worker's own.
 MOUNTS = """
 import ctypes, subprocess
@@ -37,7 +30,6 @@ for arguments in ["--make-rprivate /"] + %r:
 """
 # The checkout may be in /tmp, so its files stay.
 READ_ONLY_TMP = MOUNTS % ["--rbind /tmp /tmp", "-o remount,bind,ro /tmp"]
-UNSHARE = 272 if os.uname().machine == "x86_64" else 97
 
 
 def value(job: Job, before: str = "") -> object:

@@ -8,7 +8,7 @@ from pymw_worker.formats import outcome
 from pymw_worker.posix import landlock
 
 from tests.worker.job import BOOT, Job, Jobs
-from tests.worker.test_ordinary_programs import FILTER
+from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, SUCCESS, WITHOUT_LANDLOCK
 
 pytestmark = [
     pytest.mark.slow,
@@ -16,15 +16,9 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the numbers are those of 64-bit Intel"),
 ]
 
-ENOSYS, SUCCESS = 0x50026, 0x50000
-WITHOUT_LANDLOCK = FILTER % (444, 446, ENOSYS)
 WITHOUT_ANY = WITHOUT_LANDLOCK + FILTER % (157, 157, ENOSYS)  # prctl
 PRETENDING = FILTER % (446, 446, SUCCESS)  # landlock_restrict_self does nothing, and says that it has worked
 
-APP_CONFIG = """<app_config>
-<app_version><app_name>pymw</app_name><cmdline>--full-sandbox</cmdline></app_version>
-</app_config>
-"""
 
 # What a task can really do, which the log must agree with.
 TRY = """

@@ -13,21 +13,13 @@ from pymw_worker.formats import arguments, bundle, container, ed25519, manifest
 pytest.importorskip("cryptography")
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
-from pymw.tasks.task_keys import TaskKey
 
 from tests.worker.job import Job, Jobs
+from tests.worker.signing import OTHER, OURS, TASK, TRUST, sign_files
 
 pytestmark = pytest.mark.slow
 
-OURS, OTHER = (TaskKey(Ed25519PrivateKey.from_private_bytes(bytes([n]) * 32)) for n in (1, 2))
-TRUST = ("--trust", OURS.public.hex())
-TASK = ("--task", "test")
 SOURCE = "open('../ran', 'w').close()\ndef task(*args):\n    return args\n"
-
-
-def sign_files(job: Job, key: TaskKey = OURS, other: TaskKey | None = None) -> None:
-    for name, by in (("pymw_bundle", key), ("pymw_arguments", other or key)):
-        job.path(name).write_bytes(sign(job.path(name).read_bytes(), by))
 
 
 def refused(job: Job, *options: str, kind: str = "untrusted") -> str:

@@ -15,8 +15,8 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.mpi import MPIInterface
 
 from tests.master.interfaces.conformance import Conformance, Shared
+from tests.master.interfaces.mpi_variables import ROOT
 
-ROOT = {"OMPI_ALLOW_RUN_AS_ROOT": "1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM": "1"}
 JOB = ("mpiexec", "--oversubscribe", "-n", "4", sys.executable, "-m", "mpi4py.futures")
 PROGRAM = """
 import os, sys, time

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.master.interfaces.test_mpi import ROOT
+from tests.master.interfaces.mpi_variables import ROOT
 from tests.master.programs import write
 
 pytestmark = pytest.mark.slow

@@ -11,7 +11,7 @@ import pytest
 from pymw.runs import store
 
 from tests.master.runs.board import do
-from tests.support.waiting import wait_for
+from tests.master.runs.jobs import jobs
 
 ROOT = Path(__file__).parents[3]
 TASKS = 20
@@ -27,12 +27,6 @@ def board(tmp_path: Path) -> Path:
 def start(run: Path, board: Path, *how: str) -> subprocess.Popen[str]:
     command = [sys.executable, "-m", "tests.master.runs.board", str(run), str(board), str(TASKS), *how]
     return subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True)
-
-
-def jobs(board: Path, number: int) -> set[Path]:
-    """Wait until there are this many jobs, and return them."""
-    wait_for(lambda: len(list(board.glob("*.job"))) >= number, f"{number} jobs")
-    return set(board.glob("*.job"))
 
 
 def handles(run: Path) -> set[str]:

@@ -18,21 +18,11 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.runs import live_account, run_status
 
 from tests.master.inline import Inline
+from tests.master.runs.command import pymw
 from tests.master.runs.threads import Threads
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
-
-
-def pymw(*arguments: object, cwd: Path | None = None) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
-        [sys.executable, "-m", "pymw.cli.main", *map(str, arguments)],
-        cwd=cwd,
-        capture_output=True,
-        text=True,
-        check=False,
-        env={**os.environ, "PYMW_RUNS": str(cwd or "")},
-    )
 
 
 def simulate(x: int) -> int:

@@ -22,7 +22,7 @@ from pymw.runs import run_folder, store
 from tests.master.runs import work
 from tests.master.runs.board import Board, do, square
 from tests.master.runs.conftest import MakeMaster
-from tests.master.runs.test_adopt import jobs
+from tests.master.runs.jobs import jobs
 from tests.master.runs.threads import Threads
 
 

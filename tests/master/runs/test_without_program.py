@@ -12,7 +12,7 @@ import pytest
 from pymw.runs import again, store
 from pymw_server.embedded.project import Project
 
-from tests.master.runs.test_cli import pymw as command
+from tests.master.runs.command import pymw as command
 
 pytestmark = pytest.mark.slow
 

@@ -16,7 +16,7 @@ from pymw import UntrustedResult
 from pymw.results import read_trusted, read_untrusted
 from pymw_worker.pickling import tables, values
 
-from tests.master.untrusted.test_whole import Call
+from tests.master.untrusted.calls import Call
 from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow

@@ -17,15 +17,7 @@ from pymw.results import read_trusted, read_untrusted
 from pymw.results.untrusted import libraries
 from pymw_worker.pickling import instances, tables, values
 
-
-class Call:
-    """Is pickled as the call, and the state, that it is given."""
-
-    def __init__(self, *reduced):
-        self.reduced = reduced
-
-    def __reduce__(self):
-        return self.reduced
+from tests.master.untrusted.calls import Call
 
 
 class Gauge:

@@ -8,11 +8,9 @@ from pymw_packager.wasi import facts
 
 from tests.reach import roots
 from tests.support import soak
+from tests.wasi.guest.bits import BITS
 from tests.wasi.guest.conftest import PROGRAMS, Start
 from tests.wasi.host.task import Task
-
-# Of the 20,000 evaluations in bits.py. A new version of CPython or of zig's C library may change it.
-BITS = "dff4ec87da882a5db01f28c96dfdd2836b86506fb90101b6554d184342341aa7"
 
 
 def test_the_bits_are_those_of_all_platforms(start: Start) -> None:

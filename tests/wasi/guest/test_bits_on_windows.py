@@ -15,9 +15,9 @@ from pymw_packager import wasi
 from tests.reach import roots
 from tests.support import soak
 from tests.wasi.guest import on_windows
+from tests.wasi.guest.bits import BITS
 from tests.wasi.guest.conftest import PROGRAMS
 from tests.wasi.guest.on_windows import start
-from tests.wasi.guest.test_bits import BITS
 from tests.wasi.host.task import Program
 
 pytestmark = soak.only_soaking("other programs are built")

@@ -20,7 +20,7 @@ from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.wasi.tasks.conftest import MakeJob, jobs
 from tests.worker.job import Job, processes_in, tasks_in
-from tests.worker.test_trust import TASK, TRUST, sign_files
+from tests.worker.signing import TASK, TRUST, sign_files
 
 # Enough work that even a fast computer is interrupted twice.
 STEPS = rounds(200, 4000)

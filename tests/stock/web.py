@@ -1,0 +1,60 @@
+"""A project's web server, as pymw_setup --check sees it."""
+
+from __future__ import annotations
+
+import http.server
+import threading
+from pathlib import Path
+
+PAGE = "<html><!-- <scheduler>http://127.0.0.1:{port}/sandbox_cgi/cgi</scheduler> --></html>"
+DOWN = (
+    '<scheduler_reply>\n<message priority="low">Server error: feeder not running</message>\n'
+    "<request_delay>3600</request_delay>\n<project_is_down/>\n</scheduler_reply>"
+)
+RPC_ERROR = "<error>\n<error_num>-1</error_num>\n<error_msg>{}</error_msg>\n</error>"
+
+
+class Web:
+    """A web server that shows a project's files, and what a test puts into `pages`."""
+
+    def __init__(self) -> None:
+        web = self
+        self.folder = Path()
+        self.pages: dict[str, str] = {}
+        self.upload_answer = 200, "no such action"
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self) -> None:
+                name = self.path.removeprefix("/sandbox/").partition("?")[0]
+                file = web.folder / ("download" if name.startswith("download/") else "html/user")
+                file /= name.removeprefix("download/") or "index.php"
+                faults = web.pages.get(name, "")
+                content = faults.encode() or (file.read_bytes() if file.is_file() else b"")
+                self.send_response(200 if content else 404)
+                self.end_headers()
+                self.wfile.write(content)
+
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["Content-Length"]))
+                status, reason = web.upload_answer
+                self.send_response(status)
+                self.end_headers()
+                self.wfile.write(RPC_ERROR.format(reason).encode())
+
+            def log_message(self, *_arguments: object) -> None:
+                pass
+
+        self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        self.port = self._server.server_address[1]
+        self.pages[""] = PAGE.format(port=self.port)
+        self.pages["/sandbox_cgi/cgi"] = "<scheduler_reply></scheduler_reply>"
+        self.pages["get_project_config.php"] = "<project_config></project_config>"
+        self.pages["get_output.php"] = "ERROR: no job instance pymw_check"
+        self._thread = threading.Thread(target=self._server.serve_forever)
+        self._thread.start()
+
+    def close(self) -> None:
+        """Shut it down."""
+        self._server.shutdown()
+        self._server.server_close()
+        self._thread.join()

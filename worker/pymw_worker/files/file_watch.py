@@ -24,7 +24,7 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
+VERSION = 2  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
 
@@ -411,9 +411,9 @@ def _asker():
 
 
 def _is_from_worker():
-    """Return whether the present call only serves to put the task's files in place."""
+    """Return whether the present call only serves to put the task's files in place, or to find them."""
     module, function = _asker()
-    return module == "pymw_parcels" or (module == _PLACES and function != "call")
+    return module in ("pymw_parcels", "pymw_worker.outputs") or (module == _PLACES and function != "call")
 
 
 def _is_from_import():

@@ -20,7 +20,7 @@ from pymw_worker.file_watch import below, is_absolute, slashed
 
 __name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
 
-VERSION = 3  # a worker that has another one uses the file that comes with the function
+VERSION = 4  # a worker that has another one uses the file that comes with the function
 _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
 _MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; the oldest workers allow 1 MiB
 _ENTRY = 100  # bytes of a file in that list, besides its name
@@ -93,6 +93,7 @@ class Places(object):
         self.is_worker = names.SLOT_VARIABLE in os.environ
         self._folder = ""
         self._depth = 0
+        self._is_ending = False  # whether a call has returned, and its files are still in place
         # On a volunteer's computer the task has an empty home. Elsewhere it is the user's own.
         home = os.environ.get("HOME")
         self._home = self.is_worker and home == os.environ.get("TMPDIR") and home and _joinable(home)
@@ -127,6 +128,7 @@ class Places(object):
 
         def call(*args, **kwargs):
             process = os.getpid()
+            self._end_last_call()
             self._enter(self._folders)
             if self._depth == 1 and self._folder:
                 self.watch.begin()
@@ -134,12 +136,30 @@ class Places(object):
                 return called(*args, **kwargs)
             finally:
                 if os.getpid() == process:
-                    self._leave(True)
+                    self._end_call()
 
         call.__name__ = call.__qualname__ = str(getattr(function, "__name__", "call"))
         call.__module__ = module
         # The wasi runtime suspends a task only between plain functions.
         return call if (module or sys.platform == "wasi") else _Standing(call, function)
+
+    def _end_call(self):
+        """Leave now, or after the program's exit handlers, which may still write files."""
+        program_end = sys.modules.get("pymw_worker.task_process.program_end")  # older workers lack it
+        if self._depth == 1 and program_end and program_end.surround(self._activate, self._end_last_call):
+            self._is_ending = True
+            del _active[:]  # the worker pickles the value meanwhile
+        else:
+            self._leave(True)
+
+    def _activate(self):
+        if self._folder:
+            _active[:] = [self]
+
+    def _end_last_call(self):
+        if self._is_ending:
+            self._is_ending = False
+            self._leave(True)
 
     def _enter(self, folders):
         self._depth += 1
@@ -154,7 +174,7 @@ class Places(object):
                 self._link(os.path.join(folder, name), os.path.join(folder, path))
             self.watch = self._new_watch()
             self._replace_functions()
-            _active[:] = [self]
+            self._activate()
         for name in folders:
             self._make_folder(os.path.join(self._folder, name))
 

@@ -117,12 +117,15 @@ def _run(bundle_path, arguments_path, slot, preloaded, card):
         _keep_traceback(slot)
         return _unloadable(error)
     sys.argv[:] = [sys.modules["__main__"].__file__]
-    result = dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
-    if patterns:
-        from pymw_worker import outputs
+    if not patterns:
+        return dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
+    from pymw_worker import outputs
+    from pymw_worker.task_process import program_end
 
-        result = outputs.packed(result, slot, folder, bundle_path, patterns, most)
-    return result
+    program_end.expect()
+    result = dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
+    program_end.finish(folder)
+    return outputs.packed(result, slot, folder, bundle_path, patterns, most)
 
 
 def _called(slot, folder, called, args, kwargs):

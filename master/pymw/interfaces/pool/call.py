@@ -56,9 +56,14 @@ def run(
     try:
         code = codes.load(digest, data, scratch)
         live.portable = code.portable
-        with code.place(None if wanted is None else output_files.make(wanted)):
+        folder = None if wanted is None else output_files.make(wanted)
+        with code.place(folder):
             output_files.watch(digest)
-            report = _outcome(code, call)
+            if folder is None:
+                report = _outcome(code, call)
+            else:
+                with output_files.completed(folder):
+                    report = _outcome(code, call)
             left = output_files.stop_watching()
             if file_watch.reports:
                 streams.keep(1, file_watch.reports.pop())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import builtins
 import functools
 import io
@@ -9,14 +10,17 @@ import os
 import platform
 import shutil
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw_worker import outputs, text
 from pymw_worker.errors import Unloadable
+from pymw_worker.task_process import program_end
 
 from pymw.future import Future
+from pymw.programs.own_modules.module_origin import is_own
 
 _TASK = "task"
 
@@ -61,6 +65,35 @@ def make(wanted: OutputRequest) -> Path:
             "the program"
         ) from error
     return folder
+
+
+@contextmanager
+def completed(folder: Path) -> Iterator[None]:
+    """Run a task, and then write what the end of a program would write to the files in its folder.
+
+    Only the exit handlers of the task's own code run: later tasks still need the libraries.
+    """
+    handlers: list[functools.partial[Any]] = []
+    register, unregister = atexit.register, atexit.unregister
+
+    def register_for_task(handler: Any, /, *args: Any, **kwargs: Any) -> Any:
+        caller = sys._getframe(1).f_globals.get("__name__")
+        if atexit.register is not register_for_task or not is_own(caller):
+            return register(handler, *args, **kwargs)
+        handlers.append(functools.partial(handler, *args, **kwargs))
+        return handler
+
+    def unregister_for_task(handler: Any, /) -> None:
+        handlers[:] = [known for known in handlers if known.func != handler]
+        unregister(handler)
+
+    vars(atexit).update(register=register_for_task, unregister=unregister_for_task)
+    program_end.expect()
+    try:
+        yield
+    finally:
+        vars(atexit).update(register=register, unregister=unregister)
+        program_end.finish_call(str(folder), handlers)
 
 
 def keep(wanted: OutputRequest, inputs: Mapping[str, Any]) -> bool:

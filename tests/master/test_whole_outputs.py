@@ -1,0 +1,118 @@
+"""Output files are what a program that makes the call, and then ends normally, would have written."""
+
+import gzip
+import random
+import shutil
+import subprocess
+import sys
+import zipfile
+
+import pytest
+
+from tests.master.programs import write
+from tests.support.soak import rounds
+
+pytestmark = pytest.mark.slow
+
+HEAD = """
+import atexit, concurrent.futures, ctypes, gzip, io, multiprocessing.util, sys, threading, weakref, zipfile
+from pathlib import Path
+LINES = "".join(f"line {n}\\n" for n in range(3000))
+KEPT = []
+class Table:
+    def __init__(self, path): self.file = open(path, "w")
+    def __del__(self): self.file.write("the last line"), self.file.close()
+class Summary:
+    def __init__(self, path): self.path, self.open = path, open
+    def __del__(self):
+        with self.open(self.path, "w") as file: file.write("summary")
+def fill(file):
+    KEPT.append(file)
+    for line in LINES.splitlines(True): file.write(line)
+    return file
+def c_stream(path):
+    libc = ctypes.CDLL(None)
+    libc.fopen.restype = ctypes.c_void_p
+    libc.fputs(b"from C", ctypes.c_void_p(libc.fopen(path.encode(), b"w")))
+"""
+# Each leaves a part of the file {path} unwritten when the call returns.
+ANYWHERE = [
+    "atexit.register(fill(open({path}, 'w')).close)",
+    "fill(open({path}, 'w'))",
+    "fill(gzip.open({path}, 'wt'))",
+    "KEPT.append(zipfile.ZipFile({path}, 'w')); KEPT[-1].writestr('a', LINES)",
+    "KEPT.append(Table({path}))",
+    "atexit.register(Path({path}).write_text, 'late')",
+    "atexit.register(fill(open({path}, 'w')).write, 'second'); atexit.register(KEPT[-1].write, 'first')",
+    "atexit.register(lambda: 1 / 0); fill(open({path}, 'a'))",
+    "atexit.unregister(atexit.register(fill(open({path}, 'w')).truncate, 0))",
+    "c_stream({path})",
+]
+# These need a process that ends with the task.
+IN_WORKER = [
+    "KEPT.append(Summary({path}))",
+    "weakref.finalize(Table, Path({path}).write_text, 'finalized')",
+    "multiprocessing.util.Finalize(None, Path({path}).write_text, ('finalized',), exitpriority=1)",
+]
+TAIL = """
+if sys.argv[1] == "direct":
+    task()
+else:
+    import pymw
+    with pymw.Master(sys.argv[1], max_workers=1, outputs='out/', in_place=True) as master:
+        master.submit(task).result(120)
+"""
+
+
+def contents(path):
+    data = path.read_bytes()
+    if data.startswith(b"PK"):
+        with zipfile.ZipFile(path) as archive:
+            return archive.read("a")
+    return gzip.decompress(data) if data.startswith(b"\x1f\x8b") else data
+
+
+def outputs_of(folder, interface, statements):
+    body = "".join(f"    {line.format(path=repr(f'out/{n}.txt'))}\n" for n, line in enumerate(statements))
+    write(folder, {"program.py": f"{HEAD}def task():\n{body}{TAIL}"})
+    shutil.rmtree(folder / "out", ignore_errors=True)
+    (folder / "out").mkdir()
+    subprocess.run([sys.executable, "program.py", interface], cwd=folder, check=True, timeout=200)
+    return {path.name: contents(path) for path in (folder / "out").iterdir()}
+
+
+@pytest.mark.only_if(sys.platform != "win32", reason="it calls the C library of Unix")
+@pytest.mark.parametrize("seed", range(rounds(1, 10)))
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_files_that_are_finished_only_at_the_end_come_back_whole(tmp_path, interface, seed):
+    statements = ANYWHERE + IN_WORKER * (interface == "generic")
+    random.Random(seed).shuffle(statements)
+    expected = outputs_of(tmp_path, "direct", statements)
+    assert len(expected) == len(statements) and all(expected.values())
+    assert outputs_of(tmp_path, interface, statements) == expected
+
+
+LIBRARY = r"""
+#include <stdio.h>
+#include <stdlib.h>
+static void write_file(const char *path) { FILE *file = fopen(path, "w"); fputs(path, file); }
+static void handler(void) { write_file("out/handler.txt"); }
+__attribute__((destructor)) static void unload(void) { write_file("out/destructor.txt"); }
+void compute(void) { atexit(handler); }
+"""
+
+
+@pytest.mark.only_if(sys.platform == "linux", reason="it compiles a library for Linux")
+def test_the_exit_handlers_of_c_run_and_nothing_waits_for_threads_or_processes(tmp_path):
+    write(tmp_path, {"library.c": LIBRARY})
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", "library.so", "library.c"], cwd=tmp_path, check=True)
+    statements = [
+        "threading.Thread(target=threading.Event().wait).start()",
+        "KEPT.append(concurrent.futures.ThreadPoolExecutor()); KEPT[-1].submit(threading.Event().wait)",
+        "KEPT.append(concurrent.futures.ProcessPoolExecutor(1)); KEPT[-1].submit(int).result()",
+        f"ctypes.CDLL({str(tmp_path / 'library.so')!r}).compute()",
+    ]
+    assert outputs_of(tmp_path, "generic", statements) == {
+        "handler.txt": b"out/handler.txt",
+        "destructor.txt": b"out/destructor.txt",
+    }

@@ -1,0 +1,235 @@
+"""Writes what a program would write at its normal end, so that a task's output files are whole.
+
+    def simulate():
+        log = open("log.txt", "w")
+        atexit.register(log.close)      # the last lines are still in a buffer when the call returns
+
+The task's process cannot simply end, because it packs the files afterwards. So it takes the steps of an end
+itself, in Python's order: exit handlers, the finalizers of objects, and C's handlers and streams. It waits
+neither for threads nor for other processes.
+"""
+
+import gc
+import os
+import sys
+import time
+import types
+
+from pymw_worker import outputs
+
+_MAX_DEPTH = 10  # references from an object to its file: a text, through gzip, takes seven
+_MAX_PARTS = 1000  # of one object; one with more holds data
+_SIGKILL = 9
+_POLL = 0.002  # seconds
+_MAX_POLLS = 10000  # counted instead of timed, because the client may suspend the task meanwhile
+# The handlers that would wait for threads or processes.
+_WAITING = (
+    ("multiprocessing.util", "_exit_function"),
+    ("concurrent.futures.thread", "_python_exit"),
+    ("concurrent.futures.process", "_python_exit"),
+)
+_C_LIBRARIES = ("ucrtbase", "msvcrt") if os.name == "nt" else (None,)
+_CODE = (type, types.ModuleType, types.FunctionType, types.FrameType)  # these lead to everything
+
+_expected = []  # has an entry if `finish` will follow the call
+_before, _afterwards = [], []  # the steps that `surround` has got
+
+
+def expect():
+    """Take note that `finish` will follow the call."""
+    _expected.append(None)
+
+
+def surround(first, last):
+    """Let `finish` begin and end with these steps. Return False if it will not follow the call."""
+    if _expected:
+        _before.append(first)
+        _afterwards.append(last)
+    return bool(_expected)
+
+
+def finish(folder):
+    """Complete the files in a task's folder. The program and its libraries cannot be used afterwards."""
+    del _expected[:]
+    _take(_before)
+    _run_exit_handlers()
+    _close_files(folder, lambda cls: _is_of_program(cls, folder))
+    _run_handlers_of_c()
+    _take(_afterwards)
+
+
+def finish_call(folder, handlers):
+    """Complete the files in a task's folder, in a process that runs further tasks.
+
+    Args:
+        handlers: The exit handlers that the task itself has registered, without arguments.
+    """
+    del _expected[:]
+    _take(_before)
+    while handlers:
+        _run_handler(handlers.pop())
+    _close_files(folder, lambda cls: False)
+    _take(_afterwards)
+
+
+def _take(steps):
+    while steps:
+        steps.pop()()
+
+
+def _run_exit_handlers():
+    atexit = sys.modules.get("atexit")
+    if not hasattr(atexit, "_run_exitfuncs"):
+        return
+    for module, name in _WAITING:
+        _unregister(atexit, getattr(sys.modules.get(module), name, None))
+    if "multiprocessing.util" in sys.modules:  # the part of its handler that does not wait
+        _run_handler(sys.modules["multiprocessing.util"]._run_finalizers, 0)
+    try:
+        atexit._run_exitfuncs()
+    except:  # older Pythons raise the last exception again, which they have already printed
+        pass
+
+
+def _unregister(atexit, handler):
+    if hasattr(atexit, "unregister"):
+        atexit.unregister(handler)  # novm
+    else:
+        atexit._exithandlers[:] = [entry for entry in atexit._exithandlers if entry[0] is not handler]
+
+
+def _run_handler(handler, *args):
+    """Call a function as at the end of a program, where its exception is only printed."""
+    try:
+        handler(*args)
+    except:
+        sys.excepthook(*sys.exc_info())
+
+
+def _is_of_program(cls, folder):
+    file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
+    return cls.__module__ == "__main__" or file.startswith(folder + os.sep)
+
+
+def _close_files(folder, is_also_finalized):
+    """Finalize the objects that still write to files in a folder, such as a ZipFile, and flush C's streams.
+
+    Args:
+        is_also_finalized: Tells of a class whether all its objects are finalized.
+    """
+    objects = gc.get_objects()
+    classes = set(filter(_has_finalizer, set(map(type, objects))))
+    objects = [obj for obj in objects if type(obj) in classes]
+    files = _identities_of_files(folder)
+    due = []
+    for obj in objects:
+        parts = _parts_of(obj)
+        is_writer = bool([part for part in parts if _writes_to(part, files)])
+        if is_writer or is_also_finalized(type(obj)):
+            due.append((len([part for part in parts if type(part) in classes]), is_writer, obj))
+    # An object comes before those that it holds, because it may still write to them.
+    due.sort(key=lambda entry: (entry[1], -entry[0]))
+    for _, _, obj in due:
+        _run_handler(obj.close if _is_stream(type(obj)) else obj.__del__)
+    for library in _c_libraries():
+        library.fflush(None)
+
+
+def _is_stream(cls):
+    return bool([base for base in cls.__mro__ if base.__name__ == "_IOBase"])
+
+
+def _has_finalizer(cls):
+    if _is_stream(cls):
+        return True
+    return bool([base for base in cls.__mro__ if type(vars(base).get("__del__")) is types.FunctionType])
+
+
+def _identities_of_files(folder):
+    try:
+        return set([_identity(os.lstat(path)) for path in outputs.left_in(folder).values()])
+    except EnvironmentError:  # the packing of the files reports it
+        return set()
+
+
+def _identity(status):
+    return status.st_dev, status.st_ino
+
+
+def _parts_of(obj):
+    """Return an object and what it holds."""
+    parts = {id(obj): obj}
+    level = [obj]
+    for _ in range(_MAX_DEPTH):
+        held = [part for holder in level for part in gc.get_referents(holder)[:_MAX_PARTS]]
+        level = [part for part in held if id(part) not in parts and not issubclass(type(part), _CODE)]
+        parts.update([(id(part), part) for part in level])
+        level = list(filter(_may_hold_file, level))[:_MAX_PARTS]
+    return list(parts.values())
+
+
+def _may_hold_file(obj):
+    return type(obj) not in (list, tuple, dict, set) or len(obj) < _MAX_PARTS
+
+
+def _writes_to(obj, files):
+    """Return whether an object is an open file, and may write to one of these."""
+    if type(obj).__name__ not in ("FileIO", "file"):
+        return False
+    try:
+        return obj.mode.strip("bU") != "r" and _identity(os.fstat(obj.fileno())) in files
+    except (AttributeError, ValueError, EnvironmentError):  # it is closed
+        return False
+
+
+def _c_libraries():
+    """Return the C libraries that compiled code may use; none if this Python cannot call them."""
+    libraries = []
+    for name in _C_LIBRARIES:
+        try:
+            import ctypes
+
+            library = ctypes.PyDLL(name)
+            if hasattr(library, "fflush"):
+                libraries.append(library)
+        except Exception:
+            pass
+    return libraries
+
+
+def _run_handlers_of_c():
+    """Let a copy of this process call C's `exit`, which also closes the files of Fortran, C++ and HDF5.
+
+    This process could not pack its files after that: OpenSSL, which computes digests, has a handler too.
+    """
+    libraries = _c_libraries()
+    if not (libraries and hasattr(os, "fork")):
+        return
+    import signal
+
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # the task may have ignored it
+    try:
+        child = os.fork()
+    except OSError:  # no memory, or too many processes
+        child = None
+    if child == 0:
+        try:
+            if "faulthandler" in sys.modules:
+                sys.modules["faulthandler"].disable()
+            libraries[0].exit(0)
+        finally:
+            os._exit(1)
+    if child is None or not _ends_well(child):
+        sys.stderr.write("pymw worker: libraries' exit handlers have failed: close all files in the task\n")
+
+
+def _ends_well(child):
+    """Wait for a process. A handler may wait for ever for a thread, which the copy lacks."""
+    for _ in range(_MAX_POLLS):
+        ended, status = os.waitpid(child, os.WNOHANG)
+        if ended:
+            return status == 0
+        time.sleep(_POLL)
+    os.kill(child, _SIGKILL)
+    os.waitpid(child, 0)
+    return False

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +16,9 @@ from hypothesis import strategies as st
 from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Input, Workunit
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import database
+from pymw_server.embedded.records import database, schema, submission
 from pymw_server.embedded.records.hosts import Host
-from pymw_server.embedded.scheduling import learning
+from pymw_server.embedded.scheduling import learning, paces
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_worker.formats import log
 
@@ -32,10 +34,11 @@ def computer(number: int, fpops: float = TYPICAL_FPOPS, memory: float = 8 * GB) 
     return Host(number, 1, False, 1, fpops, memory, 0.0, 0, 0.0)
 
 
-def workunit(function: str = "bundle", **about: Any) -> Workunit:
+def workunit(bundle: str = "bundle", program: str = "first", **about: Any) -> Workunit:
     """A workunit with the defaults, except for these fields."""
-    inputs = (Input(function, "pymw_bundle", sticky=True),)
-    return Workunit(name="wu", inputs=inputs, **{"delay_bound": DEFAULT_DEADLINE, **about})  # type: ignore[arg-type]
+    inputs = (Input(bundle, "pymw_bundle", sticky=True),)
+    about = {"delay_bound": DEFAULT_DEADLINE, "function": f"function_of_{bundle}", **about}
+    return Workunit(name=f"{bundle}{program}_1", inputs=inputs, **about)
 
 
 class Learner:
@@ -45,19 +48,30 @@ class Learner:
         self.db = database.connect(empty_project(folder))
         self.db.execute("DROP TABLE host")
         self.db.execute("CREATE TABLE host (id INTEGER PRIMARY KEY, fpops REAL, memory REAL)")
+        for bundle in ("bundle", "other"):
+            self.db.execute(
+                "INSERT INTO input_file (name, nbytes, md5, created) VALUES (?, 1, '', 0)", (bundle,)
+            )
+        self.submit(workunit(), workunit("other"))
 
-    def note(self, host: Host, seconds: float, memory: int = 0, now: float = 0.0, tasks: int = 1) -> None:
+    def submit(self, *workunits: Workunit) -> None:
+        """Add workunits to the project."""
+        submission.submit(self.db, workunits, 0.0)
+
+    def note(
+        self, host: Host, seconds: float, memory: int = 0, now: float = 0.0, tasks: int = 1, **about: Any
+    ) -> None:
         """Record tasks of the function."""
         self.db.execute(
             "INSERT OR REPLACE INTO host (id, fpops, memory) VALUES (?, ?, ?)",
             (host.id, host.fpops, host.memory),
         )
         for _ in range(tasks):
-            learning.note(self.db, workunit(), host.id, seconds, memory, 10, now)
+            paces.note(self.db, workunit(**about), host.id, seconds, 1, memory, now)
 
-    def seconds(self, host: Host, **about: float) -> float:
-        """The run time that a computer is told."""
-        return self.applied(host, **about).seconds_on(host.fpops)
+    def seconds(self, host: Host, **about: Any) -> float:
+        """The run time that a computer is told, to the millisecond."""
+        return round(self.applied(host, **about).seconds_on(host.fpops), 3)
 
     def applied(self, host: Host, is_retry: bool = False, **about: Any) -> Workunit:
         """A new workunit, as a computer gets it."""
@@ -78,7 +92,7 @@ def test_run_times_are_learned_by_the_speed_of_computers(learner: Learner) -> No
     learner.note(slow, 100, tasks=20)
     assert learner.seconds(fast) == 25
     assert learner.seconds(slow) == pytest.approx(100)
-    assert learner.applied(fast, function="other") == workunit("other")  # type: ignore[arg-type]
+    assert learner.applied(fast, bundle="other") == workunit("other")
 
 
 def test_a_computer_that_is_slower_than_its_benchmark_says_has_its_own_estimate(learner: Learner) -> None:
@@ -92,6 +106,34 @@ def test_estimates_follow_a_function_whose_tasks_become_longer(learner: Learner)
     learner.note(computer(1), 10, tasks=50)
     learner.note(computer(1), 100, tasks=50)
     assert learner.seconds(computer(1)) == pytest.approx(100, rel=0.2)
+
+
+def test_a_job_takes_as_long_as_its_calls(learner: Learner) -> None:
+    learner.note(computer(1), 10)
+    learner.submit(replace(workunit(), name="bundlefirst_2", calls=30))
+    packed = Estimates(learner.db, computer(1)).apply(replace(workunit(), name="bundlefirst_2"))
+    assert packed.seconds_on(TYPICAL_FPOPS) == pytest.approx(300)
+
+
+def test_the_last_run_s_figures_apply_until_a_program_has_its_own(learner: Learner) -> None:
+    learner.note(computer(1), 2, GB, tasks=50)
+    learner.db.execute("DELETE FROM workunit")
+    learner.submit(workunit(program="second"))
+    assert learner.seconds(computer(1), program="second") == 2
+    assert learner.applied(computer(1), program="second").memory_bound == 1.25 * GB
+    learner.note(computer(1), 5000, program="second")
+    assert learner.seconds(computer(1), program="second") == 5000, "a short trial no longer counts"
+    learner.db.execute("DELETE FROM workunit")
+    assert learner.db.execute("SELECT count(*) FROM run_time").fetchone()[0] == 1
+
+
+def test_what_an_earlier_release_has_learned_is_kept() -> None:
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+        db.executescript(schema.TABLES + schema.ADDED["learned"])
+        db.execute("INSERT INTO learned VALUES ('bundle', 1, 500, 4e11, ?, 10, 0)", (GB,))
+        schema.complete(db)
+        pace = paces.read_for(db, 1, "program", "function", "bundle")
+    assert (pace.operations, pace.memory(1)) == (pytest.approx(4e11), GB)
 
 
 def test_stated_sizes_are_not_replaced_by_learned_ones(learner: Learner) -> None:
@@ -141,8 +183,8 @@ def test_a_volunteer_who_invents_figures_changes_little(learner: Learner) -> Non
 def test_functions_are_forgotten_after_some_months(learner: Learner) -> None:
     learner.note(computer(1), 100)
     learner.note(computer(2), 100, now=50 * DAY)
-    learning.forget(learner.db, 100 * DAY)
-    rows = learner.db.execute("SELECT host FROM learned").fetchall()
+    paces.forget(learner.db, 100 * DAY)
+    rows = learner.db.execute("SELECT host FROM run_time").fetchall()
     assert [row["host"] for row in rows] == [2]
 
 

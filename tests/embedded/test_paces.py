@@ -10,7 +10,7 @@ def test_calls_that_were_given_back_do_not_make_a_computer_seem_fast(
     new_client, submit, tmp_path, monkeypatch, said, counted
 ):
     noted = []
-    monkeypatch.setattr(paces, "note", lambda db, workunit, host, seconds, calls, fpops: noted.append(calls))
+    monkeypatch.setattr(paces, "note", lambda db, workunit, host, seconds, calls, *_: noted.append(calls))
     submit(calls=6)
     client = new_client()
     (task,) = client.ask().tasks()

@@ -34,7 +34,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import accounts, app_versions, damaged_inputs, database, problems, removal
 from pymw_server.embedded.records.accounts import AccountError
 from pymw_server.embedded.rpc.handler import RemoteHandler
-from pymw_server.embedded.scheduling import learning, reports, request
+from pymw_server.embedded.scheduling import paces, reports, request
 from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
@@ -187,7 +187,7 @@ class Application:
         gone = partial(removal.remove_gone, settings=self.settings, now=self._clock.now)
         while removed := await self._writer.run(gone):
             log.info("removed %d inactive computers and accounts", removed)
-        await self._writer.run(partial(learning.forget, now=self._clock.now))
+        await self._writer.run(partial(paces.forget, now=self._clock.now))
 
     async def _remove_left_files(self) -> None:
         """Remove files that a killed server has left, in some folders each time."""

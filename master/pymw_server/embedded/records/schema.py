@@ -320,7 +320,7 @@ CREATE TRIGGER postponement_gone AFTER DELETE ON result BEGIN
     DELETE FROM postponement WHERE result = OLD.id;
 END;
 """
-# What predicts the end of a task (records/attendance.py, records/stages.py, scheduling/paces.py), and results
+# What predicts the end of a task (records/attendance.py, records/stages.py), and results
 # that are no attempts of their own (transitions.Role). `network` is NULL if the program has not said it.
 _FORECASTS = f"""
 ALTER TABLE host ADD COLUMN clocks_read REAL;
@@ -357,6 +357,27 @@ INSERT INTO function_time (program, function, busy, busy_until)
 SELECT program, function, ended - created, ended FROM function_tally WHERE ended > created;
 CREATE TRIGGER function_time_gone AFTER DELETE ON function_tally BEGIN
     DELETE FROM function_time WHERE program = OLD.program AND function = OLD.function;
+END;
+"""
+# The run times of functions (scheduling/paces.py); `operations` is the geometric mean of a computer's calls.
+# It replaces the tables `learned` and `pace`, which remain because earlier releases expect them.
+ENDED_RUNS = "(ended)"  # in place of a program; `function` is then the name of a code bundle
+_RUN_TIMES = f"""
+CREATE TABLE run_time (
+    program TEXT NOT NULL, function TEXT NOT NULL, host INTEGER NOT NULL, bundle TEXT NOT NULL,
+    tasks INTEGER NOT NULL, operations REAL NOT NULL, variance REAL NOT NULL, memory INTEGER NOT NULL,
+    day INTEGER NOT NULL, PRIMARY KEY (program, function, host)
+) WITHOUT ROWID;
+INSERT INTO run_time
+SELECT '{ENDED_RUNS}', function, host, function, tasks, operations, 0, memory, day FROM learned;
+CREATE TRIGGER run_time_kept AFTER DELETE ON function_tally BEGIN
+    INSERT INTO run_time
+    SELECT '{ENDED_RUNS}', bundle, host, bundle, tasks, operations, variance, memory, day FROM run_time
+    WHERE program = OLD.program AND function = OLD.function AND bundle != ''
+    ON CONFLICT (program, function, host) DO UPDATE SET
+        tasks = excluded.tasks, operations = excluded.operations, variance = excluded.variance,
+        memory = max(memory, excluded.memory), day = excluded.day;
+    DELETE FROM run_time WHERE program = OLD.program AND function = OLD.function;
 END;
 """
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
@@ -415,6 +436,7 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
     "pace": _FORECASTS,
     "function_time": _TIME_LEFT,
+    "run_time": _RUN_TIMES,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

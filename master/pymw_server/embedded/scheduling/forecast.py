@@ -17,14 +17,14 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
-from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS
+from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.boinc.protocol.waiting_reasons import Stage
 
 from pymw_server.embedded.records import attendance
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import paces
-from pymw_server.embedded.scheduling.paces import Pace
+from pymw_server.embedded.scheduling.paces import Pace, benchmark
 
 _PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
 _UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
@@ -104,11 +104,6 @@ class Projection(NamedTuple):
     wait: float
     stalled: float
     is_unstarted: bool
-
-
-def benchmark(fpops: float, on_card: bool) -> float:
-    """Return the operations a second that a computer is believed to do. Cards have no benchmark."""
-    return TYPICAL_FPOPS if on_card else max(fpops, 1.0)
 
 
 class Forecast:

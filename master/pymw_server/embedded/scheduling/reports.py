@@ -24,8 +24,7 @@ from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
 from pymw_server.embedded.records import damaged_inputs, functions, hosts, messages, sandboxes
-from pymw_server.embedded.scheduling import learning, paces, volunteer_disk
-from pymw_server.embedded.scheduling.forecast import benchmark
+from pymw_server.embedded.scheduling import paces, volunteer_disk
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, comparisons, transitions
@@ -205,14 +204,12 @@ def _learn(
     arrived = [digest for digest in outputs if digest is not None]
     memory = max(digest.memory for digest in arrived)
     seconds = min(report.elapsed, now - row["sent"])
-    learning.note(db, workunit, host, seconds, memory, arrived[0].nbytes, now)
     functions.note_work(db, row["workunit"], seconds, row["sent"], now)
     if not arrived[0].problem:  # a task that raises often ends early
-        fpops = db.execute("SELECT fpops FROM host WHERE id = ?", (host,)).fetchone()["fpops"]
         # A slow computer gives back the calls for which its job has had no time.
         made = max(digest.calls for digest in arrived)
         calls = made if 0 < made < row["calls"] else row["calls"]
-        paces.note(db, row["workunit"], host, seconds, calls, benchmark(fpops, bool(workunit.gpu)))
+        paces.note(db, workunit, host, seconds, calls, memory, now)
 
 
 def _may_differ(

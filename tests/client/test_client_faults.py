@@ -131,14 +131,13 @@ def test_a_worker_that_is_killed_repeatedly_still_finishes_its_task(
 
 
 @pytest.mark.fault("kill -9 of the task")
-def test_a_task_that_is_killed_is_postponed_with_the_reason(volunteer: Volunteer) -> None:
+def test_a_task_that_is_killed_starts_again_without_being_postponed(volunteer: Volunteer) -> None:
     with volunteer(job_of(jobs.count, 1000, 0.1)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         (victim,) = tasks_in(slot_of(trial))
         os.kill(victim, signal.SIGKILL)
-        trial.wait_for(lambda: "postponed for 600 seconds" in trial.log(), 20, "postpone the task")
-        assert "SIGKILL" in trial.log()
-        assert not processes_in(slot_of(trial))
+        trial.wait_for(lambda: set(tasks_in(slot_of(trial))) - {victim}, 30, "start the task again")
+        assert "postponed" not in trial.log()
         assert not trial.status().over
 
 

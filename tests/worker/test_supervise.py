@@ -257,14 +257,11 @@ def test_a_slot_with_the_leftovers_of_another_job_starts_afresh(jobs: Jobs) -> N
 
 @pytest.mark.fault("is killed for memory")
 def test_a_task_that_is_killed_is_tried_again_twice_and_then_taken_for_too_large(jobs: Jobs) -> None:
+    """It is never postponed: a client with a postponed job asks for no work."""
     job = jobs("import os\ndef task():\n    os.kill(os.getpid(), 9)\n")
-    for _ in range(2):
-        assert job.run() == 0
-        assert not job.succeeded()
-        lines = (job.slot / "boinc_temporary_exit").read_text().splitlines()
-        assert int(lines[0]) == 600
-        assert "SIGKILL" in lines[1] and "ran out of memory" in lines[1]
     assert job.run() == 205
+    assert job.stderr().count("starting the task again") == 2
+    assert "SIGKILL" in job.stderr() and "ran out of memory" in job.stderr()
     assert not (job.slot / "boinc_temporary_exit").exists()
 
 
@@ -280,14 +277,12 @@ def test_a_checkpoint_between_two_kills_begins_the_count_anew(jobs: Jobs) -> Non
         "        return visits\n"
         "    time.sleep(60)\n"
     )
+    job.start()
     for visit in range(1, 4):
-        job.start()
         wait_for(lambda: job.until("visit") == str(visit), "the task", 30)  # noqa: B023
         (victim,) = tasks_in(job.slot)
         os.kill(victim, signal.SIGKILL)
-        assert job.wait() == 0
-        assert "postpone" not in job.stderr()
-    assert job.run() == 0
+    assert job.wait() == 0
     assert job.value() == 4
 
 

@@ -28,6 +28,7 @@ SANDBOX = "pymw_sandbox"
 STOPPED = "pymw_stopped"
 CARD = "pymw_card"
 CALL_TIME = "pymw_call_time"
+CALL_NUMBER = "pymw_call_number"
 LACKS = "pymw_lacks"
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"

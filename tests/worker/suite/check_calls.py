@@ -63,6 +63,13 @@ class Calls(running.TaskCase):
         self.assertEqual(int(durable.read_bytes(self.path(names.CALL_TIME)).split()[1]), 3)
         self.assertEqual(self.run_calls(source, [0.1, 60], 0.0)[0], [0.1])
 
+    def test_a_crash_leaves_the_number_of_its_call(self):
+        source = "def one(x):\n    if x:\n        os._exit(3)\n"
+        self.assertEqual(running.finish(self.start_calls(source, [0, 0, 1, 0]))[0], 3)
+        self.assertEqual(int(durable.read_bytes(self.path(names.CALL_NUMBER))), 3)
+        self.run_calls(source, [0, 0])
+        self.assertEqual(int(durable.read_bytes(self.path(names.CALL_NUMBER))), 0)
+
     def test_a_job_that_is_split_makes_one_call_unless_it_cannot_end_early(self):
         open(self.path(names.SPLIT), "w").close()
         self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], 600.0)[0], [1])

@@ -18,6 +18,9 @@ from pymw_worker.text import to_bytes, to_text
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
 MAX_QUOTED = 60 << 10
 
+# Ends the message about a process that has died. The master then sends the job's other calls out again.
+IN_CALL = " (in call %d of this job)"
+
 _NOTHING = ("".encode("ascii"), 0)
 
 
@@ -39,7 +42,7 @@ class RunFacts(object):
         self.packages = []  # of its environment, as NAME==VERSION
 
 
-def settle(path, status, description, max_result):
+def settle(path, status, description, max_result, call=0):
     """Ensure that `path` holds a complete outcome: the task's own, or one that says how its process ended.
 
     Returns the outcome's status. Raises EnvironmentError.
@@ -48,6 +51,7 @@ def settle(path, status, description, max_result):
         status: exit status of the task's process.
         description: the same as text.
         max_result: bytes, None for no limit.
+        call: what `running_call` returns.
     """
     message = None
     if status != 0:
@@ -62,6 +66,8 @@ def settle(path, status, description, max_result):
         except FormatError:
             message = "the task's process left a damaged outcome: %s" % sys.exc_info()[1]
     if message:
+        if call:
+            message += IN_CALL % call
         outcome.write_died(path, message)
         return outcome.DIED
     if max_result is not None and os.path.getsize(path) > max_result:
@@ -69,6 +75,14 @@ def settle(path, status, description, max_result):
         outcome.write(path, outcome.UNRETURNABLE, type=outcome.TOO_LARGE, message=message)
         return outcome.UNRETURNABLE
     return written_status
+
+
+def running_call(workspace):
+    """Return which of a job's several calls was running when its process ended, from 1; 0 if none was."""
+    try:
+        return max(0, int(_read(workspace.path(names.CALL_NUMBER))[:12].decode("ascii")))
+    except (EnvironmentError, ValueError):
+        return 0
 
 
 def deliver(workspace, result, log_path, files, run, sends_files=False):

@@ -62,7 +62,10 @@ CLOCK_TICK = 0.01  # seconds; the unit in which systems count CPU time
 LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
 OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
-KILLS_ALLOWED = 2  # retries of a task that was killed from outside
+# A task that was killed from outside is started again here: a client with a postponed job asks for no work.
+KILLS_ALLOWED = 2  # in a row, without a new checkpoint
+MOST_KILLS = 100  # with checkpoints, which need not mean progress; clients allow as many temporary exits
+KILL_PAUSE = 2.0  # seconds in which memory may become free
 
 # A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks
 # every few seconds, would never let it finish; but since 7.2 clients exempt tasks with a card from that
@@ -116,6 +119,7 @@ class Supervisor(object):
         self._tree = None
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = slot.path(names.SCRATCH)
+        self._all_kills = 0
         self._suspended = False
 
     def run(self):
@@ -190,8 +194,11 @@ class Supervisor(object):
         if end == FREE_CARD:
             self._say("ending: %s" % end)
             end = self._await_resume()
-            if end == clients.RESUME:
-                return None
+        elif end == ENDED and self._may_retry_after_kill():
+            self._say("starting the task again: its process %s" % process.describe(self._tree.status))
+            end = self._await_resume(KILL_PAUSE)
+        if end == clients.RESUME:
+            return None
         if end == ENDED:
             if self._has_unpacked():
                 self._workspace.state.starts -= 1  # the task itself has not started yet
@@ -209,6 +216,20 @@ class Supervisor(object):
         if end == clients.ABORT:
             return exit_codes.ABORTED_BY_CLIENT
         return exit_codes.OK
+
+    def _may_retry_after_kill(self):
+        """Return whether the process that has ended was killed, but not too often; count the kill."""
+        if not self._slot.has_client or self._tree.status != process.KILLED:
+            return False
+        state = self._workspace.state
+        if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
+            state.kills = 0
+        state.kills += 1
+        self._all_kills += 1
+        if self._all_kills > MOST_KILLS:
+            state.kills = self._all_kills
+        self._workspace.remember()
+        return state.kills <= KILLS_ALLOWED
 
     def _has_unpacked(self):
         """Return whether the process that has ended has made the task's layers ready."""
@@ -256,7 +277,8 @@ class Supervisor(object):
         """
         if self._is_sealed or not (self._options.trust and self._slot.has_client):
             return True
-        return self._client.previous_elapsed > 0
+        has_run_here = self._tree is not None  # the client copies files only before it starts the worker
+        return has_run_here or self._client.previous_elapsed > 0
 
     def _start(self):
         self._scratch = short_path.of(self._scratch)
@@ -300,17 +322,25 @@ class Supervisor(object):
                     self._report()
             self._sleep()
 
-    def _await_resume(self):
-        """Wait, without a task's process, until the client resumes or ends the job; return its request."""
+    def _await_resume(self, seconds=0.0):
+        """Wait, without a task's process, until the client resumes or ends the job; return its request.
+
+        Args:
+            seconds: the least time to wait, even if the job is not suspended.
+        """
+        earliest = self._clock.now() + seconds
         while self._interruption.signal is None:
             self._slot.check()
             for request in self._client.requests():
                 if request not in (clients.SUSPEND, clients.RESUME):
                     return request
+                if request == clients.SUSPEND and not self._suspended:
+                    self._messages.suspend()
                 self._suspended = request == clients.SUSPEND
-            if not self._suspended:
+            if self._suspended:
+                self._messages.tell_suspended()
+            elif self._clock.now() >= earliest:
                 return clients.RESUME
-            self._messages.tell_suspended()
             time.sleep(POLL_PERIOD)
         return INTERRUPTED
 
@@ -431,13 +461,6 @@ class Supervisor(object):
             raise Postponed(SOON, "The task %s." % process.describe(status))
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
-        if status == process.KILLED:
-            if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
-                self._workspace.state.kills = 0
-            self._workspace.state.kills += 1
-            self._workspace.remember()
-            if self._workspace.state.kills <= KILLS_ALLOWED:
-                raise Postponed(LATER, "The task %s." % process.describe(status))
 
     def _suspect_python(self):
         """Raise Postponed if the task failed in a damaged Python: the next run gets a new one."""
@@ -448,9 +471,9 @@ class Supervisor(object):
     def _settle(self, status):
         """Ensure that a complete outcome exists, and return its status."""
         description = process.describe(status)
-        return deliver.settle(
-            self._workspace.path(names.OUTCOME), status, description, self._options.max_result
-        )
+        path = self._workspace.path(names.OUTCOME)
+        call = deliver.running_call(self._workspace)
+        return deliver.settle(path, status, description, self._options.max_result, call)
 
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""

@@ -25,6 +25,7 @@ _FILES = (
     names.STOPPED,
     names.CARD,
     names.CALL_TIME,
+    names.CALL_NUMBER,
     names.LACKS,
     names.CHECKPOINT,
     names.STATE,
@@ -206,6 +207,7 @@ class Workspace(object):
             names.STOPPED,
             names.CARD,
             names.CALL_TIME,
+            names.CALL_NUMBER,
         ):
             remove(self._slot.path(name))
         for path in (self.task_folder, self._slot.path(names.SCRATCH)):

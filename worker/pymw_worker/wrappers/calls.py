@@ -20,6 +20,7 @@ COST = 20  # and at least this many times the duration of the last one
 MAX_TRACEBACKS = 50
 
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
+_CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
@@ -64,7 +65,9 @@ class Calls(object):
         function, getpid, process = self.function, os.getpid, os.getpid()
         ended = _Ended(calls, seconds)
         returned = ended.values
+        marker = _CallMarker()
         for call in ended.next_calls():
+            marker.set(len(returned) + 1)
             try:
                 if type(call) is tuple:
                     value = function(*call)
@@ -85,7 +88,48 @@ class Calls(object):
             returned.append(value)
             if stops and ended.failures:
                 break
+        marker.close()
         return ended.result()
+
+
+class _CallMarker(object):
+    """Keeps the number of the running call in a file, which the supervisor reads if this process crashes.
+
+    The file is mapped into memory. A write for each call would slow down short calls, and a call that closes
+    all descriptors would make it reach another file. Without a slot or a mapping, nothing is recorded.
+    """
+
+    def __init__(self):
+        self._memory = None
+        slot = os.environ.get(names.SLOT_VARIABLE)
+        if not slot:
+            return
+        try:
+            import mmap
+
+            stream = open(os.path.join(slot, _CALL_NUMBER), "w+b")
+            try:
+                stream.write(self._digits(0))
+                stream.flush()
+                self._memory = mmap.mmap(stream.fileno(), 0)
+            finally:
+                stream.close()
+        except (ImportError, EnvironmentError):
+            pass
+
+    def set(self, number):
+        """Record the number of the call that begins, from 1."""
+        if self._memory is not None:
+            self._memory[:] = self._digits(number)
+
+    def close(self):
+        """Record that no call runs any more."""
+        if self._memory is not None:
+            self.set(0)
+            self._memory.close()
+
+    def _digits(self, number):
+        return ("%9d" % number).encode("ascii")
 
 
 class _Ended(object):

@@ -17,7 +17,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.boinc.protocol import job_names
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.errors import FunctionError, warn
-from pymw.files.named_files import NamedFiles, calls_of_map
+from pymw.files.named_files import ModulesNeedValues, NamedFiles, calls_of_map
 from pymw.files.returning import implied_outputs
 from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.task_folder import ImpliedOutputs
@@ -188,7 +188,11 @@ class Master(concurrent.futures.Executor):
         task = self._new_task(fn, args, kwargs, options.without_named_files if in_place else options)
         files_key = b""
         if self._looks_at_named_files(options):
-            files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
+            try:
+                files_key = self._named_files.add_to(task, args, kwargs, in_place, self._dispatcher.is_output)
+            except ModulesNeedValues as named:
+                modules = (*options.modules, *named.names)
+                return self._create(fn, args, kwargs, options.changed(modules=modules))
         if in_place:
             task.writes = ImpliedOutputs()  # its files are where they belong
         self._dispatcher.identify(task, args, kwargs, files_key)

@@ -49,6 +49,7 @@ REACHES = {
 OF_MODULES = {
     "in its module": ("", "{m}.read{i}()", ""),
     "imported in the function": ("", "imported{i}()", ""),
+    "through a module that only tasks import": ("", "late{i}()", ""),
     "by getattr": ("name", "getattr({m}, name)()", "'read{i}'"),
     "in a module that is an argument": ("m", "m.read{i}()", "{m}"),
 }
@@ -128,7 +129,9 @@ def write(folder: Path, seed: int, cases: int) -> None:
     (folder / "study" / "__init__.py").touch()
     texts[""].append("master.shutdown()\nprint('end')\n")
     for module, lines in texts.items():
-        (folder / MODULES.get(module, "program.py")).write_text("\n".join(lines), encoding="utf-8")
+        (folder / MODULES.get(module, f"{module or 'program'}.py")).write_text(
+            "\n".join(lines), encoding="utf-8"
+        )
 
 
 def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> None:
@@ -145,6 +148,8 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
     if module:
         lines.append(f"def read{i}(): return {words['read']}")
         lines.append(f"def imported{i}():\n    import {module} as m\n    return m.read{i}()")
+        lines.append(f"def late{i}():\n    import bridge{i}\n    return bridge{i}.VALUE")
+        texts[f"bridge{i}"] = [f"import {module} as m", f"VALUE = m.read{i}()"]
     lines.append(f"class Reader{i}:\n    def read(self): return {words['read']}")
     lines.append(f"def plain{i}({parameters}): return {result}, {shown}")
     lines.append(f"def task{i}({parameters}):\n    value = plain{i}({parameters})")
@@ -164,7 +169,7 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
     for step in range(3):
         case = f"case {i}, step {step}: {kind}, {place}, {way}, {submission}"
         lines += changes() if (setting and not step) or chance.random() < 0.6 else []
-        lines += f"args = [{arguments}]", f"wanted = plain{i}(*args)"
+        lines += f"args = [{arguments}]", f"wanted = plain{i}(*args)", f"sys.modules.pop('bridge{i}', 0)"
         lines.append(f"result = {SUBMISSIONS[submission].format(i=i)}")
         lines += changes() if chance.random() < 0.3 else []
         lines.append(f"compare({case!r}, wanted, result)")

@@ -45,7 +45,7 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import FileName
 from pymw.programs.large_data import mapped_data
-from pymw.programs.own_modules import named_modules
+from pymw.programs.own_modules import named_modules, unloaded
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
@@ -142,6 +142,13 @@ class _Function:
     bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
 
 
+class ModulesNeedValues(Exception):
+    """A task's strings name modules whose variables it needs, too: create it with these in its `modules`."""
+
+    def __init__(self, names: list[str]) -> None:
+        self.names = names
+
+
 class NamedFiles:
     """Finds the files of one master's tasks. Any thread may use it.
 
@@ -217,6 +224,7 @@ class NamedFiles:
             keys = [reading.key for reading in (function.reading, *of_call) if reading.key]
             in_files = [reading.modules for reading in (function.reading, *of_call)]
             modules = function.modules.union(named_modules.find(texts, (), plain.mentions), *in_files)
+            _require_values(modules.difference(task.options.modules), plain)
             if modules := modules - code.modules:
                 keys.append(_with_modules(plain, modules, function).key)
                 code = _with_modules(code, modules, function)
@@ -459,6 +467,16 @@ def _key_of(files: Mapping[str, Path], known: Mapping[str, str]) -> bytes:
     except OSError as error:
         raise ArgumentError(f"the file {error.filename} cannot be read: {error.strerror}") from error
     return parcels.key_of(digests) if digests else b""
+
+
+def _require_values(modules: frozenset[str], code: CodeBundle) -> None:
+    """Raise ModulesNeedValues if named modules lead to variables that a bundle may lack."""
+    if not modules or code.program is None:
+        return
+    known = code.program.snapshot.modules
+    unread = [name for name in sorted(modules) if name not in known.imported and not known.late.get(name)]
+    if names := list(filter(unloaded.leads_to_values, unread)):
+        raise ModulesNeedValues(names)
 
 
 def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:

@@ -37,7 +37,7 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 3
+VERSION = 4
 CALLED = ("", (), "")  # stands for the function among the variables
 
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
@@ -45,6 +45,7 @@ _entered = []  # the State whose variables are in place
 _class_marks = {}  # by variable of a class that was sent by value: the State that has assigned it
 _class_names = weakref.WeakKeyDictionary()  # by such a class: the names that the last State has sent of it
 _imported = weakref.WeakKeyDictionary()  # the _Imported of each of the program's modules
+_late_tokens = {}  # by name of a module that only tasks import: the program's state at its import
 _current_tracer = getattr(sys, "gettrace", lambda: None)  # Python 2.5 does not tell
 
 
@@ -82,9 +83,12 @@ class State(object):
         has_state: Whether a call can change the function, whose group is then loaded for each call.
         settings: The argument of library_settings.Settings.
         folder: The program's current folder, for workers on its computer.
+        late: The names of the program's modules that only tasks import, and that may copy its values then.
     """
 
-    def __init__(self, names, homes, named, modules, imports, groups, has_state, settings, folder=None):
+    def __init__(
+        self, names, homes, named, modules, imports, groups, has_state, settings, folder=None, late=()
+    ):
         self.folder = folder
         self.__name__, self.__module__ = names
         self.homes = dict([(name, function.__globals__) for name, function in homes.items()])
@@ -93,8 +97,10 @@ class State(object):
         self.settings = library_settings.Settings(settings)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
-        self.imported_names, self._token, _ = modules
+        self.imported_names, self._token, token_of_rest = modules
         self._submodules, self._importable_by_value = imports
+        self._late = late
+        self._late_token = self._token, token_of_rest if self._importable_by_value else None
         self.groups = [_Group(*arguments) for arguments in groups]
         self._group_for_each_call = None
         for group in self.groups:
@@ -118,12 +124,25 @@ class State(object):
         """Put the variables in place that this process does not have, or has of another state."""
         _entered[:] = [self]
         _here.state = self
+        earlier_imports = [name for name in self._late if name in sys.modules]
         imported = self._import_modules()
+        self._forget_late_imports(earlier_imports)
         for group in self.groups:
             self._load_if_stale(group, imported)
         self._is_new = False
         if self.changes is not None:
             self.changes.note_entry()
+
+    def _forget_late_imports(self, names):
+        """Let the task import those modules again that an earlier one has imported in another state."""
+        for name in names:
+            if _late_tokens.get(name) != self._late_token:
+                module = sys.modules.pop(name, None)
+                package, _, last = name.rpartition(".")
+                attributes = getattr(sys.modules.get(package), "__dict__", {})
+                if module is not None and attributes.get(last) is module:
+                    del attributes[last]
+        _late_tokens.update(dict.fromkeys(self._late, self._late_token))
 
     def _load_if_stale(self, group, imported):
         """Load a group, unless its variables still have the values from when it was last loaded.
@@ -194,6 +213,7 @@ class State(object):
         for record in records.values():
             if record.token != self._token:
                 record.reset(self._token)
+                _late_tokens.clear()  # their imports may have added to this module
         return records
 
     def load(self, group):

@@ -30,6 +30,7 @@ from pymw.programs.graph.task_checks import TaskChecks
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.large_data import mapped_data
 from pymw.programs.notices import Workers
+from pymw.programs.own_modules import unloaded
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -161,6 +162,7 @@ class Program:
             snapshot.function_has_state,
             settings,
             self._workers.folder(),
+            self._modules_to_import_anew(),
         )
         state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers)
         data = pickler.dumps(self._task_checks.added_to(state))
@@ -170,6 +172,12 @@ class Program:
         for group in self._groups:
             stored += group.stored
         return data, tuple(stored)
+
+    def _modules_to_import_anew(self) -> list[str]:
+        """Return the modules whose import in an earlier task may have copied the program's earlier values."""
+        if self._workers.keeps_changes:  # an initializer may have prepared them
+            return []
+        return sorted(filter(unloaded.leads_to_values, self.snapshot.modules.late))
 
     def _group_for_worker(self, group: Group) -> tuple[Any, ...]:
         """Return a group as plain tuples: a worker has none of the master's classes."""

@@ -12,6 +12,7 @@ from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.pickler import Replacement
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.own_modules.named_modules import IMPORTERS
 
 
 @dataclass
@@ -64,6 +65,8 @@ class Modules:
         libraries: All modules that do not belong to the program.
         submodules: Those that code uses without importing them, as xml.dom after `import xml`.
         unloaded: Those that the task's code imports, and the program has not.
+        late: The program's own modules that it has not imported, and that the task may; each with
+            whether the task's code leads to it.
         importable_by_value: Those in `by_value` for which the task has an import statement.
         as_objects: Those that code has as objects, so that it can read their attributes.
         passed_on: Those that code passes to other code, which may read any attribute.
@@ -74,6 +77,7 @@ class Modules:
     libraries: set[str] = field(default_factory=set)
     submodules: list[str] = field(default_factory=list)
     unloaded: set[str] = field(default_factory=set)
+    late: dict[str, bool] = field(default_factory=dict)
     importable_by_value: set[str] = field(default_factory=set)
     as_objects: set[str] = field(default_factory=set)
     passed_on: set[str] = field(default_factory=set)
@@ -85,6 +89,7 @@ class ReachedCode:
 
     Attributes:
         names: All names in it: of globals, attributes and functions.
+        late_names: The names in the modules that only the task imports.
         read: The globals and built-in names that it reads.
         assigned: The globals and attributes that it assigns.
         may_write: Whether it may write to an array.
@@ -94,12 +99,18 @@ class ReachedCode:
     """
 
     names: set[str] = field(default_factory=set)
+    late_names: set[str] = field(default_factory=set)
     read: set[str] = field(default_factory=set)
     assigned: set[str] = field(default_factory=set)
     may_write: bool = False
     lookups: set[Lookup] = field(default_factory=set)
     computes_names_in: set[str] = field(default_factory=set)
     guessed_modules: set[str] = field(default_factory=set)
+
+    @property
+    def imports_by_name(self) -> bool:
+        """Whether it may import a module whose name it computes."""
+        return Lookup.MODULE in self.lookups or not self.names.isdisjoint(IMPORTERS)
 
 
 @dataclass

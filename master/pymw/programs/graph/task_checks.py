@@ -18,11 +18,10 @@ from pymw_worker.task_process import call_checks
 
 from pymw.programs import notices
 from pymw.programs.graph.definitions import is_definition
-from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.large_data.shared_memory import is_array_type, is_shared_array
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules import module_origin, named_modules
+from pymw.programs.own_modules import module_origin
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles import library_objects
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -84,8 +83,7 @@ class TaskChecks:
         """Return where a task of a run may find modules by a computed name, which its key does not cover."""
         if not (self._workers.is_local and self._workers.is_stored):
             return ()
-        code = self._snapshot.code
-        if Lookup.MODULE not in code.lookups and code.names.isdisjoint(named_modules.IMPORTERS):
+        if not self._snapshot.code.imports_by_name:
             return ()
         return tuple(module_origin.own_folders())
 

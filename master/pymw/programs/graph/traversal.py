@@ -13,6 +13,7 @@ imported modules, in case code gets at them in a way that its names do not show.
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable
 from functools import partial
 from typing import Any
@@ -24,9 +25,10 @@ from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
 from pymw.programs.graph.visit_classes import visit_attribute, visit_definition
 from pymw.programs.graph.visit_code import visit_all_globals, visit_code, visit_global
-from pymw.programs.graph.visit_modules import used_submodules, visit_module
+from pymw.programs.graph.visit_modules import used_submodules, visit_late_import, visit_module
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
+from pymw.programs.own_modules.module_origin import top_of
 
 
 def take_snapshot(
@@ -52,6 +54,8 @@ def take_snapshot(
     for dependencies in (snapshot.variables.pickled[CALLED].dependencies, *extra):
         snapshot.modules.passed_on |= dependencies.module_objects
         _visit_dependencies(search, dependencies)
+        for name in sorted(dependencies.modules - sys.modules.keys()):  # as from the option `modules`
+            visit_late_import(search, name, is_read=True)
 
     _visit_readable(search, may_guess)
     snapshot.variables.readable = set(snapshot.variables.pickled)
@@ -88,9 +92,8 @@ def _visit_readable(search: Search, may_guess: bool) -> None:
     while True:
         while search.queue:
             _take(search, search.queue.popleft())
-        if may_guess and Lookup.MODULE in code.lookups:
-            for name in sorted(name for name, _ in imported.own_modules()):
-                visit_module(search, name)
+        if code.imports_by_name:
+            _visit_possible_imports(search, may_guess)
         _visit_attributes_of_module_objects(search)
         _queue_postponed(search)
         if Lookup.ATTRIBUTE in code.lookups:  # as in getattr(sys.modules[__name__], name)
@@ -104,19 +107,31 @@ def _visit_readable(search: Search, may_guess: bool) -> None:
         visit_all_globals(search, min(unguessed))
 
 
+def _visit_possible_imports(search: Search, may_guess: bool) -> None:
+    """Visit the loaded modules that a task may import by a name that it computes.
+
+    Strangers get only those that travel anyway, because their package does.
+    """
+    modules = search.snapshot.modules
+    packages = set(map(top_of, (*modules.imported, *modules.late)))
+    for name in sorted(name for name, _ in imported.own_modules()):
+        if may_guess or top_of(name) in packages:
+            visit_module(search, name)
+
+
 def _visit_attributes_of_module_objects(search: Search) -> None:
     """Visit what any name in the code means in the modules that it has as objects, as `main.SCALE`."""
     snapshot = search.snapshot
     for name in used_submodules(snapshot):
         visit_module(search, name)
     for module_name in snapshot.modules.by_value.keys() & snapshot.modules.as_objects:
-        for name in snapshot.code.names:
+        for name in snapshot.code.names | snapshot.code.late_names:
             visit_global(search, module_name, name)
 
 
 def _queue_postponed(search: Search) -> None:
     """Queue the postponed steps whose names the code has by now."""
-    names = search.snapshot.code.names
+    names = search.snapshot.code.names | search.snapshot.code.late_names
     may_use_any_name = _may_use_any_name(search.snapshot)
     still_postponed = []
     for postponed in search.postponed:

@@ -13,8 +13,6 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
-from functools import partial
-from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -24,11 +22,10 @@ from pymw.programs.graph.names import Names, names_of
 from pymw.programs.graph.search import Search
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import Variable
-from pymw.programs.graph.visit_modules import LAZY_IMPORT, visit_import, visit_module
-from pymw.programs.own_modules import module_origin, source_imports
+from pymw.programs.graph.visit_modules import LAZY_IMPORT, visit_import, visit_late_import, visit_module
+from pymw.programs.own_modules import source_imports, unloaded
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own
-from pymw.programs.own_modules.shipped_modules import can_travel
 from pymw.programs.settings import handles
 
 _SET_BY_WORKER = ("__builtins__", "__name__", "__spec__", "__loader__")
@@ -110,7 +107,7 @@ def _visit_import_statements(search: Search, function: FunctionCode) -> None:
     package = vars(sys.modules[function.module]).get("__package__") or ""
     for statement in source_imports.of_code(function.code, package):
         if search.is_readable and statement.module not in sys.modules:
-            _note_unloaded(search.snapshot, statement.module)
+            search.snapshot.modules.unloaded.add(statement.module)
         visit_import(search, statement.module, binds_module=not statement.names)
         for submodule in statement.taken():
             visit_import(search, submodule, binds_module=True)
@@ -118,25 +115,8 @@ def _visit_import_statements(search: Search, function: FunctionCode) -> None:
             for name in sorted(sys.modules.copy()):
                 if name.startswith(f"{statement.module}."):
                     visit_module(search, name)
-
-
-def _note_unloaded(snapshot: Snapshot, module_name: str) -> None:
-    """Note a module that only the task imports. If it is the program's, its files may still change."""
-    if module_name not in snapshot.modules.unloaded and can_travel(module_name):
-        snapshot.watch.result(partial(_stamps_of_files, module_name))
-    snapshot.modules.unloaded.add(module_name)
-
-
-def _stamps_of_files(module_name: str) -> list[Any]:
-    """Return what changes if a module or one of its packages is edited, or gets an `__init__.py`."""
-    stamps: list[Any] = []
-    for name in module_origin.prefixes(module_name):
-        origin = getattr(module_origin.spec_of(name), "origin", None)
-        if name not in sys.modules and origin is not None:
-            with suppress(OSError):  # it is in an archive
-                status = Path(origin).stat()
-                stamps.append((origin, status.st_mtime_ns, status.st_size))
-    return stamps
+            for name in unloaded.modules_of(statement):
+                visit_late_import(search, name, search.is_readable)
 
 
 def _visit_sys_modules(search: Search, module_name: str, names: Names) -> None:

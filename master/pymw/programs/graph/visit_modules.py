@@ -20,9 +20,10 @@ from typing import Any
 from pymw_worker.task_process.program_state import Deleted
 
 from pymw.programs.changes import definition_fields
+from pymw.programs.graph import visit_unloaded
 from pymw.programs.graph.search import Attribute, Owner, Search
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.own_modules import imported, module_origin
+from pymw.programs.own_modules import imported, module_origin, unloaded
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.own_modules.shipped_modules import imports_of
@@ -40,7 +41,10 @@ def visit_module(search: Search, name: str) -> None:
     if not is_own(name):
         modules.libraries.add(name)
         return
-    if name not in sys.modules or name in search.visited.modules:
+    if name not in sys.modules:
+        visit_late_import(search, name, is_read=False)
+        return
+    if name in search.visited.modules:
         return
     search.visited.modules.add(name)
     for package in module_origin.prefixes(name)[:-1]:
@@ -65,7 +69,48 @@ def _visit_imported_module(search: Search, name: str) -> None:
         search.postpone(attribute.name, attribute)
     for statement in imports_of(name, record.spec):
         for other in (statement.module, *statement.taken()):
-            if not is_by_value(other):
+            if other not in sys.modules or not is_by_value(other):
+                visit_module(search, other)
+    for bound_name, value in vars(module).copy().items():
+        if type(value) is LAZY_IMPORT:
+            search.postpone(bound_name, partial(_visit_lazy_import, search, name, bound_name))
+
+
+def _visit_lazy_import(search: Search, module_name: str, bound_name: str) -> None:
+    """Visit what a lazy import of an imported module will load when the task uses its name."""
+    source = unloaded.source_of(module_name)
+    for name, full_name in source.bindings if source else ():
+        if name == bound_name:
+            search.snapshot.code.late_names.update(full_name.split("."))
+            visit_late_import(search, full_name, search.is_readable)
+
+
+def visit_late_import(search: Search, name: str, is_read: bool) -> None:
+    """Visit the modules that an import loads only in the task, and the loaded ones to which these lead.
+
+    `is_read` is true if the task's code has this import, and not only some other code of its modules.
+    """
+    late = search.snapshot.modules.late
+    for module in module_origin.prefixes(name):
+        is_due = module not in late or (is_read and not late[module])
+        if is_due and unloaded.is_unloaded(module):
+            late[module] = is_read
+            _visit_unloaded_module(search, module, is_read)
+        elif module in sys.modules and not is_by_value(module):
+            visit_module(search, module)
+
+
+def _visit_unloaded_module(search: Search, name: str, is_read: bool) -> None:
+    search.snapshot.watch.name(sys.modules, name)
+    if is_read:
+        visit_unloaded.note_names(search, name)
+    for statement in imports_of(name):
+        for other in filter(is_own, unloaded.modules_of(statement)):
+            if other not in sys.modules:
+                visit_late_import(search, other, is_read)
+            elif is_read:
+                visit_import(search, other, binds_module=False)
+            elif not is_by_value(other):
                 visit_module(search, other)
 
 
@@ -85,6 +130,8 @@ def visit_import(search: Search, name: str, binds_module: bool) -> None:
             modules.importable_by_value.add(name)
             if binds_module:
                 modules.passed_on.add(name)
+    elif is_own(name):
+        visit_late_import(search, name, search.is_readable)
     visit_module(search, name)
 
 

@@ -13,6 +13,7 @@ Which modules are the program's own:
 What is sent of them:
     source_imports.py   finds the imports in source text and in code objects
     shipped_modules.py  follows these imports, and decides what to send and what to require
+    unloaded.py         the modules that only a task imports, which lead to the program's values
     module_files.py     reads the files of a module or package
 What a worker's import makes of them, so that graph/ can send the difference:
     import_hook.py      notices when the program imports one

@@ -99,6 +99,12 @@ class ImportSnapshot:
             return False
         return not self.has_containers(value) or self._containers[id(value)].are_unchanged()
 
+    def reassigned(self, module: ModuleType) -> list[str]:
+        """Return the module's variables that the program has assigned since, except those of Python."""
+        variables = vars(module).copy()
+        names = [name for name, value in variables.items() if not self.had(module, name, value)]
+        return [name for name in names if name[:2] != "__" and type(variables[name]) is not ModuleType]
+
     def changed_fields(self, definition: Any) -> dict[str, Any]:
         """Return the fields of a class or function that the program has changed, such as `__bases__`."""
         fields = self._fields.get(id(definition))

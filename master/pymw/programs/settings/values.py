@@ -32,7 +32,7 @@ Settings = tuple[tuple[tuple[str, ...], Any], ...]
 
 REDUCERS = Place(("copyreg", "dispatch_table", "additions"))  # those of the program, by copyreg.pickle
 # The kinds and names of settings that cannot change a value, so that a run continues with others. Libraries
-# add filters of warnings whenever they are imported.
+# add filters of warnings whenever they are imported, so only those count that make a warning an error.
 _WITHOUT_EFFECT = ("logging", "warnings", "variables", "backend", "setrecursionlimit", "setdefaulttimeout")
 
 
@@ -158,7 +158,11 @@ def is_default(place: tuple[str, ...], value: Any) -> bool:
 
 def that_matter(settings: Settings) -> Settings:
     """Return the settings that may affect values, for the keys of runs."""
-    return tuple((place, value) for place, value in settings if _matters(Place(place), value))
+    mattering = [(place, value) for place, value in settings if _matters(Place(place), value)]
+    filters = next((value for place, value in settings if place == table.WARNING_FILTERS), ())
+    if errors := [entry for entry in filters if entry[0] == "error"]:
+        mattering.append((tuple(table.WARNING_FILTERS), errors))
+    return tuple(mattering)
 
 
 def _matters(place: Place, value: Any) -> bool:

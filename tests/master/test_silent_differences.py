@@ -250,3 +250,42 @@ def test_only_the_program_s_own_requests_are_in_its_log(caplog):
         eval("client.get('http://localhost/ours')", {"__name__": "pymw.boinc.remote.http", "client": client})
         client.get("http://localhost/theirs")
     assert [record.args[1].path for record in caplog.records] == ["/theirs"]
+
+
+MODES = """
+import pymw
+mode = "fast"
+def slow_down():
+    global mode
+    mode = "slow"
+def read(): return mode
+with pymw.Executor(1) as pool:
+    pool.submit(slow_down).result()
+    for mode in ("fast", "exact", "fast"):
+        print(pool.submit(read).result())
+"""
+
+
+def test_a_single_worker_forgets_a_task_s_value_once_the_program_has_set_another(tmp_path):
+    assert run(tmp_path, {"main.py": MODES}).stdout.split() == ["slow", "exact", "fast"]
+
+
+GROWING = """
+import pymw, lab
+def task():
+    lab.HISTORY.extend([n] for n in range(5000))
+def count():
+    from pymw_worker.task_process import task_changes
+    walk = task_changes.Contents._walk
+    task_changes.Contents._walk = lambda self, waiting: (print("read"), walk(self, waiting))
+with pymw.Master(max_workers=1) as master:
+    master.submit(count).result()
+    for _ in range(30):
+        (future := master.submit(task)).result()
+        print(future.stdout)
+"""
+
+
+def test_a_list_that_grows_with_each_call_is_not_read_again_each_time(tmp_path):
+    done = run(tmp_path, {"main.py": GROWING, "lab.py": "HISTORY = []\n"})
+    assert 0 < done.stdout.count("read") < 25 and "uses lab.HISTORY, which an earlier task" in done.stderr

@@ -18,6 +18,7 @@ A global or attribute that a call defines is a variable too, whose value in the 
 
 Comparing large contents after each of many short calls would take most of the time. So the calls of one task
 may go unchecked, but the task ends with a comparison. If that finds a change, calls may have read it.
+Contents whose changes stay may grow with each call. They are read again only as often as time allows.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
 master chooses what to watch (pymw/programs/graph/changed_by_tasks.py).
@@ -33,7 +34,7 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 1
+VERSION = 2
 
 _SMALL = 300  # elements of contents that are compared after every call
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
@@ -86,6 +87,7 @@ class _WatchedGroup(object):
         has_kept_changes: Whether any change of a call has stayed.
         is_due: Whether the contents are compared after the next call, however long that takes.
         unchecked_calls: How many calls have ended since they were last compared.
+        last_size: The size of the contents when they were last noted.
     """
 
     def __init__(self, group, variables, is_imported, reads_large_arrays):
@@ -99,16 +101,21 @@ class _WatchedGroup(object):
         self.has_kept_changes = False
         self.is_due = True
         self.unchecked_calls = 0
+        self.last_size = 0
 
-    def note(self, state, own_modules):
-        """Note the values, and their contents unless these are known."""
+    def note(self, state, own_modules, has_time):
+        """Note the values, and their contents unless these are known, or keep changing and take too long."""
         old_ids = [id(value) for _, _, value in self.bindings]
         readers = map(state.reader_of, self.variables)
         self.bindings = [(read, name, read(name, ABSENT)) for read, name in readers]
         values = [value for _, _, value in self.bindings]
-        if self.contents is None or list(map(id, values)) != old_ids:
+        if list(map(id, values)) != old_ids:
+            self.contents = None
+        may_wait = self.has_kept_changes and self.last_size > _SMALL and not has_time
+        if self.contents is None and not may_wait:
             names = map(state.name_in_code, self.variables)
             self.contents = Contents(zip(names, values), own_modules, self.reads_large_arrays)
+            self.last_size = self.contents.size
             self.unchecked_calls = 0
 
     def forget(self):
@@ -233,14 +240,15 @@ class TaskChanges(object):
         noted = []
         for watched in self._watched:
             try:
-                watched.note(self._state, self._own_modules)
+                watched.note(self._state, self._own_modules, self._has_time())
             except LookupError:  # this computer cannot import the module
                 continue
             noted.append(watched)
             self._report(watched.overwritten)
         self._bindings = [binding for watched in noted for binding in watched.bindings]
-        self._mutable = [watched for watched in noted if watched.contents.size]
-        self._is_noted = True
+        with_contents = [watched for watched in noted if watched.contents is not None]
+        self._mutable = [watched for watched in with_contents if watched.contents.size]
+        self._is_noted = len(with_contents) == len(noted)
         self._seconds += time.time() - began
 
     def _find_namespaces(self):
@@ -316,7 +324,10 @@ class TaskChanges(object):
         """Return whether large contents wait for a later comparison, because these have taken their time."""
         if watched.contents.size <= _SMALL or watched.is_due or (self._plan.may_change and not _series):
             return False
-        return self._seconds > _SHARE_OF_TIME * (time.time() - self._began)
+        return not self._has_time()
+
+    def _has_time(self):
+        return self._seconds <= _SHARE_OF_TIME * (time.time() - self._began)
 
     def _add_changed_contents(self, watched, changes):
         began = time.time()

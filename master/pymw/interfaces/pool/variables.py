@@ -121,9 +121,13 @@ class HandedOn:
 
     def __enter__(self) -> None:
         for module, names, starts in self._starts:
-            for (its_module, variable, start), value in _left.items():
-                if its_module == module and starts.get(variable, ()) == start:
+            for (its_module, variable, start), value in list(_left.items()):
+                if its_module != module:
+                    continue
+                if starts.get(variable, ()) == start:
                     names[variable] = value
+                elif variable in starts:  # the program has assigned it since, and may go back to `start`
+                    del _left[its_module, variable, start]
 
     def __exit__(self, *error: object) -> None:
         for module, names, starts in self._starts:

@@ -10,6 +10,7 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.job_queries import Failure, Success
+from pymw_server.embedded.validation import transitions
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
@@ -451,3 +452,17 @@ def test_a_finished_workunit_wakes_a_waiting_master(
     (finished,) = project.finished_since(0)
     assert not project.wait_for_news(finished.sequence, 0)
     assert isinstance(finished.outcome, Success) and finished.outcome.by.outcome == Outcome.SUCCESS
+
+
+def test_a_moved_result_is_not_among_the_attempts_of_a_failure(project, new_client, submit) -> None:
+    submit(max_error_results=0)
+    first, second = new_client(), new_client()
+    first.ask()
+    with project._writing() as db:
+        transitions.take_back(db, 1, time.time())
+    (task,) = second.ask().tasks()
+    second.fail(task.name, 195)
+    for client in (second, first, first):
+        client.ask(0)
+    (finished,) = project.finished_since(0)
+    assert [attempt.exit_status for attempt in finished.outcome.attempts] == [195]

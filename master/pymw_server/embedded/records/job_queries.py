@@ -99,9 +99,12 @@ class HostSummary:
     sandbox: str = ""
 
 
-_ATTEMPTS = """
+# A result that was moved is no attempt, unless its computer has finished it even so.
+_ATTEMPTS = f"""
 SELECT result.*, host.platform, host.ncpus, host.fpops FROM result LEFT JOIN host ON host.id = result.host
-WHERE result.workunit = ? AND result.sent IS NOT NULL ORDER BY result.id"""
+WHERE result.workunit = ? AND result.sent IS NOT NULL
+    AND NOT (result.role = 'moved' AND result.outcome = {Outcome.DIDNT_NEED:d})
+ORDER BY result.id"""
 _UNKNOWN = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM workunit WHERE name = value)"""
 _FINISHED = """

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -13,7 +13,7 @@ from pymw.boinc.remote.account_key import VARIABLE
 from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import certificate, served
-from tests.remote.volunteers import volunteers
+from tests.remote.volunteers import Client, volunteers
 from tests.support.packages import Packages
 
 __all__ = ["certificate"]
@@ -25,6 +25,7 @@ class Site:
 
     project: Project
     url: str
+    clients: Sequence[Client] = ()
 
     @property
     def key(self) -> str:
@@ -33,15 +34,17 @@ class Site:
 
 
 @contextmanager
-def opened(folder: Path, packages: Packages, count: int, **settings: Any) -> Iterator[Site]:
+def opened(
+    folder: Path, packages: Packages, count: int, can_stay: bool = True, **settings: Any
+) -> Iterator[Site]:
     """Serve a project with `count` volunteers."""
     about = {"name": "Lab", "url": "http://127.0.0.1:8080/pymw/", "unsigned": True, **settings}
     with Project.create(folder / "lab", **about) as project:
         project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
         with served(project) as port:
             url = f"http://127.0.0.1:{port}/pymw/"
-            with volunteers(url, project.owner_key(), count, folder):
-                yield Site(project, url)
+            with volunteers(url, project.owner_key(), count, folder, can_stay) as clients:
+                yield Site(project, url, clients)
 
 
 @contextmanager
@@ -54,6 +57,7 @@ def quick(fetching: bool = True) -> Iterator[None]:
         patch.setattr("pymw.boinc.remote.backend._BESIDE_NEWS", 0.05)
         patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
         patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+        patch.setattr("pymw.interfaces.boinc.BOINCInterface.message_seconds", 2.0)
         patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.2)
         yield
 

@@ -1,39 +1,43 @@
-"""The suite of all interfaces, on one that reaches its project by its URL."""
+"""The suite of all interfaces, on one that reaches its project by its URL: for guests, and for other jobs."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import ClassVar
 
+import pymw
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.interfaces.base import Interface
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.master.interfaces.conformance import OnProject, Shared
+from tests.master.interfaces.tasks import SOON, wait_for_file
 from tests.remote.conftest import Site, opened, quick
 from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 
-class TestRemote(Shared, OnProject):
+class OnRemoteProject(Shared, OnProject):
     many = 6
-    sites: ClassVar[dict[int, Site]] = {}
+    can_stay: ClassVar[bool]
+    sites: ClassVar[dict[int, Site]]
     patch: ClassVar[pytest.MonkeyPatch]
 
     @pytest.fixture(scope="class", autouse=True)
     @classmethod
     def projects(cls, tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterator[None]:
         """Two projects, one of which has two volunteers."""
-        # The suite's tasks wait for their tests, and on a busy machine they would seem late.
-        patient = {"deadline_grace": 0.5, "retry_patience": 0.5, "copy_late_tasks": False}
+        about = {"can_stay": cls.can_stay, "deadline_grace": 0.5, "retry_patience": 0.5}
         with (
             pytest.MonkeyPatch.context() as patch,
             quick(fetching=False),
-            opened(tmp_path_factory.mktemp("wide"), packages, 2, **patient) as wide,
-            opened(tmp_path_factory.mktemp("narrow"), packages, 1, **patient) as narrow,
+            opened(tmp_path_factory.mktemp("wide"), packages, 2, **about) as wide,
+            opened(tmp_path_factory.mktemp("narrow"), packages, 1, **about) as narrow,
         ):
             cls.patch = patch
-            cls.sites.update({1: narrow, 2: wide})
+            cls.sites = {1: narrow, 2: wide}
             yield
             for site in cls.sites.values():
                 assert site.project.counts().workunits == 0
@@ -42,3 +46,31 @@ class TestRemote(Shared, OnProject):
         site = self.sites[workers]
         self.patch.setenv(VARIABLE, site.key)
         return BOINCInterface(site.url)
+
+
+class TestGuests(OnRemoteProject):
+    can_stay = True
+
+    @pytest.fixture(autouse=True)
+    def staying(self, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
+        """Let a worker stay on each volunteer's computer, so that the test's tasks are guests."""
+        workers = 1 if "narrow" in request.fixturenames else 2
+        clients = self.sites[workers].clients
+        if all(client.running for client in clients):
+            return
+        go: Path = tmp_path_factory.mktemp("carriers") / "go"
+        with pymw.Master(self.make(workers)) as master:
+            futures = [master.submit(wait_for_file, go) for _ in clients]
+            try:
+                wait_for(lambda: all(client.running for client in clients), "a job on each computer", SOON)
+            finally:
+                go.touch()
+            for future in futures:
+                future.result(SOON)
+
+
+@pytest.mark.sampled
+class TestOrdinaryJobs(OnRemoteProject):
+    """On computers whose workers cannot stay, as under separate accounts."""
+
+    can_stay = False

@@ -1,117 +1,202 @@
-"""Fake clients that ask for work all the time, and run their tasks in the real worker."""
+"""Fake clients that ask for work all the time, and run their jobs in the real worker, which may stay."""
 
 from __future__ import annotations
 
 import html
-import queue
+import io
 import re
 import shlex
+import subprocess
+import sys
 import threading
+import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import httpx
+from pymw_packager import worker_archive
 from pymw_worker import names
+from pymw_worker.boinc.client import TRICKLE_UP_FILE
+from pymw_worker.boinc.slot import FINISH_FILE, STDERR_FILE
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
-from tests.support.slot import Slot
+from tests.support.fake_client import FakeClient
 
 _PAUSE = 0.05  # seconds between requests
 _STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task
-_WORKUNIT = re.compile(r"<workunit>\n(.*?)</workunit>", re.DOTALL)
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
+_SANDBOX = "pymw_worker/posix/sandbox.py"
+_UPLOADED, _FAILED = 5, 3  # states of a result in a client
 
 
-class Worker(FakeVolunteer):
-    """A volunteer with one processor."""
+class Client(FakeVolunteer):
+    """A volunteer's computer with one processor, and a folder like that of BOINC's client.
 
-    def __init__(self, http: httpx.Client, key: str, number: int, folder: Path) -> None:
+    Its system has no sandbox, because tasks and their tests signal to each other through files.
+
+    Attributes:
+        running: The name of the job in its slot; "" for none.
+        started: How many jobs it has started itself. Guests are not among them.
+    """
+
+    def __init__(self, http: httpx.Client, key: str, number: int, folder: Path, can_stay: bool) -> None:
         super().__init__(http, key, f"{number:032x}")
-        self._answers = queue.SimpleQueue[list[str]]()
-        self._slot = Slot(folder, number, self._answers.put)
-        self._running = ""
-        self._told = ""  # what it has said last of its task
+        self.running, self.started = "", 0
+        self._folder = folder / f"client{number}"
+        url = str(http.base_url.join(self.path))
+        self._project = self._folder / "projects" / re.sub(r"[^\w.-]", "_", url.partition("://")[2][:-1])
+        self._project.mkdir(parents=True)
+        (self._project / "worker.zip").write_bytes(_worker_without_sandbox())
+        address = f"<master_url>{url}</master_url>"
+        (self._folder / "client_state.xml").write_text(
+            f"<client_state>\n<project>\n{address}\n</project>\n</client_state>\n"
+        )
+        if can_stay:  # a worker that cannot read this file does not know its project
+            (self._folder / f"account_{self._project.name}.xml").write_text(f"<account>{address}</account>\n")
+        self._jobs: dict[str, str] = {}  # the elements of each job's workunit and result
+        self._sticky: set[str] = set()
+        self._slot: FakeClient | None = None
+        self._worker: subprocess.Popen[bytes] | None = None
 
     def step(self) -> None:
-        """Contact the scheduler once: report ended tasks, start new ones, and stop aborted ones."""
-        if self._running:
-            self._watch()
-        said = self._running and self._slot.said()
-        extra = ""
-        if said and said != self._told:
-            self._told = said
-            head = f"<result_name>{self._running}</result_name>\n<time>1</time>\n<variety>pymw</variety>\n"
-            extra = f"<msg_from_host>\n{head}{said}</msg_from_host>\n"
-        reply = self.ask(0 if self._running else 1e-3, extra)
-        for task in reply.tasks():
-            if not self._running and task.name in self.tasks:
-                self._begin(task.name, task.workunit, reply)
-
-    @property
-    def busy(self) -> bool:
-        """Whether a task runs: then `step` waits for its end."""
-        return bool(self._running)
+        """Look after the running job, contact the scheduler once, and obey it."""
+        message = self._attend() if self.running else ""
+        files = "".join(f"<file_info>\n<name>{name}</name>\n</file_info>\n" for name in sorted(self._sticky))
+        self._take(self.ask(0 if self.tasks else 1e-3, message + files))
+        if self.running and self.running not in self.tasks:  # the project has aborted it
+            self._end("<abort/>")
+        if self.tasks and not self.running:
+            self._begin(next(iter(self.tasks)))
 
     def stop(self) -> None:
-        """Stop the volunteer and its task."""
+        """Stop the volunteer and its job."""
+        if self.running:
+            self._end("<quit/>")
+
+    def _take(self, reply: Reply) -> None:
+        """Download and delete the files that a reply names, and keep its jobs."""
+        for name in reply.values("delete_file_info"):
+            self._sticky.discard(name)
+        for text in reply.blocks("file_info"):
+            name = Reply(text).value("name")
+            if "<sticky/>" in text:
+                self._sticky.add(name)
+            if "<md5_cksum>" in text and not (self._project / name).exists():
+                answer = self.http.get(f"{self.path}download/{name}")
+                if answer.status_code != httpx.codes.NOT_FOUND:  # its job was cancelled just now
+                    (self._project / name).write_bytes(answer.raise_for_status().content)
+        workunits = {Reply(text).value("name"): text for text in reply.blocks("workunit")}
+        for text in reply.blocks("result"):
+            self._jobs[Reply(text).value("name")] = workunits[Reply(text).value("wu_name")] + text
+
+    def _begin(self, name: str) -> None:
+        job = self._jobs[name]
+        fields = {
+            "result_name": name,
+            "hostid": self.hostid,
+            "project_dir": self._project,
+            "rsc_disk_bound": Reply(job).value("rsc_disk_bound"),
+            "rsc_memory_bound": Reply(job).value("rsc_memory_bound"),
+        }
+        self._slot = FakeClient(str(self._folder / "slots" / "0"), fields)
+        for file, logical_name in _REFERENCE.findall(job):
+            self._slot.link(logical_name, str(self._project / file))
+        self.running, self.started = name, self.started + 1
+        self._start_worker()
+
+    def _start_worker(self) -> None:
+        words = shlex.split(html.unescape(Reply(self._jobs[self.running]).value("command_line")))
+        if "--python" in words:  # the launcher's own option
+            del words[words.index("--python") : words.index("--python") + 2]
+        start = [sys.executable, "-E", "-c", names.START % "__main__", str(self._project / "worker.zip")]
+        self._worker = self._slot.start([*start, *words])
+        self._slot.heartbeat()
+
+    def _attend(self) -> str:
+        """Do for the running job what a client does each second; return its message to the project."""
+        slot, message = self._slot, ""
+        slot.heartbeat()
+        slot.receive()
+        if slot.receive("trickle_up"):
+            head = f"<result_name>{self.running}</result_name>\n<time>1</time>\n"
+            message = f"<msg_from_host>\n{head}{slot.read(TRICKLE_UP_FILE)}</msg_from_host>\n"
+        status = self._worker.poll()
+        if status is None:
+            return message
+        if status <= 0 and not slot.read(FINISH_FILE):  # postponed or killed; no test waits for the delay
+            self._start_worker()
+        else:
+            self._deliver(status, slot.read(STDERR_FILE))
+            self._clean()
+        return message
+
+    def _deliver(self, status: int, stderr: str) -> None:
+        """Upload the outputs of the job that has ended, and keep its report for the next request."""
+        outputs, files = self.tasks.pop(self.running).outputs, {}
+        for name, (certificate, max_nbytes) in outputs.items():
+            if status == 0 and (self._project / name).exists():
+                files[name] = (self._project / name).read_bytes()
+                self.upload(name, files[name], certificate, max_nbytes)
+                (self._project / name).unlink()
+        self._report(self.running, status, _FAILED if status else _UPLOADED, files, stderr)
+
+    def _end(self, request: str) -> None:
+        """Ask the worker to end, which it must do by itself."""
+        try:
+            self._slot._offer(request)
+            self._worker.wait(_STOP_TIMEOUT)
+        finally:
+            self._worker.kill()
+            self._worker.wait()
+            self._clean()
+
+    def _clean(self) -> None:
         self._slot.close()
+        assert self._slot.clean()
+        del self._jobs[self.running]
+        self.running = ""
 
-    def _begin(self, task: str, workunit: str, reply: Reply) -> None:
-        text = next(found for found in _WORKUNIT.findall(reply.text) if f"<name>{workunit}</name>" in found)
-        for file, logical_name in _REFERENCE.findall(text):
-            answer = self.http.get(f"{self.path}download/{file}")
-            assert answer.status_code == 200, answer.text
-            (self._slot.folder / logical_name).write_bytes(answer.content)
-        self._slot.run(shlex.split(html.unescape(Reply(text).value("command_line"))))
-        self._running = task
 
-    def _watch(self) -> None:
-        task = self._running
-        if task not in self.tasks:  # the project has aborted it
-            self._slot.cancel()
-            answer = self._answers.get(timeout=_STOP_TIMEOUT)
-        else:
-            try:
-                answer = self._answers.get(timeout=_PAUSE)
-            except queue.Empty:
-                return
-        self._running = ""
-        if task not in self.tasks:
-            return
-        assert answer[0] == "done", answer
-        if answer[1] == "0":
-            files = self._slot.files()
-            more = [files[names.FILES]] if len(self.tasks[task].outputs) > 2 else []
-            self.finish(task, files[names.RESULT], files[names.LOG], True, *more)
-        else:
-            self.fail(task, int(answer[1]), self._slot.stderr())
+def _worker_without_sandbox() -> bytes:
+    archive = io.BytesIO()
+    with (
+        zipfile.ZipFile(io.BytesIO(worker_archive.build_for_this_computer())) as original,
+        zipfile.ZipFile(archive, "w") as changed,
+    ):
+        for name in original.namelist():
+            if not name.startswith(_SANDBOX):
+                changed.writestr(original.getinfo(name), original.read(name))
+        changed.writestr(_SANDBOX, original.read(_SANDBOX) + b"\ndef enter(*_):\n    return 'none'\n")
+    return archive.getvalue()
 
 
 @contextmanager
-def volunteers(url: str, key: str, count: int, folder: Path) -> Iterator[None]:
+def volunteers(url: str, key: str, count: int, folder: Path, can_stay: bool = True) -> Iterator[list[Client]]:
     """Let volunteers work for the project at a URL during this block."""
     stopping = threading.Event()
     problems: list[BaseException] = []
 
-    def live(number: int) -> None:
-        with httpx.Client(base_url=url.removesuffix("/pymw/"), timeout=30, trust_env=False) as http:
-            worker = Worker(http, key, number, folder)
+    def live(client: Client) -> None:
+        with client.http:
             try:
-                while not stopping.wait(0 if worker.busy else _PAUSE):
-                    worker.step()
+                try:
+                    while not stopping.wait(_PAUSE):
+                        client.step()
+                finally:
+                    client.stop()
             except BaseException as error:
                 problems.append(error)
-            finally:
-                worker.stop()
 
-    threads = [threading.Thread(target=live, args=(number,)) for number in range(count)]
+    about = {"base_url": url.removesuffix("/pymw/"), "timeout": 30, "trust_env": False}
+    clients = [Client(httpx.Client(**about), key, number, folder, can_stay) for number in range(count)]
+    threads = [threading.Thread(target=live, args=(client,)) for client in clients]
     for thread in threads:
         thread.start()
     try:
-        yield
+        yield clients
     finally:
         stopping.set()
         for thread in threads:
-            thread.join(20)
+            thread.join(2 * _STOP_TIMEOUT)
     assert problems == []

@@ -122,7 +122,7 @@ def main() -> None:
     parser.add_argument("--round-trips", action="store_true", help="measure the wait for empty calls")
     parser.add_argument("--no-stays", action="store_true", help="send all jobs through the scheduler")
     options = parser.parse_args()
-    stay_seconds = 400 if options.round_trips and not options.no_stays else 0
+    settings = {"stay_seconds": 0} if options.no_stays else {}
     program = Path(wasi.program())
     runtime = [
         str(program),
@@ -135,7 +135,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         packages = Packages(folder)
-        with opened(folder, packages, signed=True, stay_seconds=stay_seconds) as lab:
+        with opened(folder, packages, signed=True, **settings) as lab:
             key = task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub"))
             version = packages.get(BROWSER, "none", trust=(key,), runtime="wasi", version="1.05")
             lab.project.add_version(version)

@@ -12,7 +12,14 @@ from pymw_server.embedded.project import Project
 
 @dataclass(frozen=True)
 class Line:
-    """A result. workunit: its name. host: the computer's number, 0 if it was never sent."""
+    """A result.
+
+    Attributes:
+        workunit: Its name.
+        host: The computer's number; 0 if it was never sent.
+        role: "moved" or "copy", which depend on the machine's load; "" for an attempt.
+        is_guest: Whether a worker that stays has asked for it.
+    """
 
     workunit: str
     host: int
@@ -20,6 +27,8 @@ class Line:
     outcome: Outcome
     validity: Validity
     credit: float
+    role: str
+    is_guest: bool
 
 
 def lines(project: Project) -> list[Line]:
@@ -34,6 +43,8 @@ def lines(project: Project) -> list[Line]:
                 outcome=Outcome(row["outcome"]),
                 validity=Validity(row["validity"]),
                 credit=row["credit"],
+                role=row["role"],
+                is_guest=bool(row["stay"]),
             )
             for row in db.execute(f"{text} ORDER BY result.id")
         ]

@@ -87,26 +87,23 @@ def opened(
     url_port: int = 0,
     signed: bool = False,
     version: Path | None = None,
-    takeovers: bool = True,
     **settings: Any,
 ) -> Iterator[Lab]:
     """Yield a lab, and stop its server and clients afterwards.
 
     url_port: if clients reach the server through another. signed: whether volunteers run only signed tasks.
-    version: an app version; the default is one for this machine without a Python. takeovers: as for Server.
-    settings: more of Settings.
+    version: an app version; the default is one for this machine without a Python.
+    settings: more of Settings. A test that turns a feature off says why.
     """
-    settings = {"stay_seconds": 0, **settings}  # most tests watch what the client does with each job
+    settings = {"next_rpc_delay": 2, **settings}  # otherwise each test would wait for idle clients
     port = free_port()
     url = f"http://127.0.0.1:{url_port or port}/pymw/"
-    with Project.create(
-        folder / "lab", name="Lab", url=url, next_rpc_delay=2, unsigned=not signed, **settings
-    ) as created:
+    with Project.create(folder / "lab", name="Lab", url=url, unsigned=not signed, **settings) as created:
         trust = (
             (task_keys.read_public(Layout(created.folder).task_key.with_suffix(".pub")),) if signed else ()
         )
         created.add_version(version or packages.get("x86_64-pc-linux-gnu", "none", trust=trust))
-        lab = Lab(created, Server(created.folder, port, takeovers=takeovers), folder)
+        lab = Lab(created, Server(created.folder, port), folder)
         try:
             lab.server.start()
             yield lab
@@ -122,7 +119,7 @@ def shared_lab(
     boinc_client: None, packages: Packages, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Lab]:
     """A lab with two clients that several tests use, one after the other."""
-    with opened(tmp_path_factory.mktemp("shared"), packages, takeovers=False) as lab:
+    with opened(tmp_path_factory.mktemp("shared"), packages) as lab:
         lab.add_client()
         lab.add_client()
         yield lab

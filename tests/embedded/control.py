@@ -1,9 +1,12 @@
 """Controls a real client while it runs, as its volunteer may do."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
+import psutil
 from pymw_server.embedded.volunteer import Volunteer
+
+from tests.worker.job import processes_in
 
 
 @contextmanager
@@ -31,5 +34,15 @@ def connect(client: Volunteer) -> None:
 
 
 def executing(client: Volunteer) -> int:
-    """How many tasks a client runs."""
+    """How many jobs a client runs. One that stays counts even while it waits for a guest."""
     return client.tasks().count("active_task_state: EXECUTING")
+
+
+def task_processes(client: Volunteer) -> list[int]:
+    """The processes of the tasks on a client's computer, whether those are guests or not."""
+    found = []
+    for pid in processes_in(client.folder / "slots"):
+        with suppress(psutil.NoSuchProcess):
+            if psutil.Process(pid).cwd().endswith("/pymw_task"):
+                found.append(pid)
+    return found

@@ -10,36 +10,25 @@ from pymw_packager.client_process import dies_with_us
 
 from tests.support.waiting import wait_for
 
-# Which tasks are late depends on this machine's load, so their number of attempts would, too.
-_WITHOUT_TAKEOVERS = """
-import runpy
-from pymw_server.embedded.scheduling.last_tasks import Speculation
-
-assert Speculation.stuck and Speculation.late
-Speculation.stuck = Speculation.late = lambda *_: []
-runpy.run_module("pymw.project", run_name="__main__")
-"""
-
 
 class Server:
-    """`pymw project serve` in a separate process, which builds app versions only with `builds`.
+    """`pymw project serve` in a separate process, which builds app versions only with `builds`."""
 
-    Without `takeovers`, it neither moves nor copies late tasks: that is for tests which count attempts.
-    """
-
-    def __init__(
-        self, folder: Path, port: int, *options: str, builds: bool = False, takeovers: bool = True
-    ) -> None:
-        self._program = ("-m", "pymw.project") if takeovers else ("-c", _WITHOUT_TAKEOVERS)
+    def __init__(self, folder: Path, port: int, *options: str, builds: bool = False) -> None:
         self.options = options if builds else (*options, "--no-build")
         self.folder = folder
         self.port = port
         self.log = folder.with_name(folder.name + ".log")
         self._process: subprocess.Popen[bytes] | None = None
 
+    @property
+    def pid(self) -> int | None:
+        """Its process id, while it runs."""
+        return self._process and self._process.pid
+
     def start(self) -> None:
         """Start it and wait until it answers."""
-        command = [*dies_with_us(), sys.executable, *self._program, "serve", str(self.folder)]
+        command = [*dies_with_us(), sys.executable, "-m", "pymw.project", "serve", str(self.folder)]
         command += ["--host", "127.0.0.1", "--port", str(self.port), *self.options]
         with self.log.open("ab") as log:
             self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

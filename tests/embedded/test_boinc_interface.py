@@ -161,7 +161,7 @@ def shared_lab(
 ) -> Iterator[Lab]:
     """A lab with two clients, which run what the project's task key has signed."""
     folder = tmp_path_factory.mktemp("signed")
-    with opened(folder, packages, signed=True, takeovers=False, retry_patience=3.0) as lab:
+    with opened(folder, packages, signed=True, retry_patience=3.0) as lab:
         lab.add_client()
         lab.add_client()
         yield lab

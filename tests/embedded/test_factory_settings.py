@@ -36,7 +36,7 @@ def compute(seconds):  # type: ignore[no-untyped-def]
 @pytest.fixture
 def lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Lab]:
     """A lab whose jobs stay, as those of a new project do."""
-    with opened(tmp_path, packages, stay_seconds=400) as created:
+    with opened(tmp_path, packages) as created:
         yield created
 
 

@@ -36,7 +36,7 @@ def hard_lab(
 ) -> Iterator[Lab]:
     """A lab with two clients of several processors; each holds few tasks, so that both work."""
     folder = tmp_path_factory.mktemp("hard")
-    with opened(folder, packages, takeovers=False, deadline_grace=2, max_in_progress=3) as lab:
+    with opened(folder, packages, deadline_grace=2, max_in_progress=3) as lab:
         lab.add_client(ncpus=8)
         lab.add_client(ncpus=8)
         yield lab
@@ -95,11 +95,11 @@ def test_a_server_killed_again_and_again_loses_and_doubles_nothing(hard_lab: Lab
         assert [future.result(SECONDS) for future in futures] == [x * x for x in range(TASKS)]
         lines = books.lines(project)
     assert Counter(map(id, settled)) == Counter(map(id, futures))
-    after = books.made(project)
-    assert [after[name] - before[name] for name in ("workunit", "result")] == [TASKS, TASKS]
-    assert {(line.state, line.outcome, line.validity) for line in lines} == {
-        (State.OVER, Outcome.SUCCESS, Validity.VALID)
-    }
+    assert books.made(project)["workunit"] - before["workunit"] == TASKS
+    assert sum(line.role == "" for line in lines) == TASKS, "no task has needed a second attempt"
+    # The others were moved or overtaken by a copy.
+    needed = [line for line in lines if line.outcome not in (Outcome.NONE, Outcome.DIDNT_NEED)]
+    assert {(line.outcome, line.validity) for line in needed} == {(Outcome.SUCCESS, Validity.VALID)}
     assert len({line.host for line in lines}) == 2, "both clients worked, and kept their identities"
 
 
@@ -162,11 +162,11 @@ def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_p
     program = Program(hard_lab, run, tasks, 10)
     before = books.made(project)
 
-    def states() -> Counter[State]:
-        return Counter(line.state for line in books.lines(project))
+    def ended() -> int:
+        return len({line.workunit for line in books.lines(project) if line.outcome == Outcome.SUCCESS})
 
     def sent() -> int:
-        return sum(line.host != 0 for line in books.lines(project))
+        return len({line.workunit for line in books.lines(project) if line.host})
 
     with hard_lab.explaining():
         with program.start() as process:
@@ -176,12 +176,12 @@ def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_p
             finally:
                 process.kill()
         # The quick ones end while no program listens.
-        wait_for(lambda: states()[State.OVER] >= tasks // 2, "some to end", 60, hard_lab.tell)
-        assert states()[State.IN_PROGRESS] > 0
+        wait_for(lambda: ended() >= tasks // 2, "some to end", 60, hard_lab.tell)
+        assert ended() < tasks
         values = f"{[x * x for x in range(tasks)]}\n"
         assert program.finish(SECONDS) == values
         after = books.made(project)
-        assert [after[name] - before[name] for name in ("workunit", "result")] == [tasks, tasks]
+        assert after["workunit"] - before["workunit"] == tasks
         assert project.counts().workunits == 0, "nothing is left behind"
         assert program.finish(30) == values, "all values are kept"
         assert books.made(project) == after

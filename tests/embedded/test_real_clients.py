@@ -5,7 +5,6 @@ from contextlib import AbstractContextManager, closing
 from pathlib import Path
 
 import pytest
-from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw_packager.client_process import free_port
 from pymw_server.embedded.project import Project
@@ -15,6 +14,7 @@ from pymw_server.embedded.volunteer import Volunteer
 from tests.client import jobs
 from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab
+from tests.embedded.control import task_processes
 from tests.embedded.proxy import Proxy
 from tests.embedded.server import Server
 from tests.support.packages import Packages, log_facts, value_in
@@ -63,26 +63,24 @@ def test_a_task_that_dies_fails_the_workunit_and_says_why(busy_lab: Lab) -> None
 
 def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
     project = shared_lab.project
+    errors = sum(host.errors for host in project.hosts())
     project.submit([work.workunit(project, "endless", jobs.count, 1000, 0.1, batch="sweep")])
 
     def running() -> bool:
-        tasks = [client.tasks() for client in shared_lab.clients]
-        return any("name: endless_0\n" in task and "EXECUTING" in task for task in tasks)
+        return any(map(task_processes, shared_lab.clients))
 
+    wait_for(lambda: project.state_of(["endless"])["endless"].state == "in progress", "it to be sent", 60)
     wait_for(running, "the task to run", 60, shared_lab.tell)
-    assert project.state_of(["endless"])["endless"].state == "in progress"
     assert project.cancel(batch="sweep") == 1
     finished = work.outcome(project, "endless", 5, shared_lab.tell)
     assert isinstance(finished.outcome, Failure)
     assert finished.outcome.mask == ErrorMask.CANCELLED
 
     def stopped() -> bool:
-        return project.counts().results_in_progress == 0
+        return project.counts().results_in_progress == 0 and not running()
 
     wait_for(stopped, "the client to report", 60, shared_lab.tell)
-    finished = work.outcome(project, "endless", 5, shared_lab.tell)
-    assert isinstance(finished.outcome, Failure)
-    assert [each.exit_status for each in finished.outcome.attempts] == [ABORTED_BY_PROJECT]
+    assert sum(host.errors for host in project.hosts()) == errors, "no computer is blamed"
 
 
 def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:

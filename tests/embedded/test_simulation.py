@@ -69,6 +69,7 @@ def test_many_short_pauses_count_like_a_long_one(tmp_path, computing, paused, pe
 
 def test_scarce_work_goes_to_the_computers_that_finish_soonest(tmp_path):
     models = [Model(speed, speed) for speed in (0.3, 0.3, 0.5, 2, 2)]
+    # A copy would hide a wrong first choice.
     run = Simulation(tmp_path, models, next_rpc_delay=120, copy_late_tasks=False).run([HOUR] * 4)
     assert run.seconds < 1.1 * HOUR
 

@@ -272,7 +272,7 @@ def test_a_second_project_keeps_its_share(boinc_client: None, packages: Packages
     """Both have more work than the client can do. The owner's limit lets several stays fit into the test."""
     with (
         opened(tmp_path / "staying", packages, stay_seconds=rounds(6, 60)) as staying,
-        opened(tmp_path / "other", packages) as other,
+        opened(tmp_path / "other", packages, stay_seconds=0) as other,  # it stands for a stock project
     ):
         client = staying.add_client()
         tell(client, "--project_attach", other.project.settings.url, other.project.volunteer_key())

@@ -104,7 +104,7 @@ def test_a_removed_file_comes_back_and_no_task_is_lost(lab: Lab, suite: str, fil
             client = lab.add_client()
         master = stack.enter_context(pymw.Master(BOINCInterface(lab.project.folder), portable=True))
         assert master.submit(where).result(SECONDS)
-        wait_for(lambda: "name:" not in client.tasks(), "the client to be idle")
+        wait_for(lambda: "name:" not in client.tasks(), "the client to be idle", SECONDS)
         (removed,) = project_folder(client).glob(file)
         removed.unlink()
         futures = [master.submit(where) for _ in range(3)]

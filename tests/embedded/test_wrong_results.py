@@ -2,32 +2,22 @@
 
 import hashlib
 import zipfile
-from collections.abc import Iterator
-from pathlib import Path
 
 import pymw
-import pytest
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded import books
-from tests.embedded.conftest import Lab, opened
+from tests.embedded.conftest import Lab
 from tests.embedded.control import executing, kept_from_work
 from tests.embedded.survivor import square_after
-from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
 TASKS = 4
 SECONDS = 2  # a client counts whole seconds, and zero seconds give no credit
 RIGHT = b"_dumps(value, forms)\n        except MemoryError:\n            raise\n        except:  #"
 WRONG = RIGHT.replace(b"value,", b"value+1,").replace(b":  #", b":#")
-
-
-@pytest.fixture
-def lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Lab]:
-    with opened(tmp_path, packages, takeovers=False) as created:
-        yield created
 
 
 def doctor(client: Volunteer) -> None:
@@ -78,13 +68,13 @@ def test_a_client_that_returns_wrong_results_is_outvoted(lab: Lab) -> None:
 
 
 def taken(lab: Lab) -> int:
-    """How many results clients were given."""
-    return sum(line.host != 0 for line in books.lines(lab.project))
+    """Of how many workunits clients were given a result."""
+    return len({line.workunit for line in books.lines(lab.project) if line.host})
 
 
 def _judge(lab: Lab) -> None:
     """The project's records of all results except the first, which the client returned before it lied."""
-    first, *lines = books.lines(lab.project)
+    first, *lines = (line for line in books.lines(lab.project) if line.outcome != Outcome.DIDNT_NEED)
     liar = first.host
     assert len(lines) == 3 * TASKS
     assert {(line.state, line.outcome) for line in lines} == {(State.OVER, Outcome.SUCCESS)}

@@ -28,7 +28,7 @@ pytestmark = [*parts.needs(parts.WINDOWS_CLIENT), pytest.mark.timeout(1800)]
 def lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Lab]:
     """A lab whose jobs stay, with one volunteer on a Windows without Python."""
     system = roots.wine("trixie", "amd64")
-    with system.folder() as folder, opened(tmp_path, packages, signed=True, stay_seconds=400) as lab:
+    with system.folder() as folder, opened(tmp_path, packages, signed=True) as lab:
         key = task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub"))
         lab.project.add_version(packages.get("windows_intelx86", trust=(key,)))
         wine = Wine.create(system, folder / "windows", has_services=True)

@@ -183,7 +183,7 @@ def test_an_app_version_that_cannot_stay_returns_its_values_through_the_client(
     with tarfile.open(HERE / "app_version_1.2.0.tar.xz") as archive:
         extract(archive, tmp_path)
     (version,) = tmp_path.glob("apps/pymw/1.20/*")
-    with opened(tmp_path, packages, version=version, stay_seconds=400) as lab, lab.explaining():
+    with opened(tmp_path, packages, version=version) as lab, lab.explaining():
         with pymw.Master("boinc", project=lab.project.folder) as master:
             # The second job needs the processor that a stay would have kept.
             futures = [master.submit(lambda x: x**3, number) for number in (2, 3)]

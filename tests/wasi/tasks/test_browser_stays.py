@@ -87,9 +87,9 @@ return seen;
 
 @pytest.fixture(scope="module")
 def lab(wasi_runtime: Path, packages: Packages, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    """A project that invites tasks to stay, and makes no copies of late ones."""
+    """A project whose stays outlast any test, so that no test meets the end of one by chance."""
     folder = tmp_path_factory.mktemp("browser_stays")
-    with opened(folder, packages, signed=True, takeovers=False, stay_seconds=3600) as created:
+    with opened(folder, packages, signed=True, stay_seconds=3600) as created:
         add_versions(created, packages, BROWSER)
         yield created
 

@@ -1,4 +1,4 @@
-"""Builds the usual app versions in the background, for a project that has none.
+"""Builds the usual app versions in the background: for a project that has none, and again after an upgrade.
 
 Each is built by its own `pymw-package`, one after the other, so that the first volunteers can start early and
 a build that fails or takes all memory does not take the server with it.
@@ -17,10 +17,15 @@ from pathlib import Path
 from pymw_platforms import BROWSER
 
 from pymw_packager.client_process import dies_with_us
-from pymw_packager.names import APP, WASI, folder_name
+from pymw_packager.errors import PackagerError
+from pymw_packager.files import error_context, write_bytes
+from pymw_packager.names import APP, WASI, folder_name, version_num, version_text
 
-# Lower than any that users build, which therefore replace these.
+# The first of these builds. All are below 1.00, with which users begin, so users' builds replace them.
 VERSION = "0.01"
+_LAST_NUMBER = 99
+# In the folder of app versions: a line VERSION/NAME for each later build, as users may use such numbers.
+_RENEWED = ".renewed"
 # The folder of each app version, and the options that build it.
 BUILDS = {
     name: ("--platform", name)
@@ -57,9 +62,30 @@ def missing(output: Path, *, has_versions: bool) -> list[str]:
         has_versions: whether the project serves any, which may be from another folder.
     """
     built = [folder for folder in output.glob(f"{APP}/[!.]*/[!.]*") if folder.is_dir()]
-    if any(folder.parent.name != VERSION for folder in built) or (has_versions and not built):
+    are_usual = all(is_usual(output, folder.parent.name, folder.name) for folder in built)
+    if not are_usual or (has_versions and not built):
         return []
     return [name for name in BUILDS if name not in {folder.name for folder in built}]
+
+
+def is_usual(output: Path, version: str, name: str) -> bool:
+    """Return whether this module has built an app version in `output`, so that it knows its options."""
+    is_ours = version == VERSION or f"{version}/{name}" in _renewed(output)
+    return is_ours and name in _OPTIONS and (output / APP / version / name).is_dir()
+
+
+def next_version(output: Path) -> str:
+    """Return the version for builds that replace the usual ones; "" if no number below 1.00 is left."""
+    numbers = [version_num(folder.name) for folder in output.glob(f"{APP}/0.[0-9][0-9]")]
+    last = max(numbers, default=0)
+    return version_text(last + 1) if last < _LAST_NUMBER else ""
+
+
+def _renewed(output: Path) -> list[str]:
+    try:
+        return (output / _RENEWED).read_text("ascii", "replace").split()
+    except OSError:
+        return []
 
 
 def build_for_browsers(output: Path, key: Path | None) -> bool:
@@ -72,7 +98,11 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
 
 @contextmanager
 def building(
-    names: Sequence[str], output: Path, key: Path | None, on_end: OnEnd = lambda name, problem: None
+    names: Sequence[str],
+    output: Path,
+    key: Path | None,
+    on_end: OnEnd = lambda name, problem: None,
+    version: str = VERSION,
 ) -> Iterator[None]:
     """Build app versions that trust the key while the block runs; log the progress.
 
@@ -81,7 +111,7 @@ def building(
     Args:
         on_end: is called after each attempt, with the app version's name and the cause of its failure or "".
     """
-    builder = _Builder(output, key)
+    builder = _Builder(output, key, version)
     thread = threading.Thread(target=builder.build_all, args=(names, on_end), name="builder")
     thread.start()
     try:
@@ -92,8 +122,9 @@ def building(
 
 
 class _Builder:
-    def __init__(self, output: Path, key: Path | None) -> None:
-        self._options = ["--app-version", VERSION, "--output", str(output), "--json"]
+    def __init__(self, output: Path, key: Path | None, version: str = VERSION) -> None:
+        self._version = version
+        self._options = ["--app-version", version, "--output", str(output), "--json"]
         if key:
             self._options += ["--key", str(key)]
         self._output = output
@@ -117,8 +148,24 @@ class _Builder:
             names, delay = self._missing(names), min(2 * delay, LONGEST_DELAY)
 
     def _missing(self, names: Sequence[str]) -> list[str]:
-        wanted = set(names) - self._given_up
-        return [name for name in missing(self._output, has_versions=False) if name in wanted]
+        absent = missing(self._output, has_versions=False)
+        return [
+            name for name in names if name not in self._given_up and (name in absent or self._is_due(name))
+        ]
+
+    def _is_due(self, name: str) -> bool:
+        """Return whether there are app versions of this name, and all are below the one to build."""
+        versions = [folder.parent.name for folder in self._output.glob(f"{APP}/[!.]*/{name}")]
+        return bool(versions) and all(each.startswith("0.") and each < self._version for each in versions)
+
+    def _claim(self, name: str) -> None:
+        """Record a build before it begins, or a kill would leave it as the user's. Raises StorageError."""
+        renewed, line = _renewed(self._output), f"{self._version}/{name}"
+        if self._version != VERSION and line not in renewed:
+            path, new = self._output / _RENEWED, self._output / f"{_RENEWED}.tmp"
+            write_bytes(new, "".join(f"{each}\n" for each in [*renewed, line]).encode("ascii", "replace"))
+            with error_context(path, "written"):
+                new.replace(path)
 
     def build(self, name: str, position: str = "") -> str:
         """Build one app version, and log its steps and errors; return why it has failed, or ""."""
@@ -127,6 +174,7 @@ class _Builder:
                 return ""
             log.info("building the app version for %s%s", name, position)
             try:
+                self._claim(name)
                 self._process = process = subprocess.Popen(
                     [*dies_with_us(), *COMMAND, *_OPTIONS[name], *self._options],
                     cwd=self._output.parent,  # the owner's current folder may have a `random.py`
@@ -136,7 +184,7 @@ class _Builder:
                     encoding="utf-8",
                     errors="replace",
                 )
-            except OSError as error:  # as when memory is short
+            except (OSError, PackagerError) as error:  # as when memory or disk space is short
                 log.error("the build cannot be started: %s", error)
                 return f"the build cannot be started: {error}; {_AGAIN}"
         assert process.stdout is not None and process.stderr is not None

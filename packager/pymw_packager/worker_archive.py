@@ -52,7 +52,7 @@ def build(embedded: str | None = None, network: bool = False) -> tuple[str, byte
     """
     members = {"__main__.py": MAIN}
     for package in PACKAGES:
-        members.update(_sources(package))
+        members.update(sources(package))
     # In a task the sources come from such an archive, which may already permit the network.
     members[PERMISSIONS] = re.sub(rb"NETWORK = \w+", b"NETWORK = %r" % network, members[PERMISSIONS])
     if embedded:
@@ -72,7 +72,7 @@ def build_for_this_computer() -> bytes:
     """
     members = {"__main__.py": MAIN}
     for package in PACKAGES:
-        members.update(_sources(package))
+        members.update(sources(package))
         members.update(_caches(package))
     return _zipped(members)
 
@@ -122,17 +122,17 @@ def _files(folder: Traversable, name: str) -> Iterator[tuple[str, bytes]]:
             yield f"{name}/{file.name}", file.read_bytes().replace(b"\r\n", b"\n")
 
 
-def _sources(package: str) -> dict[str, bytes]:
+def sources(package: str) -> dict[str, bytes]:
     """Return the package's source files by their names in the archive."""
     try:
         folder = resources.files(package)  # in a task, the worker is imported from such an archive
     except ModuleNotFoundError as error:
         raise MissingToolError(f"the package {package} is not installed; install it with pip.") from error
     with error_context(Path(str(folder)), "read"):
-        sources = dict(_files(folder, package))
-    if f"{package}/__init__.py" not in sources:
+        texts = dict(_files(folder, package))
+    if f"{package}/__init__.py" not in texts:
         raise MissingToolError(f"the package {package} in {folder} has no source files; install it with pip.")
-    return sources
+    return texts
 
 
 def _caches(package: str) -> Iterator[tuple[str, bytes]]:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 import httpx
+from pymw.boinc.protocol import code_signing
 
 PLATFORM = "x86_64-pc-linux-gnu"
 
@@ -112,7 +113,8 @@ class FakeVolunteer:
                 self.cpid = md5(self.cpid.encode())
             self.hostid, self.seqno = int(hostid), 0
         for text in reply.blocks("code_sign_key"):
-            self.code_sign_key = text.strip()
+            if not self.code_sign_key or self._is_vouched_for(text.strip(), reply):
+                self.code_sign_key = text.strip()
         acknowledged = reply.names("result_ack")
         self.done = [text for text in self.done if Reply(text).value("name") not in acknowledged]
         for task in reply.tasks():
@@ -120,6 +122,13 @@ class FakeVolunteer:
         for name in reply.names("result_abort"):
             if self.tasks.pop(name, None):
                 self._report(name, 202, 6, {})
+
+    def _is_vouched_for(self, key: str, reply: Reply) -> bool:
+        old, signatures = (
+            code_signing.read_public(self.code_sign_key),
+            reply.blocks("code_sign_key_signature"),
+        )
+        return [code_signing.signed_digest(each, old) for each in signatures] == [md5(key.encode())]
 
     def upload(self, name: str, data: bytes, certificate: str, max_nbytes: int, offset: int = 0) -> str:
         """Upload a file; returns the status."""

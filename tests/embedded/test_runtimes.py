@@ -4,14 +4,16 @@ import dataclasses
 import json
 import time
 from collections.abc import Callable
+from pathlib import Path
 
-from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol import code_signing, jobs
 from pymw.boinc.protocol.jobs import Workunit
+from pymw_packager.hashing import hashes
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import app_versions
-from pymw_server.embedded.records.app_versions import AppFile, AppVersion
+from pymw_server.embedded.records.app_versions import CopiedFile, NewVersion, Signer
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 
@@ -22,9 +24,11 @@ WINDOWS = "windows_intelx86"
 
 def add(project: Project, folder: str, number: int = 100) -> None:
     """Let the project have an app version, as if it had been built into a folder of this name."""
-    files = tuple(AppFile(f"{kind}_{number}_{folder}", 1, "00", "s\n") for kind in ("pymw", "python"))
+    names = [Path(f"{kind}_{number}_{folder}") for kind in ("pymw", "python")]
+    version = NewVersion(folder, number, "7", tuple(CopiedFile(name, hashes(b"x"), "") for name in names))
+    key = code_signing.read_private(Layout(project.folder).read_key("code_sign_private"))
     with project._writing() as db:
-        assert app_versions.record(db, AppVersion(0, folder, number, "7", files), time.time())
+        assert app_versions.record(db, version, Signer(key.public, key), time.time())
 
 
 def given(reply: Reply) -> dict[str, tuple[str, str]]:

@@ -13,11 +13,12 @@ import pytest
 from pymw.boinc.protocol import project_facts
 from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
-from pymw_server.stock.setup import uploads
+from pymw_server.stock.setup import check, uploads
 
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.web import DOWN, Web
 from tests.support.mariadb import MariaDB
+from tests.support.packages import earlier_release
 
 # As PHP 8.2 shows it when the database does not answer.
 PHP_ERROR = (
@@ -96,6 +97,16 @@ def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:
         f"config.xml says <host>other</host>, but this computer is {fresh_project.host}"
         in fresh_project.faults()
     )
+
+
+def test_app_versions_of_another_release_are_named(project: FreshProject) -> None:
+    with earlier_release():  # here the release of the check differs
+        faults = [each for each in check.check(project.home, None) if each.text.startswith("version")]
+    assert len(faults) == len(project.versions())
+    for finding in faults:
+        assert not finding.good
+        assert re.match(r"version 1\.00 for \S+ is from another release of PyMW", finding.text)
+        assert "--upgrade" in check.remedy(project.home, finding)
 
 
 def test_the_remedies_work_as_typed(project: FreshProject, tmp_path: Path) -> None:

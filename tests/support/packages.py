@@ -4,6 +4,7 @@ import hashlib
 import pickle
 import sys
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -37,6 +38,15 @@ def _compiled_worker(
 ) -> tuple[str, bytes]:
     """Compile the worker even without an embedded Python, as in a usual app version: tasks start sooner."""
     return build(embedded, network)
+
+
+def earlier_release() -> AbstractContextManager[object]:
+    """App versions that are built in this block have a worker that differs from today's."""
+
+    def sources(package: str, todays=worker_archive.sources) -> dict[str, bytes]:
+        return {**todays(package), f"{package}/since_removed.py": b""}
+
+    return mock.patch.object(worker_archive, "sources", sources)
 
 
 @dataclass(frozen=True)

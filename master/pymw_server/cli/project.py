@@ -31,7 +31,8 @@ Creates a project with its settings and keys in a new directory, and prints how 
 If you pipe the output, the first key in it is the owner's. Don't give that one to volunteers.""",
     "serve": """\
 Runs the project's server until Ctrl-C or SIGTERM. If the project has no app versions (the files that clients
-download to run tasks), it builds them in the background for 64-bit Linux, Windows and macOS.""",
+download to run tasks), it builds them in the background for 64-bit Linux, Windows and macOS.
+After an upgrade of PyMW, it builds those again.""",
     "backup": """\
 Writes the project into one file, even while the server is running.
 The file contains all of the project's keys, so keep it private.""",
@@ -41,7 +42,8 @@ After a project has moved, runs a small server at its old URL that sends clients
     "status": "Shows the tasks of each function, why tasks are waiting, the computers, and any problems.",
     "key": """\
 Prints the owner's key, which submits tasks from other computers and opens the owner's web page. Keep it
-secret: volunteers need only the key that --volunteers prints.""",
+secret: volunteers need only the key that --volunteers prints. With --new, it replaces a key instead, even
+while the server is running. Attached computers and their tasks continue.""",
     "task-key": """\
 Changes the key with which programs sign tasks, and prints how to build app versions that trust it.""",
     "add-version": "Adds app versions from outside DIR/apps. The server finds those in DIR/apps by itself.",
@@ -53,6 +55,12 @@ Stops sending tasks to an account or a computer. Its unfinished tasks go to othe
 Deletes an account or a computer. A removed computer returns as a new one if its account still exists; to keep
 it out, use `pymw project ban`.""",
     "systemd": "Prints a systemd unit that starts the project's server with these options at boot.",
+}
+
+# The modules of the commands that are not in project_commands.py.
+_MODULES = {
+    **dict.fromkeys(("serve", "redirect", "systemd"), "project_serve"),
+    **dict.fromkeys(("key", "task_key"), "project_keys"),
 }
 
 
@@ -73,10 +81,7 @@ def add_to(commands: Any) -> None:
         "--computers", action="store_true", help="list all computers, not only the 20 most recently seen"
     )
     status.add_argument("--json", action="store_true", help="print the status as JSON")
-    key = _command(actions, "key", "print the owner's key, or the volunteers' key", "key")
-    which = key.add_mutually_exclusive_group()
-    which.add_argument("--volunteers", action="store_true", help="print the key with which volunteers attach")
-    which.add_argument("--new", action="store_true", help="replace the owner's key, and print the new one")
+    _add_key(actions)
     task_key = _command(actions, "task-key", "change the key that signs tasks", "task_key")
     task_key.add_argument(
         "--key",
@@ -98,6 +103,20 @@ def add_to(commands: Any) -> None:
     _add_accounts(actions)
     text = "print a systemd unit that starts the server at boot"
     _add_listening(_command(actions, "systemd", text, "systemd"))
+
+
+def _add_key(actions: Any) -> None:
+    key = _command(actions, "key", "print or replace one of the project's keys", "key")
+    key.add_argument("--new", action="store_true", help="replace the key (default: the owner's)")
+    which = key.add_mutually_exclusive_group()
+    which.add_argument("--volunteers", action="store_true", help="the key with which volunteers attach")
+    which.add_argument("--code-signing", action="store_true", help="the key that signs app versions")
+    which.add_argument("--upload", action="store_true", help="the secret that certifies uploads")
+    key.add_argument(
+        "--lost",
+        action="store_true",
+        help="replace the code signing key without the old one; all volunteers must then attach again",
+    )
 
 
 def _add_create(actions: Any) -> None:
@@ -235,6 +254,6 @@ def _command(actions: Any, name: str, text: str, function: str) -> argparse.Argu
 
 def _run(function: str, options: argparse.Namespace) -> int:
     # Imported late: the web server takes longer to load than the other commands take to run.
-    module = "project_serve" if function in ("serve", "redirect", "systemd") else "project_commands"
+    module = _MODULES.get(function, "project_commands")
     status: int = getattr(import_module(f"pymw_server.cli.{module}"), function)(options)
     return status

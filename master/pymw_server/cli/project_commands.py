@@ -9,10 +9,8 @@ import socket
 import sys
 
 from pymw.errors import ProjectError
-from pymw.tasks import task_keys
 from pymw.terminal import typed
 from pymw_packager.command import OK
-from pymw_packager.names import version_text
 
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
@@ -39,19 +37,6 @@ def create(options: argparse.Namespace) -> int:
             print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
         print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
         print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
-    return OK
-
-
-def key(options: argparse.Namespace) -> int:
-    """Print an account key."""
-    with Project.open(options.folder) as project:
-        if options.volunteers:
-            print(project.volunteer_key())
-        elif options.new:
-            print(project.new_owner_key())
-            print("Restart the server: until then it accepts the old key.", file=sys.stderr)
-        else:
-            print(project.owner_key())
     return OK
 
 
@@ -102,36 +87,6 @@ def status(options: argparse.Namespace) -> int:
                 print(project_tables.layers(layers))
             for sentence in [*problems, *weaknesses]:
                 print(f"warning: {sentence}")
-    return OK
-
-
-def task_key(options: argparse.Namespace) -> int:
-    """Change the key that signs its tasks, and say what that means for jobs and volunteers."""
-    with Administration.open(options.folder) as project:
-        earlier = project.change_task_key(options.key)
-        layout, counts = Layout(project.folder), project.counts()
-        public = layout.task_key.with_suffix(".pub")
-        print(f"From their next start, programs sign tasks with the key {task_keys.read_public(public).id}.")
-        keys = " ".join(f"--key {typed(path)}" for path in (public, earlier) if path)
-        for version in project.distrusting():
-            runtime = f" --runtime {version.runtime}" if version.runtime else ""
-            print(
-                f"Volunteers with {version.platform} refuse it until you add a new app version. Build it "
-                f"with your options and: pymw-package --platform {version.platform}{runtime} {keys} "
-                f"--app-version {version_text(version.version_num + 1)} --output {typed(layout.apps)}"
-            )
-        if earlier is not None:
-            print(
-                f"If the earlier key was stolen, build with --revoked {typed(earlier)} instead of giving "
-                "that file to --key. Otherwise the new app versions still trust it."
-            )
-        unfinished = counts.workunits - counts.succeeded - counts.failed
-        if earlier is not None and unfinished:
-            print(
-                f"{unfinished} unfinished tasks are signed with the earlier key. Running ones continue; "
-                "waiting ones are refused by app versions that were built without --key "
-                f"{typed(earlier)}."
-            )
     return OK
 
 

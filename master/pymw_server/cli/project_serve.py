@@ -24,6 +24,7 @@ from pymw_packager.names import BROWSER_PAGE
 
 from pymw_server.cli.project_commands import own_address
 from pymw_server.embedded import systemd_unit
+from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import serve as server
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
@@ -75,7 +76,7 @@ def serve(options: argparse.Namespace) -> int:
     Layout(options.folder.absolute()).require_access()
     if options.files:
         return _serve_files(options)
-    with Project.open(options.folder) as project:
+    with Administration.open(options.folder) as project:
         layout, settings = Layout(project.folder), project.settings
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
         if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
@@ -86,19 +87,29 @@ def serve(options: argparse.Namespace) -> int:
                     print(f"added {folder}", flush=True)
             except ProjectError as error:  # the server tries new ones again, but not those that it has
                 logging.getLogger("pymw.server").warning("%s", error)
-        has_versions = project.counts().app_versions > 0
+        has_versions, outdated = project.counts().app_versions > 0, project.renewable()
+        for sentence in project.problems_at_start():
+            logging.getLogger("pymw.server").warning("%s", sentence)
     missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
     listening = _listening(settings.url, options)
     if options.browser:
         missing = []
         _invite(settings.url)
         _check_address(settings.url, listening.port, layout)
-    with _building(missing, layout, key):
+    if outdated:
+        action = "building new ones" if options.build else "serve builds new ones unless you give --no-build"
+        text = "the app versions for %s are from another release of PyMW: %s"
+        logging.getLogger("pymw.server").warning(text, ", ".join(outdated), action)
+    renewed = outdated if options.build else []
+    version = usual.next_version(layout.apps) if renewed else usual.VERSION
+    with _building([*renewed, *missing], layout, key, version):
         server.serve(layout, listening, options.browsers)
     return OK
 
 
-def _building(platforms: Sequence[str], layout: Layout, key: Path | None) -> AbstractContextManager[None]:
+def _building(
+    platforms: Sequence[str], layout: Layout, key: Path | None, version: str
+) -> AbstractContextManager[None]:
     """Build app versions while the block runs, and keep their state in the project for programs to read."""
     if layout.is_served():  # this server is about to be refused: the builds belong to the running one
         return nullcontext()
@@ -116,7 +127,7 @@ def _building(platforms: Sequence[str], layout: Layout, key: Path | None) -> Abs
         record()
 
     record()
-    return usual.building(platforms, layout.apps, key, on_end)
+    return usual.building(platforms, layout.apps, key, on_end, version)
 
 
 def _invite(url: str) -> None:

@@ -1,4 +1,4 @@
-"""The owner's operations on a project: who may take part, and which key signs the tasks."""
+"""The owner's operations on a project: who may take part, and the replacement of its keys."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pathlib import Path
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 
-from pymw_server.embedded import task_key_files
+from pymw_server.embedded import signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import app_versions, bans
+from pymw_server.embedded.records import accounts, app_versions, bans, packaging
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
 
@@ -29,7 +29,42 @@ class Administration(Project):
         """
         if self.settings.unsigned:
             raise ProjectError("this project's volunteers run unsigned tasks: it has no task key")
-        return task_key_files.change(self._layout, public)
+        with self._replacing_a_key():
+            return task_key_files.change(self._layout, public)
+
+    def new_volunteer_key(self) -> str:
+        """Replace the volunteers' key, and return the new one. Raises ProjectError."""
+        self._require_following_server()
+        return self._new_account_key(accounts.VOLUNTEERS, "volunteer_key")
+
+    def new_upload_secret(self) -> None:
+        """Replace the secret that certifies uploads. Raises ProjectError."""
+        self._require_following_server()
+        with self._replacing_a_key():
+            upload_secrets.replace(self._layout, time.time())
+
+    def new_signing_key(self, *, is_lost: bool = False) -> None:
+        """Replace the code signing key, and sign the current app versions again. Raises ProjectError.
+
+        Args:
+            is_lost: Whether to go on without the key that attached clients trust.
+        """
+        self._require_following_server()
+        with self._replacing_a_key():
+            with self._reading() as db:  # reading all files takes too long for a transaction
+                md5s = signing_key.digests(db, self._layout, {})
+                old, new = signing_key.prepare(db, self._layout, is_lost=is_lost)
+                # A power failure must not undo the transaction once the old key's file is gone.
+                db.execute("PRAGMA synchronous = FULL")
+            with self._writing() as db:
+                signing_key.record(db, old, new, signing_key.digests(db, self._layout, md5s))
+            signing_key.install(self._layout, new)
+
+    def _require_following_server(self) -> None:
+        if self._layout.has_server_with_fixed_keys():
+            raise ProjectError(
+                "the running server is from an earlier PyMW, and would keep the old key: restart it first"
+            )
 
     def distrusting(self) -> list[AppVersion]:
         """Return the app versions that volunteers get now and that do not trust the task key."""
@@ -38,6 +73,18 @@ class Administration(Project):
         return app_versions.distrusting(
             self._layout, versions, task_keys.read_public(self._layout.task_key).public
         )
+
+    def renewable(self) -> list[str]:
+        """Return the outdated app versions that the server has built itself, by their folders' names."""
+        with self._reading() as db:
+            return packaging.renewable(db, self._layout)
+
+    def problems_at_start(self) -> list[str]:
+        """Return what is wrong with the code signing key, and the owner's outdated app versions."""
+        with self._reading() as db:
+            own = packaging.renewable(db, self._layout)
+            outdated = packaging.of_others(db, self._layout, self.settings, own)
+            return [*signing_key.problems(db, self._layout), *outdated]
 
     def accounts(self) -> list[AccountSummary]:
         """Return all accounts, the oldest first."""

@@ -27,6 +27,7 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.private_files import own_keys
 from pymw_worker import names
 
+from pymw_server.embedded import task_key_files
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Finished, Project, Success
 
@@ -50,10 +51,11 @@ class EmbeddedBackend(Backend):
         self._last_messages: dict[str, int] = {}  # by batch
 
     def task_keys(self) -> tuple[tuple[bytes, ...], Path | None]:
-        secret = Layout(self._project.folder).task_key
+        layout = Layout(self._project.folder)
+        secret = layout.task_key
         if self._project.settings.unsigned or not secret.with_suffix(".pub").exists():
             return (), None
-        return (task_keys.read_public(secret).public,), secret if secret.exists() else None
+        return (task_keys.read_public(secret).public,), task_key_files.secret_half(layout)
 
     def sends_files(self) -> bool:
         return self._project.sends_files()

@@ -49,7 +49,10 @@ def write(layout: Layout, archive: Path) -> None:
         try:
             is_small = archive.suffix in (".gz", ".tgz")
             with (
-                held(layout.backup_lock, f"another backup of {layout.folder} is being written"),
+                held(
+                    layout.backup_lock,
+                    f"another backup of {layout.folder} is being written, or a key replaced",
+                ),
                 tempfile.TemporaryDirectory(dir=archive.parent, prefix=f".{archive.name}.") as temporary,
                 tarfile.open(fileobj=new.file, mode="w:gz" if is_small else "w:") as tar,
             ):

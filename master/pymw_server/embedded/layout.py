@@ -4,10 +4,11 @@
     project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
     server.lock            held by the one server
     jobs.lock              held by it too, unless it is from before layers and graphics cards
-    backup.lock            held while a backup is written
+    keys.lock              held by it too, unless it is from before keys could be replaced under it
+    backup.lock            held while a backup is written, or a key is replaced
     server.bell            the port on loopback at which the server and programs wake each other
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
-                           account keys owner_key and volunteer_key
+                           account keys owner_key and volunteer_key; later also upload_secrets_replaced
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
     download/XX/NAME       input files and files of app versions; immutable
     upload/XX/NAME         uploaded files; NAME.part until they are complete
@@ -79,8 +80,13 @@ class Layout:
         return self.folder / "jobs.lock"
 
     @property
+    def keys_lock(self) -> Path:
+        """Held by a server that follows the replacement of keys."""
+        return self.folder / "keys.lock"
+
+    @property
     def backup_lock(self) -> Path:
-        """Held while a backup is written."""
+        """Held while a backup is written, and while a key is replaced: it must not copy half of that."""
         return self.folder / "backup.lock"
 
     @property
@@ -104,7 +110,7 @@ class Layout:
     def write_key(self, name: str, text: str) -> None:
         """Write a key that only the project's owner can read. Raises ProjectError."""
         with files.error_context(self.key(name), "written"):
-            files.write(self.key(name), [text.encode()])
+            files.write_durably(self.key(name), text.encode(), files.PRIVATE)
 
     @property
     def task_key(self) -> Path:
@@ -136,6 +142,10 @@ class Layout:
     def has_older_server(self) -> bool:
         """Return whether a server of an earlier PyMW still runs, which our newer jobs would stop."""
         return self.is_served() and not files.is_locked(self.jobs_lock)
+
+    def has_server_with_fixed_keys(self) -> bool:
+        """Return whether a server of an earlier PyMW still runs, which reads its keys only at its start."""
+        return self.is_served() and not files.is_locked(self.keys_lock)
 
     def is_copied(self) -> bool:
         """Return whether a backup is being written: until it is complete, no file may be removed."""

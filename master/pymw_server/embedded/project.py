@@ -11,13 +11,12 @@ The server (`serve`) is another process on the same folder, and need not run.
 
 from __future__ import annotations
 
-import secrets
 import sqlite3
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -35,10 +34,10 @@ from pymw.terminal import typed
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
-from pymw_server.embedded import settings, task_key_files
+from pymw_server.embedded import settings, signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.bell import ProgramBell
 from pymw_server.embedded.http.uploads import Uploads
-from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
@@ -134,13 +133,16 @@ class Project:
             if folder.exists() and any(folder.iterdir()):
                 raise ProjectConflict(f"{folder} is not empty: create a project in a new directory")
             layout.make()
-            _make_keys(layout)
+            signing_key.install(layout, code_signing.generate())
+            upload_secrets.make(layout)
             if not chosen.unsigned:
                 task_key_files.make(layout.task_key, task_key)
             database.create(layout.database)
             with closing(database.connect(layout.database)) as db, database.transaction(db):
-                layout.write_key("owner_key", accounts.create_owner(db, time.time()))
-                layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
+                layout.write_key("owner_key", accounts.create_shared(db, accounts.OWNER, time.time()))
+                layout.write_key(
+                    "volunteer_key", accounts.create_shared(db, accounts.VOLUNTEERS, time.time())
+                )
             # Last: this file makes it a project.
             files.write(layout.settings, [settings.text(chosen).encode()])
         return cls(folder)
@@ -173,15 +175,26 @@ class Project:
         return self._layout.read_key("owner_key")
 
     def new_owner_key(self) -> str:
-        """Replace the owner's key, and return the new one; the server accepts it after a restart.
+        """Replace the owner's key, and return the new one.
 
         Computers that are attached with the old key stay attached. Raises ProjectError.
         """
+        return self._new_account_key(accounts.OWNER, "owner_key")
+
+    def _new_account_key(self, role: str, file: str) -> str:
+        """Replace the key of OWNER or VOLUNTEERS. After each step, the key in its file works."""
         self._require_hashed_keys()
-        with self._writing() as db:
-            key = accounts.create_owner(db, time.time())
-            self._layout.write_key("owner_key", key)
+        with self._replacing_a_key():
+            with self._writing() as db:
+                account, key = accounts.create_next(db, role, time.time())
+            self._layout.write_key(file, key)
+            with self._writing() as db:
+                accounts.promote(db, role, account)
         return key
+
+    def _replacing_a_key(self) -> AbstractContextManager[None]:
+        problem = f"a backup of {self.folder} is being written, or another key replaced: try again afterwards"
+        return held(self._layout.backup_lock, problem)
 
     def volunteer_key(self) -> str:
         """Return the key with which volunteers attach: a weak one, which computes and can do nothing else.
@@ -222,10 +235,14 @@ class Project:
         folder = user_path(folder).absolute()
         if not self.settings.unsigned:
             app_versions.require_trust(folder)
-        key = code_signing.read_private(files.read_text(self._layout.key("code_sign_private")))
-        prepared = app_versions.prepare(self._layout, folder, key)
+        with self._reading() as db:
+            public = signing_key.public(db, self._layout)
+        signer = app_versions.Signer(public, signing_key.secret_half(self._layout, public))
+        prepared = app_versions.prepare(self._layout, folder)
         with self._writing() as db:
-            return app_versions.record(db, prepared, time.time())
+            if signing_key.public(db, self._layout) != public:
+                raise ProjectError(f"the code signing key was replaced meanwhile: add {folder} again")
+            return app_versions.record(db, prepared, signer, time.time())
 
     def last_version(self) -> int:
         """Return the highest number of an app version, added or only built; 99, before 1.00, for none."""
@@ -499,13 +516,6 @@ class Project:
         self._db.close()
         self._db, self._identity = new, identity
         self.restored += 1
-
-
-def _make_keys(layout: Layout) -> None:
-    key = code_signing.generate()
-    files.write(layout.key("code_sign_private"), [key.text().encode()])
-    files.write(layout.key("code_sign_public"), [key.public.text().encode()])
-    files.write(layout.key("upload_secret"), [secrets.token_hex(32).encode()])
 
 
 def app_versions_in(layout: Layout) -> Sequence[Path]:

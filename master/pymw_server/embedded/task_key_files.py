@@ -33,9 +33,34 @@ def change(layout: Layout, public: Path | None) -> Path | None:
             old = task_keys.read_public(key)
             if task_keys.read_public(new).public == old.public:
                 raise ProjectError(f"the project's tasks are signed with the key {old.id} already")
-            earlier = key.with_name(f"task-{old.id}.pub")
-        for path, target in ((key, earlier), (new, key)):
-            for suffix in (".pem", ".pub"):
-                if target is not None and path.with_suffix(suffix).exists():
-                    path.with_suffix(suffix).replace(target.with_suffix(suffix))
+            earlier = _by_id(key, old.id).with_suffix(".pub")
+        # With a copy under its id, `secret_half` finds the right key after each of these steps.
+        if earlier is not None:
+            _copy(key, earlier)
+        staged = _by_id(key, task_keys.read_public(new).id)
+        _copy(new, staged)
+        key.unlink(missing_ok=True)
+        staged.with_suffix(".pub").replace(key.with_suffix(".pub"))
+        if staged.exists():
+            staged.replace(key)
+        files.sync_folder(key.parent)
     return earlier
+
+
+def secret_half(layout: Layout) -> Path | None:
+    """Return the file of the secret half; None if it is kept elsewhere. Raises KeyFileError."""
+    key = layout.task_key
+    paths = (key, _by_id(key, task_keys.read_public(key).id))
+    return next((path for path in paths if path.exists()), None)
+
+
+def _by_id(key: Path, identity: str) -> Path:
+    return key.with_name(f"task-{identity}.pem")
+
+
+def _copy(source: Path, target: Path) -> None:
+    """Copy the halves of a key that exist. Raises OSError."""
+    for suffix in (".pem", ".pub"):
+        if source.with_suffix(suffix).exists():
+            content = source.with_suffix(suffix).read_bytes()
+            files.write_durably(target.with_suffix(suffix), content, files.PRIVATE)

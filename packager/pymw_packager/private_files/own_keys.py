@@ -19,7 +19,7 @@ LONGEST = 2000  # bytes of a key's file
 _BOINC_PRIVATE_KEY = re.compile(rb"1024(?:\r?\n[0-9a-f]{64}){22}")
 _LONG_WORD = re.compile(rb"[A-Za-z0-9+/_]{32,}")
 _PUBLIC = ("code_sign_public", "task.pub")
-_WITHOUT_FORMAT = ("owner_key", "upload_secret")
+_WITHOUT_FORMAT = ("owner_key", "upload_secret", "upload_secrets_replaced")
 _FEWEST_CHARACTERS = 8  # different ones in a random text; data may well have a key such as "000…0"
 
 _texts: set[bytes] = set()

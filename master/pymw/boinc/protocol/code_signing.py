@@ -14,6 +14,7 @@ no public key: it is an HMAC, which is stronger than BOINC's signature, and a hu
 
 from __future__ import annotations
 
+import hashlib
 import hmac
 import re
 from dataclasses import dataclass
@@ -26,6 +27,7 @@ BITS = 1024
 SIZE = BITS // 8  # bytes of a modulus, and of a signature
 EXPONENT = 65537
 _LINE = 64  # hexadecimal digits
+_SIGNED = re.compile(rb"\x00\x01\xff+\x00([0-9a-f]{32})")
 _PRIVATE_WIDTHS = (SIZE, SIZE, SIZE, *[SIZE // 2] * 5)  # n e d p q dp dq qi
 
 
@@ -78,6 +80,11 @@ def read_private(text: str) -> PrivateKey:
         raise ProjectError("the numbers of the private key do not match: the file is damaged") from error
 
 
+def read_public(text: str) -> PublicKey:
+    """Read a public key in BOINC's format. Raises ProjectError."""
+    return PublicKey(*_numbers(text, (SIZE, SIZE)))
+
+
 def hex_block(data: bytes) -> str:
     """Write bytes as lines of 64 hexadecimal digits and a line with a dot."""
     digits = data.hex()
@@ -109,6 +116,21 @@ def _numbers(text: str, widths: tuple[int, ...]) -> list[int]:
 def sign_digest(md5: str, key: PrivateKey) -> str:
     """Sign data by its MD5 (32 lower-case digits). Returns four lines of digits and one with a dot."""
     return hex_block(key.rsa.sign(md5.encode("ascii"), padding.PKCS1v15(), utils.NoDigestInfo()))
+
+
+def signed_digest(signature: str, key: PublicKey) -> str:
+    """Return the MD5 that a key has signed with this signature; "" if it is not a signature of that key."""
+    number = int.from_bytes(unhex(signature), "big")
+    if not 0 < number < key.n:
+        return ""
+    match = _SIGNED.fullmatch(pow(number, key.e, key.n).to_bytes(SIZE, "big"))
+    return match[1].decode("ascii") if match else ""
+
+
+def sign_key(new: PublicKey, old: PrivateKey) -> str:
+    """Return the signature for which a client that has the old key accepts the new one."""
+    text = new.text().strip()  # as the client reads it (client/scheduler_op.cpp)
+    return sign_digest(hashlib.md5(text.encode("ascii"), usedforsecurity=False).hexdigest(), old)
 
 
 def certificate(name: str, max_nbytes: int, secret: bytes) -> str:

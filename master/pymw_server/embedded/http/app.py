@@ -16,11 +16,11 @@ from urllib.parse import parse_qsl
 from pymw.boinc.protocol import markup
 from pymw.boinc.protocol.markup import BadRequest, element, escape
 from pymw.errors import ProjectError
-from pymw.system import files
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
 
+from pymw_server.embedded import signing_key
 from pymw_server.embedded.bell import ServerBell
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.file_server import FileServer
@@ -34,7 +34,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import accounts, app_versions, damaged_inputs, database, problems, removal
 from pymw_server.embedded.records.accounts import AccountError
 from pymw_server.embedded.rpc.handler import RemoteHandler
-from pymw_server.embedded.scheduling import paces, reports, request
+from pymw_server.embedded.scheduling import key_delivery, paces, reports, request
 from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
@@ -66,10 +66,10 @@ class Application:
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
-        public = files.read_text(layout.key("code_sign_public"))
         database.upgrade(layout)
         self._files = FileServer(layout, settings)
         self._uploads, disk = self._files.uploads, self._files.disk
+        public = signing_key.public(self._files.reader, layout).text()
         can_tidy = partial(app_versions.can_tidy, layout)
         self._scheduler = Scheduler(
             settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy
@@ -107,6 +107,7 @@ class Application:
 
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: object) -> AsyncIterator[None]:
+        await self.note(key_delivery.NOTICE, "")  # the owner may have put the right key back
         loops = (
             regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
             regularly("cannot add new app versions", lambda: VERSIONS_SECONDS, self._add_versions),
@@ -241,9 +242,12 @@ class Application:
             if not await self._writer.run(take):
                 break
             parsed = replace(parsed, taken=until)
-        answer = partial(
-            self._scheduler.answer, request=parsed, digests=digests, address=address, now=time.time()
-        )
+        now = time.time()
+
+        def answer(db: sqlite3.Connection) -> str:
+            self._scheduler.secret = self._files.secret  # the owner may have replaced it
+            return self._scheduler.answer(db, parsed, digests, address, now)
+
         reply = await self._writer.run(answer)
         if any(digest.has_agreement for digest in digests.values()):  # others are equal, or differ
             self._validator.wake()

@@ -7,11 +7,11 @@ import stat
 from collections.abc import AsyncIterator
 
 from pymw.boinc.protocol import job_names
-from pymw.system import files
 from starlette.requests import Request
 from starlette.responses import FileResponse, PlainTextResponse, Response
 from starlette.routing import Route
 
+from pymw_server.embedded import upload_secrets
 from pymw_server.embedded.http.disk import Disk
 from pymw_server.embedded.http.request_limits import RateLimiter
 from pymw_server.embedded.http.upload_handler import UploadHandler
@@ -32,14 +32,20 @@ class FileServer:
         """Open the project. Raises ProjectError."""
         self._layout = layout
         self._settings = settings
-        self.secret = files.read_text(layout.key("upload_secret")).encode()
+        upload_secrets.current(layout)  # without it, the server must not start
         self.uploads = Uploads(layout, settings.disk_reserve)
         self.reader = database.connect(layout.database)
         self.disk = Disk()
 
+    @property
+    def secret(self) -> bytes:
+        """The secret for new upload certificates. Raises ProjectError."""
+        return upload_secrets.current(self._layout)
+
     def routes(self) -> list[Route]:
         """Return the routes for uploads and downloads."""
-        path, handler = self._settings.path, UploadHandler(self.uploads, self.reader, self.secret, self.disk)
+        path = self._settings.path
+        handler = UploadHandler(self.uploads, self.reader, self._layout, self.disk)
         return [
             Route(f"{path}file_upload_handler", handler.answer, methods=["POST"]),
             Route(f"{path}download/{{name}}", self._download, methods=["GET"]),

@@ -8,9 +8,11 @@ import sqlite3
 from collections.abc import AsyncIterator
 from functools import partial
 
+from pymw.errors import ProjectError
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 
+from pymw_server.embedded import upload_secrets
 from pymw_server.embedded.http import request_limits, uploads
 from pymw_server.embedded.http.disk import Disk
 from pymw_server.embedded.http.request_limits import Broken, TooLarge
@@ -24,6 +26,7 @@ from pymw_server.embedded.http.uploads import (
     UploadRefused,
     Uploads,
 )
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import removal
 
 log = logging.getLogger("pymw.server")
@@ -37,10 +40,10 @@ _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken a
 class UploadHandler:
     """The upload handler of a project."""
 
-    def __init__(self, files: Uploads, reader: sqlite3.Connection, secret: bytes, disk: Disk) -> None:
+    def __init__(self, files: Uploads, reader: sqlite3.Connection, layout: Layout, disk: Disk) -> None:
         self._files = files
         self._reader = reader
-        self._secret = secret
+        self._secrets = partial(upload_secrets.accepted, layout, reader)
         self._disk = disk
 
     async def answer(self, http: Request) -> Response:
@@ -54,7 +57,7 @@ class UploadHandler:
                 await _drain(body, longest)
             log.info("%s: upload refused: %s", request_limits.address_of(http), error)
             return PlainTextResponse(uploads.reply(error.status, str(error)))
-        except OSError as error:
+        except (OSError, ProjectError) as error:
             log.error("an upload cannot be written: %s", error)
             return PlainTextResponse(uploads.reply(LATER, "the server cannot write the file"))
 
@@ -77,7 +80,7 @@ class UploadHandler:
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
         """Return the head of an upload with a valid certificate. Raises UploadRefused."""
-        announced = uploads.read_head(head, self._secret)
+        announced = uploads.read_head(head, self._secrets)
         if not has_data:
             raise UploadRefused(NEVER, "Missing <data> tag")
         return announced

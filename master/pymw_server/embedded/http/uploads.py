@@ -11,6 +11,7 @@ import logging
 import os
 import re
 from collections import OrderedDict
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
@@ -91,8 +92,12 @@ def size_query(head: bytes) -> str | None:
     return name
 
 
-def read_head(head: bytes, secret: bytes) -> UploadHead:
-    """Read what comes before `<data>`, and check the certificate. Raises UploadRefused."""
+def read_head(head: bytes, secrets: Callable[[str], Iterable[bytes]]) -> UploadHead:
+    """Read what comes before `<data>`, and check the certificate. Raises UploadRefused.
+
+    Args:
+        secrets: Returns the secrets that may have certified the file of a name.
+    """
     text = head.decode("latin-1")
     start = text.find("<file_upload>")
     if start < 0:
@@ -106,7 +111,7 @@ def read_head(head: bytes, secret: bytes) -> UploadHead:
     signature = file_info.get("xml_signature", "")
     if not signature.strip():
         raise UploadRefused(NEVER, "missing signature")
-    if not code_signing.is_certified(name, max_nbytes, signature, secret):
+    if not any(code_signing.is_certified(name, max_nbytes, signature, each) for each in secrets(name)):
         raise UploadRefused(NEVER, "invalid signature")
     nbytes = fields.integer("nbytes", -1, -1, 2**53)
     if nbytes < 0:

@@ -31,9 +31,13 @@ _MESSAGES = {
     DISABLED: "Account creation is disabled",
 }
 _PASSWORD = re.compile(r"[0-9a-f]{32}")
+# E-mail addresses have no spaces, so no volunteer's account can look like one of these.
+_RETIRE = """
+UPDATE account SET email = 'earlier ' || :role || ' ' || id, name = 'earlier ' || :role
+WHERE (email = :role OR email LIKE 'next ' || :role || ' %') AND id != :account"""
 _OF_KEY = """
-SELECT account.id, account.name, account.credit FROM authenticator
-JOIN account ON account.id = authenticator.account WHERE authenticator.hash = ?"""
+SELECT account.id, account.name, account.credit, account.email LIKE 'earlier %' AS is_replaced
+FROM authenticator JOIN account ON account.id = authenticator.account WHERE authenticator.hash = ?"""
 
 
 class AccountError(Exception):
@@ -46,34 +50,38 @@ class AccountError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """A volunteer's account."""
+    """A volunteer's account. If its key `is_replaced`, only the computers that it has may use it."""
 
     id: int
     name: str
     credit: float
+    is_replaced: bool = False
 
 
-def create_owner(db: sqlite3.Connection, now: float) -> str:
-    """Make the account of the project's owner, without a password; return its key.
-
-    An earlier owner's account becomes a volunteer's: computers that are attached with its key stay attached.
-    """
-    earlier = "UPDATE account SET email = 'earlier owner ' || id, name = 'earlier owner' WHERE email = ?"
-    db.execute(earlier, (OWNER,))
-    account, key = _insert(db, OWNER, OWNER, "", now), secrets.token_hex(16)
-    _accept(db, account, key, _weak(account, key, ""))
+def create_shared(db: sqlite3.Connection, role: str, now: float) -> str:
+    """Make the project's first account for OWNER or VOLUNTEERS; return its key."""
+    account, key = create_next(db, role, now)
+    promote(db, role, account)
     return key
 
 
-def create_volunteers(db: sqlite3.Connection, now: float) -> str:
-    """Make the account whose key the owner gives to volunteers; return that key, a weak one.
+def create_next(db: sqlite3.Connection, role: str, now: float) -> tuple[int, str]:
+    """Make an account without a password, which `promote` gives its role; return its number and its key.
 
-    The whole key is not kept.
+    The volunteers' key is a weak one, and their whole key is not kept.
     """
-    account = _insert(db, VOLUNTEERS, VOLUNTEERS, "", now)
-    key = _weak(account, secrets.token_hex(16), "")
-    _accept(db, account, key)
-    return key
+    account = _insert(db, f"next {role} {secrets.token_hex(4)}", role, "", now)
+    whole = secrets.token_hex(16)
+    weak = _weak(account, whole, "")
+    keys = (whole, weak) if role == OWNER else (weak,)
+    _accept(db, account, *keys)
+    return account, keys[0]
+
+
+def promote(db: sqlite3.Connection, role: str, account: int) -> None:
+    """Make an account that of OWNER or VOLUNTEERS. The computers of the earlier one stay attached."""
+    db.execute(_RETIRE, {"role": role, "account": account})
+    db.execute("UPDATE account SET email = ? WHERE id = ?", (role, account))
 
 
 def create(db: sqlite3.Connection, email: str, passwd_hash: str, name: str, now: float) -> str:
@@ -103,7 +111,7 @@ def authenticate(db: sqlite3.Connection, authenticator: str) -> Account | None:
     Both kinds can compute. Everything else needs the owner's key, which is checked elsewhere.
     """
     row = db.execute(_OF_KEY, (_digest(authenticator),)).fetchone()
-    return None if row is None else Account(row["id"], row["name"], row["credit"])
+    return None if row is None else Account(row["id"], row["name"], row["credit"], bool(row["is_replaced"]))
 
 
 def computers_of_owner(db: sqlite3.Connection) -> int:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pymw.boinc.protocol import code_signing
-from pymw.boinc.protocol.code_signing import PrivateKey
+from pymw.boinc.protocol.code_signing import PrivateKey, PublicKey
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
@@ -53,18 +53,63 @@ class AppVersion:
     runtime: str = ""
 
     @property
+    def folder_name(self) -> str:
+        """The name of its folder, as pymw-package builds it."""
+        return names.folder_name(self.platform, self.runtime)
+
+    @property
+    def has_network(self) -> bool:
+        """Whether tasks may use the network."""
+        return any(file.name.startswith(names.NETWORK_WORKER) for file in self.files)
+
+    @property
     def plan_class(self) -> str:
         """The text that clients show after the version: the runtime, or `network` if tasks may use it."""
         if self.runtime:
             return self.runtime
-        return "network" if any(file.name.startswith(names.NETWORK_WORKER) for file in self.files) else ""
+        return "network" if self.has_network else ""
 
 
-def prepare(layout: Layout, folder: Path, key: PrivateKey) -> AppVersion:
-    """Check, copy and sign the files of the app version in `…/pymw/VERSION/PLATFORM`.
+@dataclass(frozen=True, slots=True)
+class CopiedFile:
+    """A file of a new app version, with its hashes and the signature beside it (NAME.sig), if any."""
 
-    Files with a signature beside them (NAME.sig) keep it. The result is for `record`. Raises ProjectError.
-    """
+    source: Path
+    hashes: hashing.Hashes
+    signature: str
+
+
+@dataclass(frozen=True, slots=True)
+class NewVersion:
+    """An app version that is not offered yet. Its platform includes the runtime (PLATFORM__wasi)."""
+
+    platform: str
+    version_num: int
+    api_version: str
+    files: tuple[CopiedFile, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class Signer:
+    """The project's code signing key, with its secret half unless that is kept elsewhere."""
+
+    public: PublicKey
+    secret: PrivateKey | None
+
+    def signature(self, file: CopiedFile) -> str:
+        """Return a signature of a file that clients accept. Raises ProjectError."""
+        if code_signing.signed_digest(file.signature, self.public) == file.hashes.md5:
+            return file.signature.strip() + "\n"
+        if self.secret is None:
+            raise ProjectError(
+                f"{file.source} has no .sig of the project's code signing key, and keys/code_sign_private is "
+                "not that key's secret half: sign the file, or put the right key there"
+            )
+        return code_signing.sign_digest(file.hashes.md5, self.secret)
+
+
+def prepare(layout: Layout, folder: Path) -> NewVersion:
+    """Check and copy the files of the app version in `…/pymw/VERSION/PLATFORM`. Raises ProjectError."""
     from pymw_packager import check  # noqa: PLC0415  slow to import, and most programs add no version
 
     try:
@@ -75,9 +120,9 @@ def prepare(layout: Layout, folder: Path, key: PrivateKey) -> AppVersion:
         raise ProjectError(str(error).rstrip(".")) from error
     if verdict.faults:
         raise ProjectError(f"{folder} is not a good app version: {verdict.faults[0].rstrip('.')}")
-    files = tuple(_file(layout, folder / name, key) for name in version.files)
+    files = tuple(_copy(layout, folder / name) for name in version.files)
     # The stored platform includes the runtime (PLATFORM__wasi), so that older servers never hand it out.
-    return AppVersion(0, folder.name, version_num, version.api_version, files)
+    return NewVersion(folder.name, version_num, version.api_version, files)
 
 
 def require_trust(folder: Path) -> None:
@@ -94,8 +139,8 @@ def require_trust(folder: Path) -> None:
         )
 
 
-def record(db: sqlite3.Connection, version: AppVersion, now: float) -> bool:
-    """Start to offer an app version; return False if it exists already. Call it in a transaction."""
+def record(db: sqlite3.Connection, version: NewVersion, signer: Signer, now: float) -> bool:
+    """Sign an app version, and offer it; return False if it exists already. Call it in a transaction."""
     existing = db.execute(
         "SELECT id FROM app_version WHERE platform = ? AND version_num = ?",
         (version.platform, version.version_num),
@@ -103,7 +148,7 @@ def record(db: sqlite3.Connection, version: AppVersion, now: float) -> bool:
     if existing is not None:
         rows = db.execute("SELECT name, sha256 FROM app_file WHERE app_version = ?", (existing["id"],))
         if {(row["name"], row["sha256"]) for row in rows} != {
-            (file.name, file.sha256) for file in version.files
+            (file.source.name, file.hashes.sha256) for file in version.files
         }:
             raise ProjectConflict(
                 f"the project has another app version {version.version_num} for {version.platform} already: "
@@ -114,13 +159,10 @@ def record(db: sqlite3.Connection, version: AppVersion, now: float) -> bool:
         "INSERT INTO app_version (platform, version_num, api_version, created) VALUES (?, ?, ?, ?)",
         (version.platform, version.version_num, version.api_version, now),
     ).lastrowid
-    db.executemany(
-        "INSERT INTO app_file VALUES (?, ?, ?, ?, ?, ?)",
-        [
-            (identity, position, file.name, file.nbytes, file.sha256, file.signature)
-            for position, file in enumerate(version.files)
-        ],
-    )
+    for position, file in enumerate(version.files):
+        nbytes, _, sha256 = file.hashes
+        values = (identity, position, file.source.name, nbytes, sha256, signer.signature(file))
+        db.execute("INSERT INTO app_file VALUES (?, ?, ?, ?, ?, ?)", values)
     db.execute("UPDATE host SET errors = 0 WHERE errors > 0")  # the earlier one may have caused them
     return True
 
@@ -207,10 +249,16 @@ def can_tidy(layout: Layout, version: AppVersion) -> bool:
     return _any_has(layout, [version], "supervisor/tidying.")
 
 
-def without_layers(layout: Layout, versions: Sequence[AppVersion]) -> list[str]:
-    """Return the platforms whose newest version with a Python has a worker that knows no layers."""
-    current = newest([version for version in versions if not version.runtime])
-    return sorted(version.platform for version in current if not _any_has(layout, [version], "layers/"))
+def outdated(layout: Layout, versions: Sequence[AppVersion]) -> list[AppVersion]:
+    """Return the versions that volunteers get now, and whose worker or launcher is not this PyMW's."""
+    return [version for version in newest(versions) if _is_outdated(layout, version)]
+
+
+@functools.lru_cache(maxsize=100)
+def _is_outdated(layout: Layout, version: AppVersion) -> bool:
+    from pymw_packager.outdated import is_outdated  # noqa: PLC0415  most programs never ask
+
+    return is_outdated(version.platform, [layout.download(file.name) for file in version.files])
 
 
 def _any_has(layout: Layout, versions: Sequence[AppVersion], module: str) -> bool:
@@ -259,11 +307,12 @@ def _pythons(launcher: Path, beside: Path) -> Pythons:
     return Pythons.of(launcher_config.of_launcher(launcher, beside))
 
 
-def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
-    """Copy a file to where clients get it, and sign it."""
+def _copy(layout: Layout, source: Path) -> CopiedFile:
+    """Copy a file to where clients get it."""
     target = layout.download(source.name)
     try:
-        size, md5, sha256 = hashing.hashes(source)
+        hashes = hashing.hashes(source)
+        sha256 = hashes.sha256
         is_other = target.exists() and hashing.hashes(target).sha256 != sha256
         # Under a name with this hash, other bytes can only be a damaged copy.
         if not target.exists() or (is_other and sha256[:16] in source.name):
@@ -274,8 +323,7 @@ def _file(layout: Layout, source: Path, key: PrivateKey) -> AppFile:
                 "of one name: build with a higher --app-version"
             )
         signature_file = source.with_name(source.name + ".sig")
-        own_signature = signature_file.read_text("ascii") if signature_file.exists() else ""
-        signature = own_signature or code_signing.sign_digest(md5, key)
+        signature = signature_file.read_text("ascii") if signature_file.exists() else ""
     except (OSError, ValueError) as error:
         raise ProjectError(f"{source} cannot be added to the project: {error}") from error
-    return AppFile(source.name, size, sha256, signature.strip() + "\n")
+    return CopiedFile(source, hashes, signature)

@@ -72,9 +72,10 @@ def _find_account(db: sqlite3.Connection, who: str) -> int:
             f"the account {who} does not exist: `pymw project accounts {_typed_folder(db)}` lists them"
         )
     if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
+        option = " --volunteers" if row["email"] == accounts.VOLUNTEERS else ""
         raise ProjectError(
-            f"the account {row['email']} is the project's own: name a --computer, or replace your key with "
-            f"`pymw project key {_typed_folder(db)} --new`"
+            f"the account {row['email']} is the project's own: name a --computer, or replace its key with "
+            f"`pymw project key {_typed_folder(db)} --new{option}`"
         )
     return int(row["id"])
 

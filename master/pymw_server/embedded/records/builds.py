@@ -18,6 +18,11 @@ def record(db: sqlite3.Connection, builds: Mapping[str, str]) -> None:
     db.executemany("INSERT INTO build VALUES (?, ?)", builds.items())
 
 
+def problems(db: sqlite3.Connection) -> dict[str, str]:
+    """Return all builds as they were recorded, also those that renew an app version."""
+    return {row["platform"]: row["problem"] for row in db.execute("SELECT platform, problem FROM build")}
+
+
 def unfinished(db: sqlite3.Connection) -> list[Build]:
     """Return the builds that have not given the project an app version."""
     return [Build(row["platform"], row["problem"]) for row in db.execute(_UNFINISHED)]

@@ -115,6 +115,6 @@ def upgrade(layout: Layout) -> None:
         connection.execute("PRAGMA secure_delete = ON")  # or the keys stay in the file's free pages
         with transaction(connection) as db:
             layout.write_key("owner_key", accounts.hash_keys(db))
-            layout.write_key("volunteer_key", accounts.create_volunteers(db, time.time()))
+            layout.write_key("volunteer_key", accounts.create_shared(db, accounts.VOLUNTEERS, time.time()))
             db.execute(f"PRAGMA user_version = {schema.SCHEMA}")
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # the log has the keys, too

@@ -95,6 +95,8 @@ def identify(
         ).fetchone()
     if known is not None:
         return _store(db, request, known["id"], account, address, now, assigned=True)
+    if not most_new:
+        raise TooManyHosts
     newest = "SELECT created FROM host WHERE account = ? ORDER BY created DESC LIMIT 1 OFFSET ?"
     last = db.execute(newest, (account, most_new - 1)).fetchone()
     if last is not None and last["created"] > now - _DAY:

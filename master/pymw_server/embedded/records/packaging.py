@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
 
 from pymw.terminal import typed
 from pymw_packager.names import normal_version, version_num, version_text
 from pymw_platforms import BROWSER, all_platforms
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions
+from pymw_server.embedded.records import app_versions, builds
 from pymw_server.embedded.settings import Settings
 
 _COMMON_PLATFORMS = ("x86_64-pc-linux-gnu", "windows_intelx86")  # 32-bit programs run on every Windows
@@ -48,15 +49,62 @@ def replacing(db: sqlite3.Connection, layout: Layout, settings: Settings) -> str
     return command(db, layout, settings, [version.platform for version in versions if not version.runtime])
 
 
-def too_old(db: sqlite3.Connection, layout: Layout, settings: Settings) -> list[str]:
-    """Return a message if the server or app versions are too old to send packages with tasks."""
-    if layout.has_older_server():
-        return ["The running server is from an earlier PyMW, and sends no packages with tasks. Restart it."]
-    platforms = app_versions.without_layers(layout, app_versions.all_versions(db))
-    if not platforms:
+def renewable(db: sqlite3.Connection, layout: Layout) -> list[str]:
+    """Return the folders' names of the outdated app versions that the server has built itself."""
+    from pymw_packager import usual  # noqa: PLC0415  most programs never ask
+
+    versions = app_versions.outdated(layout, app_versions.all_versions(db))
+    if not versions or not usual.next_version(layout.apps):
         return []
-    remedy = command(db, layout, settings, platforms)
-    return [
-        f"The app versions for {', '.join(platforms)} are from an earlier PyMW, so packages do not travel "
-        f"with tasks. Build new ones with `{remedy}` and your earlier options."
+    own = [
+        each
+        for each in versions
+        if usual.is_usual(layout.apps, version_text(each.version_num), each.folder_name)
     ]
+    order = [*usual.BUILDS, *(version.folder_name for version in own)]
+    return sorted((version.folder_name for version in own), key=order.index)
+
+
+def too_old(db: sqlite3.Connection, layout: Layout, settings: Settings) -> list[str]:
+    """Return a message for a server or app versions of an earlier PyMW, each with its remedy."""
+    if layout.has_server_with_fixed_keys():
+        return ["The running server is from an earlier PyMW. Restart it."]
+    own = renewable(db, layout)
+    return [*_of_own(db, layout, own), *of_others(db, layout, settings, own)]
+
+
+def _of_own(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) -> list[str]:
+    problems = builds.problems(db) if layout.is_served() else {}
+    sentences = [
+        f"{_outdated([name])} The server cannot build a new one: {problems[name]}."
+        for name in names
+        if problems.get(name)
+    ]
+    if unattended := [name for name in names if name not in problems]:
+        serve = f"pymw project serve {typed(layout.folder)}"
+        sentences.append(f"{_outdated(unattended)} `{serve}` builds new ones when it starts.")
+    return sentences
+
+
+def of_others(db: sqlite3.Connection, layout: Layout, settings: Settings, own: Sequence[str]) -> list[str]:
+    """Return a message for each kind of outdated app versions that the owner must build; not for `own`."""
+    kinds = defaultdict(list)
+    for version in app_versions.outdated(layout, app_versions.all_versions(db)):
+        if version.folder_name not in own:
+            kinds[version.runtime, version.has_network].append(version)
+    sentences = []
+    for (runtime, has_network), versions in sorted(kinds.items()):
+        remedy = command(db, layout, settings, [version.platform for version in versions], runtime)
+        remedy += " --network" if has_network else ""
+        names = [version.folder_name for version in versions]
+        sentences.append(
+            f"{_outdated(names)} Build new ones with `{remedy}` and the other options of your last build."
+        )
+    return sentences
+
+
+def _outdated(names: Iterable[str]) -> str:
+    return (
+        f"The app versions for {', '.join(sorted(names))} are from another release of PyMW, so volunteers "
+        "lack this one's corrections."
+    )

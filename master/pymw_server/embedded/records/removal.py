@@ -116,6 +116,13 @@ def _is_known(db: sqlite3.Connection, kind: str, path: Path) -> bool:
     return is_output(db, name)
 
 
+def sent_time(db: sqlite3.Connection, name: str) -> float | None:
+    """Return the unix time at which the job with this output was sent; None if there is no such job."""
+    match = _UPLOADED.fullmatch(name)
+    row = db.execute("SELECT sent FROM result WHERE name = ?", (match[1],)).fetchone() if match else None
+    return None if row is None else row["sent"]
+
+
 def is_output(db: sqlite3.Connection, name: str) -> bool:
     """Return whether a file is an output of one of the project's results, as jobs.output_name names them."""
     match = _UPLOADED.fullmatch(name)

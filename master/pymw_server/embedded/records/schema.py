@@ -422,6 +422,10 @@ CREATE TABLE IF NOT EXISTS notice (
     "minutely_received": _LIVE,
     "result.card": _CARDS,
     "build": "CREATE TABLE build (platform TEXT NOT NULL, problem TEXT NOT NULL);",
+    # The replacements of the code signing key (signing_key.py). `old` is NULL if that key was lost.
+    "key_change": """
+CREATE TABLE key_change (id INTEGER PRIMARY KEY, old TEXT UNIQUE, new TEXT NOT NULL, signature TEXT NOT NULL);
+""",
     "result.stage": _STAGES,
     "workunit.raised": _RAISED,
     "function_tally": _FUNCTIONS,

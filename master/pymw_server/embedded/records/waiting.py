@@ -14,6 +14,7 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
 from pymw_packager import names
 
+from pymw_server.embedded import signing_key
 from pymw_server.embedded.records import (
     app_versions,
     attendance,
@@ -98,7 +99,12 @@ def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str
     layout = database.layout_of(db)
     failed = [waiting_reasons.failed_build(build) for build in builds.unfinished(db) if build.problem]
     sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
-    return [*problems.notices(db, now), *sentences, *packaging.too_old(db, layout, settings)]
+    return [
+        *problems.notices(db, now),
+        *sentences,
+        *signing_key.problems(db, layout),
+        *packaging.too_old(db, layout, settings),
+    ]
 
 
 def active_since(settings: Settings, now: float) -> float:

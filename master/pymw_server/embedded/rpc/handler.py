@@ -65,7 +65,7 @@ class RemoteHandler:
         read: Reader,
         news: News,
     ) -> None:
-        """Load the owner's key. Raises ProjectError.
+        """Create the handler.
 
         Args:
             read: Runs a function with a database connection, in a thread.
@@ -78,12 +78,16 @@ class RemoteHandler:
         self._read = read
         self._finished_jobs = FinishedJobs(layout, settings, read, news)
         self._files = InputFiles(layout, settings.disk_reserve, writer, disk)
-        self._key = layout.read_key("owner_key")
         self._queries: dict[str, Query] = {
             **queries.QUERIES,
             "query_reasons": partial(queries.query_reasons, settings),
             "query_packaging": partial(queries.query_packaging, settings),
         }
+
+    @property
+    def _key(self) -> str:
+        """The owner's key, which may be replaced at any time. Raises ProjectError."""
+        return self._layout.read_key("owner_key")
 
     def routes(self) -> list[Route]:
         """Return the routes of the RPCs."""

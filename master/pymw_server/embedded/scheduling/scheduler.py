@@ -34,6 +34,7 @@ from pymw.boinc.protocol.markup import block, element, escape
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_platforms import BROWSER
 
+from pymw_server.embedded import signing_key
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import (
     accounts,
@@ -52,7 +53,15 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
-from pymw_server.embedded.scheduling import installation, learning, pauses, replies, reports, volunteer_disk
+from pymw_server.embedded.scheduling import (
+    installation,
+    key_delivery,
+    learning,
+    pauses,
+    replies,
+    reports,
+    volunteer_disk,
+)
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
@@ -110,8 +119,8 @@ class Scheduler:
 
         Args:
             settings: of the project.
-            code_sign_key: text of the public key.
-            secret: certifies uploads.
+            code_sign_key: text of the public key, unless the database has a replacement.
+            secret: certifies uploads; set the attribute to replace it.
             forget: removes an uploaded file, if it exists.
             browsers: whether they get tasks.
             can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
@@ -119,8 +128,8 @@ class Scheduler:
         self._browsers = browsers
         self._can_tidy = can_tidy
         self.settings = settings
-        self._code_sign_key = code_sign_key
-        self._secret = secret
+        self._first_key = code_sign_key.strip()
+        self.secret = secret
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
@@ -128,7 +137,7 @@ class Scheduler:
         self._requests: dict[int, SchedulerRequest] = {}  # by computer, for its workers that stay
         self.carriers = Carriers(settings)
         self._versions: Sequence[AppVersion] = ()
-        self._newest = 0
+        self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
 
     def start_again(self) -> None:
@@ -150,9 +159,13 @@ class Scheduler:
             log.warning("%s sent an unknown account key", address)
             problems.put_notice(db, "account", _UNKNOWN_KEY.format(address=address), now)
             return self.refusal("Invalid or missing account key: please remove this project and add it again")
+        most_new = 0 if account.is_replaced else self.settings.daily_new_computers
         try:
-            host = hosts.identify(db, request, account.id, address, now, self.settings.daily_new_computers)
+            host = hosts.identify(db, request, account.id, address, now, most_new)
         except TooManyHosts:
+            if account.is_replaced:
+                log.warning("%s tries to attach a computer with a key that was replaced", address)
+                return self.refusal("This account key has been replaced: attach with the project's new one")
             log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
             return self.refusal("This account has attached too many computers today: try again tomorrow")
         if bans.is_banned(db, account.id, host.id):
@@ -262,15 +275,11 @@ class Scheduler:
         parts.append(installation.reply(db, host.id, now))
         if request.trickles:
             parts.append("<message_ack/>\n")
-        if not request.code_sign_key:
-            parts.append(block("code_sign_key", self._code_sign_key))
+        key = key_delivery.deliver(db, request, host.id, self._key(db), self._urls, now)
+        parts.append(key.elements)
         request = self.carriers.for_scheduler(request, host, now)
         parts += [_useless_tasks(db, request, host), _unused_files(db, request.files)]
-        if request.code_sign_key and request.code_sign_key != self._code_sign_key.strip():
-            parts.append(
-                message("The project's key has changed: please remove it and add it again", "notice")
-            )
-        else:
+        if key.is_current:
             parts.append(self._work(db, request, host, pause.minimum, now))
         stages.note(db, host.id, _as_client(request, attended), now)
         return block("scheduler_reply", *parts)
@@ -312,7 +321,7 @@ class Scheduler:
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
         parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
         if assigned:
-            parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self._secret, self._urls))
+            parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self.secret, self._urls))
         return "".join(parts)
 
     def _assign(
@@ -416,12 +425,16 @@ class Scheduler:
             )
         return resent
 
+    def _key(self, db: sqlite3.Connection) -> str:
+        return signing_key.replacement(db) or self._first_key
+
     def _all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:
         newest = db.execute("SELECT max(id) FROM app_version").fetchone()[0] or 0
-        if newest != self._newest:
+        state = (newest, self._key(db))
+        if state != self._loaded:
             versions = app_versions.all_versions(db)
             self._versions = [each for each in versions if self._browsers or each.platform != BROWSER]
-            self._newest = newest
+            self._loaded = state
             self.start_again()  # computers have skipped tasks that they had no version for
         return self._versions
 

@@ -112,7 +112,6 @@ class OwnerPages:
         self,
         layout: Layout,
         settings: Settings,
-        key: str,
         render: Renderer,
         read: Reader,
         writer: Writer,
@@ -121,12 +120,19 @@ class OwnerPages:
         self._browsers = browsers
         self._layout = layout
         self._settings = settings
-        self._key = key
+        self._last_key = layout.read_key("owner_key")
         self._render = render
         self._read = read
         self._writer = writer
         self._sessions = Sessions()
         self._rate = Rate(SIGN_INS_PER_MINUTE)
+
+    def _key(self) -> str:
+        """Return the owner's key. If it has been replaced, end the sessions that the old one has begun."""
+        key = self._layout.read_key("owner_key")
+        if key != self._last_key:
+            self._last_key, self._sessions = key, Sessions()
+        return key
 
     def routes(self) -> list[Route]:
         """Return the routes of the owner's pages."""
@@ -167,7 +173,7 @@ class OwnerPages:
             problem = "Too many attempts from this address. Wait a minute."
             return self._render.page("sign_in.html", 429, problem=problem)
         form = await _form(http)
-        if not self._from_here(http) or not same_secret(form.get("key", "").strip(), self._key):
+        if not self._from_here(http) or not same_secret(form.get("key", "").strip(), self._key()):
             log.warning("%s did not sign in: not the owner's key", address)
             return self._render.page("sign_in.html", 403, problem="That is not the owner's key.")
         log.info("%s signed in as the owner", address)
@@ -193,7 +199,7 @@ class OwnerPages:
     async def _metrics(self, http: Request) -> Response:
         """Answer a request for metrics, which needs the owner's key as its bearer token."""
         scheme, _, key = http.headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not same_secret(key.strip(), self._key):
+        if scheme.lower() != "bearer" or not same_secret(key.strip(), self._key()):
             headers = {"WWW-Authenticate": 'Bearer realm="the owner\'s key"'}
             return Response("the owner's key is needed as a bearer token\n", 401, headers, "text/plain")
         text = await self._read(lambda db: metrics.read(db, self._settings, self._layout.folder))
@@ -380,6 +386,7 @@ class OwnerPages:
         return self._render.page(template, status, form_token=session.form_token, now=time.time(), **content)
 
     def _session(self, http: Request) -> Session | None:
+        self._key()  # for its effect on the sessions
         return self._sessions.find(http.cookies.get(COOKIE, ""), time.time())
 
     async def _checked_form(self, http: Request) -> dict[str, str] | None:

@@ -46,8 +46,7 @@ class Pages:
         self._figures: Figures | None = None
         self._everybody: tuple[float, dict[str, object]] = (0.0, {})
         self._browser_page = BrowserPage(self._render) if browsers else None
-        key = layout.read_key("owner_key")
-        self._owner = OwnerPages(layout, settings, key, self._render, self.read, writer, browsers)
+        self._owner = OwnerPages(layout, settings, self._render, self.read, writer, browsers)
 
     def routes(self) -> list[Route]:
         """Return the routes of all pages."""

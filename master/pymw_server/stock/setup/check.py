@@ -21,7 +21,8 @@ from pymw.errors import ProjectError
 from pymw_packager import task_keys
 from pymw_packager.check import check as check_version
 from pymw_packager.errors import PackagerError
-from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, version_text
+from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, platform_of, version_text
+from pymw_packager.outdated import is_outdated
 from pymw_platforms import BROWSER
 
 from pymw_server.stock import daemons, feeder, plan_classes, scheduler, variants
@@ -263,6 +264,8 @@ def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted
         problem = f"{name}: {home.download_dir / damaged[0]} is missing or damaged"
     elif trusted is not None and keys != trusted:
         problem = f"{name} runs tasks of other keys than html/user/pymw.json says"
+    elif is_outdated(platform_of(platform), [folder / file for file in version.files]):
+        problem = f"{name} is from another release of PyMW, so volunteers lack this one's corrections"
     else:
         key_ids = ", ".join(sorted(task_keys.id_of(key) for key in keys))
         return ok(f"{name}; {'tasks signed with ' + key_ids if key_ids else 'UNSIGNED tasks'}")

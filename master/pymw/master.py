@@ -124,6 +124,7 @@ class Master(concurrent.futures.Executor):
     def _describe_workers(self) -> Workers:
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
         workers = Workers(is_local, self._run is not None, self._interface.in_process)
+        workers.gets_blobs = self._interface.completes_calls
         workers.gets_environment = not self._interface.on_volunteers
         return workers
 

@@ -1,28 +1,55 @@
-"""A large array in the arguments of many tasks is downloaded once."""
+"""Large data are downloaded once, and those of earlier rounds leave the project and its volunteers."""
 
 from __future__ import annotations
 
 import random
+from functools import partial
 
 import pymw
+from pymw_server.embedded.project import Input, Project, Workunit
 
 from tests.embedded.conftest import Lab
+from tests.support.waiting import wait_for
 
 SOON = 300.0
+TABLE = bytearray(random.Random(1).randbytes(3_000_000) + b"\7")
 
 
-def pick(parts: dict[str, bytearray], number: int) -> int:
-    value = parts["data"][number] + parts["data"][-1]
-    parts["data"][-1] = 0  # no other call may see this
+def pick(weights: bytearray, number: int) -> int:
+    value = TABLE[number] + TABLE[-1] + weights[0]
+    weights[0] = TABLE[-1] = 0  # no other call may see this
     return value
 
 
-def test_a_client_downloads_a_large_argument_once(lab: Lab) -> None:
-    parts = {"data": bytearray(random.Random(1).randbytes(3_000_000) + b"\7")}
+def test_rounds_with_new_weights_download_the_rest_once_and_fill_no_disk(lab: Lab) -> None:
     lab.add_client()
-    with lab.explaining(), pymw.Master("boinc", project=lab.project.folder) as master:
-        futures = [master.submit(pick, parts, number) for number in range(2)]
-        wanted = [value + 7 for value in parts["data"][:2]]
-        assert [future.result(SOON) for future in futures] == wanted
-        large = [path for path in (lab.folder / "client0").glob("projects/*/*") if "bundle" in path.name]
-        assert [path.stat().st_size // 1_000_000 for path in large] == [3]
+
+    def on_client() -> list[int]:
+        return sorted(path.stat().st_size // 100_000 for path in lab.folder.glob("client0/projects/*/data_*"))
+
+    with lab.explaining(), pymw.Pool(interface="boinc", project=lab.project.folder) as pool:
+        for step in range(9):
+            weights = bytearray([step]) + random.Random(step).randbytes(200_000)
+            values = pool.map_async(partial(pick, weights), range(3)).get(SOON)
+            assert values == [value + 7 + step for value in TABLE[:3]]
+        download = lab.project.folder / "download"
+        sizes = sorted(path.stat().st_size // 100_000 for path in download.glob("*/data_*"))
+        assert sizes == [2] * 6 + [30]
+        assert len(list(download.glob("*/bundle_*"))) == 1
+        assert on_client().count(30) == 1
+        lab.clients[0].answer("--project", lab.project.settings.url, "update")
+        wait_for(lambda: on_client().count(2) <= 6, "the client to delete earlier weights", SOON)
+
+
+def test_a_released_file_stays_while_an_unfinished_workunit_of_any_program_names_it(project: Project) -> None:
+    file = project.stage(b"weights", "data")
+    for batch in ("mine", "other"):
+        inputs = (Input(file, "pymw_data_0", sticky=True),)
+        project.submit([Workunit(name=f"{batch}_1", batch=batch, inputs=inputs)])
+    project.cancel(batch="mine")
+    assert project.release([file]) == []
+    assert list(project.folder.glob(f"download/*/{file}"))
+    project.cancel(batch="other")
+    assert project.release([file]) == [file]
+    assert not list(project.folder.glob(f"download/*/{file}"))
+    assert project.forget("mine") == 1

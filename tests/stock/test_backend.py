@@ -56,6 +56,23 @@ def test_a_job_is_created_with_its_files_and_requirements(
     assert arguments_of(project, f"{BATCH}_1").stat().st_mode & 0o777 == 0o644
 
 
+@pytest.mark.parametrize(
+    ("lifetime", "sticky"), [(900, b"<sticky/><sticky_lifetime>900</sticky_lifetime>"), (0, b"")]
+)
+def test_large_data_have_their_own_lifetime_and_stay_until_all_batches_have_released_them(
+    project: StockProject, backend: ServerBackend, lifetime: int, sticky: bytes
+) -> None:
+    (name,) = {backend.stage_blobs(b"weights", batch) for batch in (BATCH, OTHER)}
+    backend.submit([job(backend, data=(name,), lifetimes={name: lifetime})], BATCH)
+    ((document,),) = project.database.rows("SELECT xml_doc FROM workunit")
+    *_, info = re.findall(rb"<file_info>.*?</file_info>", b"".join(document.split()))
+    assert sticky + b"<no_delete/>" in info and (b"<sticky/>" in info) == bool(lifetime)
+    backend.release_blobs([name], BATCH)
+    assert name in files_in_download(project)
+    backend.release_blobs([name], OTHER)
+    assert name not in files_in_download(project)
+
+
 def test_resubmitting_skips_existing_jobs(project: StockProject, backend: ServerBackend) -> None:
     backend.submit([job(backend, 1)], BATCH)
     backend.submit([job(backend, number, arguments=b"new") for number in (1, 2)], BATCH)

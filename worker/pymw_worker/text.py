@@ -54,7 +54,7 @@ def message_of(error):
         return to_text("(the message cannot be shown)")
 
 
-def traceback_of(kind, error, frames, ours=("pymw_worker.",)):
+def traceback_of(kind, error, frames, ours=("pymw_worker.", "pymw_calls")):
     """Return a traceback as text, without its first frames in modules whose names begin with `ours`."""
     import traceback  # few tasks fail
 

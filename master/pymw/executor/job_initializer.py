@@ -22,6 +22,7 @@ from types import MethodType, ModuleType
 from typing import Any
 from weakref import WeakValueDictionary, finalize
 
+from pymw.programs.bundles import partials
 from pymw.programs.graph.program import name_of
 
 _FILE = "<pymw initializer>"
@@ -63,6 +64,7 @@ class JobInitializer:
         if combined is None:
             combined = self._combined[key] = self._module.combine(function)
             combined.__name__ = name_of(function)  # for messages, runs and the project's pages
+            partials.wrapped[combined] = function
         return combined
 
 

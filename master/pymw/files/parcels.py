@@ -30,6 +30,7 @@ from pymw.files import data_files
 from pymw.files.spool import Content, Spool, StreamedContainer, in_memory
 from pymw.programs.bundles.older_workers import PARCELS
 from pymw.programs.changes import fingerprint
+from pymw.programs.large_data import blobs
 
 MAX_SEPARATE = 8  # parcels of one job that are separate files: each takes room in its command line
 MAX_IN_ARGUMENTS = 32 << 20  # bytes of parcels
@@ -157,7 +158,7 @@ def _size(parcel: Parcel) -> int:
     return parcel.size
 
 
-class _CallWithParcels(bytes):
+class _CallWithParcels(blobs.Call):
     """Pickled arguments that lack the contents of their parcels; `completed` adds them."""
 
     parcels: tuple[Parcel, ...]
@@ -213,7 +214,8 @@ def of(call: Any) -> tuple[Parcel, ...]:
 def added(call: bytes, parcels: list[Parcel], is_for_python_2: bool = False) -> bytes:
     """Return pickled arguments that first put the files of these parcels into the task's folder."""
     keys = " ".join(parcel.key for parcel in parcels)
-    return _needing(_calling_first("put", [keys], call), parcels, is_for_python_2)
+    putting = blobs.naming(_calling_first("put", [keys], call), blobs.of(call))
+    return _needing(putting, parcels, is_for_python_2)
 
 
 def joined(job: bytes, calls: Iterable[bytes]) -> bytes:
@@ -251,7 +253,8 @@ def completed(call: bytes, may_share: bool = False, may_stream: bool = False) ->
             arguments += parcel.key, worker.BASE64, base64.b64encode(parcel.data()).decode()
         else:
             arguments += parcel.key, worker.BYTES, parcel.data()
-    return Completed(_calling_first("receive", arguments, call), files)
+    receiving = _calling_first("receive", arguments, call)
+    return Completed(blobs.naming(receiving, call.blobs), files)
 
 
 def plain(call: bytes) -> bytes:
@@ -267,6 +270,7 @@ def plain(call: bytes) -> bytes:
 
 def _needing(pickled: bytes, parcels: Iterable[Parcel], is_for_python_2: bool) -> bytes:
     call = _CallWithParcels(pickled)
+    call.blobs = blobs.of(pickled)
     call.parcels = tuple(parcels)
     call.is_for_python_2 = is_for_python_2
     return call

@@ -19,7 +19,8 @@ from pymw.files.publishing import Outgoing
 from pymw.future import Future
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.large_data.shared_arguments import SharedArguments
+from pymw.programs.large_data import blobs
+from pymw.programs.large_data.blob_files import InBundles
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks.counts import FunctionCounts
@@ -52,7 +53,7 @@ class TakesCalls:
     """Whether large arguments that several calls have are moved into task.bundle, to be sent once."""
 
     completes_calls: bool = False
-    """Whether it adds the contents of a call's files itself (parcels.completed), when they are needed."""
+    """Whether it gives jobs their files and their large data itself (parcels.py, blob_files.py)."""
 
     hash_seed: str | None = None
     """PYTHONHASHSEED for the workers of a run, set before `open`; None: use hash_seed.of_program."""
@@ -63,12 +64,16 @@ class TakesCalls:
         """Return the values for a task's `bundle` and `call`. Raises FunctionError."""
         if self.in_process:
             return None, (args, kwargs)
-        packed = work.pack(args, kwargs)
-        return self._shared_arguments.moved(*packed) if self.shares_arguments else packed
+        code, call = work.pack(args, kwargs)
+        if self.completes_calls:
+            named = blobs.named(call)
+            blobs.count_call(named.blobs)
+            return code, blobs.naming(*named)
+        return self._in_bundles.moved(code, call) if self.shares_arguments else (code, call)
 
     @cached_property
-    def _shared_arguments(self) -> SharedArguments:
-        return SharedArguments()
+    def _in_bundles(self) -> InBundles:
+        return InBundles()
 
     @property
     def store(self) -> Store | None:

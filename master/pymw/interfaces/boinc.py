@@ -321,6 +321,18 @@ class BOINCInterface(Interface):
             self._start([task for name, task in tasks_by_name.items() if name not in error.jobs])
         finally:
             self._submitting = frozenset()
+        self._release_blobs()
+
+    def _release_blobs(self) -> None:
+        """Let the project delete the large data of earlier rounds, if new data have come."""
+        if not self._jobs.blobs.has_new:
+            return
+        with self._lock:
+            unfinished = {*self._tasks, *self._cancelled, *self._copies.unfinished()}
+        try:
+            self._jobs.blobs.release_unused(unfinished)
+        except (PyMWError, OSError) as error:  # the next round tries again
+            log.info("the project cannot delete unused data now: %s", error)
 
     def _make(self, name: str, task: Task) -> Job | None:
         """Return the job of a task; None if it is no longer needed, is held, or the project cannot run it."""
@@ -622,7 +634,7 @@ class BOINCInterface(Interface):
             elif worker is not None:  # other computers may have worked on it, too
                 task.worker = worker
             if task.bundle is not None and job.result is not None and "elapsed" in job.by:
-                self._jobs.run_times.note(task.bundle.digest, float(job.by["elapsed"]))
+                self._jobs.run_times.note(task.bundle.unbound_digest, float(job.by["elapsed"]))
             files = None
             # In a run, the job may be from a program that did not ask for what files=True brings back now.
             if task.options.outputs and (job.files is not None or not task.options.sends_named_files):

@@ -31,10 +31,13 @@ from pymw.files import parcels, publishing
 from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
+from pymw.interfaces.boinc_blobs import StagedBlobs, StagedFile
 from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data import blob_files
+from pymw.programs.large_data.blob_files import BlobFile
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.system import files
@@ -202,6 +205,7 @@ class JobMaker:
         agreement: when their results agree, unless options set it.
         environments: the layers of its tasks.
         run_times: those of finished tasks.
+        blobs: the files with the large data of its jobs.
         announcer: tells the user what volunteers can read.
         key: signs the files; None if the project accepts unsigned ones.
     """
@@ -213,6 +217,7 @@ class JobMaker:
         self.demand = backend.demand()
         self.agreement: Agreement = agreements.BITWISE
         self.run_times = RunTimes()
+        self.blobs = StagedBlobs(backend)
         self.announcer = publishing.Announcer()
         self.key = key
         self._backend = backend
@@ -270,19 +275,19 @@ class JobMaker:
         """Return the job of a task, and stage its code bundle if it is new. Raises PyMWError."""
         agreement = task.options.agreement or self.agreement
         plan = self.environments.plan(bundle, task.options)
-        if (bundle.digest, plan.fact) not in self._staged:
-            self._staged[bundle.digest, plan.fact] = self._stage(bundle, task.options, plan, batch_of(name))
+        key = bundle.unbound_digest, plan.fact
+        if key not in self._staged:
+            self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
         self.announcer.announce_additions()
-        packed, staged, data = self._staged[bundle.digest, plan.fact]
-        line = (
-            f"--python {plan.launchers_python(bundle.python)} --max-result {demand.max_nbytes} --task {name}"
-        )
-        if task.options.runtime:
-            line += f" --memory {demand.memory}"
+        packed, staged, data = self._staged[key]
         publishing.refuse_own_keys(call, f"the arguments of {bundle.entry}")
+        with_blobs = blob_files.of_job(bundle, call)
+        staged_blobs = self._stage_blobs(with_blobs, bundle, name)
         call, separate, own_data = self._stage_parcels(call, batch_of(name))
-        for number, file_name in enumerate([*(file.name for file in packed.large), *separate]):
-            line += f' "--data={file_name}={data_name(number)}"'
+        call = blob_files.completed(bundle, call)
+        separate |= {file_name: file.name for file_name, file in staged_blobs.items()}
+        data_names = [*(file.name for file in packed.large), *separate]
+        line = _command_line(name, plan.launchers_python(bundle.python), demand, task.options, data_names)
         arguments = packed.arguments_file(
             name,
             call,
@@ -298,6 +303,8 @@ class JobMaker:
             arguments=self._signed(arguments),
             data=(*data, *separate.values()),
             own_data=own_data,
+            lifetimes=dict(staged_blobs.values()),
+            blobs_size=sum(file.size for file in with_blobs),
             layers=tuple(
                 Input(self._layers[layer.sha256], layer.name, True, users, layer.disk)
                 for layer, users in plan.users.items()
@@ -325,6 +332,7 @@ class JobMaker:
         self._staged.clear()
         self._layers.clear()
         self._parcels.clear()
+        self.blobs.stage_again()
 
     def limit(self, options: Options) -> int:
         """Return the maximum size of a task's result file in bytes."""
@@ -338,7 +346,7 @@ class JobMaker:
         if isinstance(task, PackedJob):
             seconds, latest = task.seconds(estimated), longest
         elif not self._backend.is_embedded:
-            seconds = self.run_times.of(bundle.digest)
+            seconds = self.run_times.of(bundle.unbound_digest)
         return min(rounded(seconds), latest) if seconds else None
 
     def _targets(self) -> Sequence[Target] | Reason:
@@ -376,7 +384,25 @@ class JobMaker:
         else:
             staged = self._backend.stage(b"".join(packed.pieces()), batch)
         data = tuple(self._backend.stage_files([file.path for file in public.beside], batch))
-        return dataclasses.replace(public, data=b"", digest=packed.digest, large=public.beside), staged, data
+        # It is kept until the program ends, so it must not keep the function's variables alive.
+        sent = CodeBundle(
+            public.entry,
+            public.form,
+            public.python,
+            b"",
+            packed.digest,
+            b"",
+            frozenset(),
+            large=public.beside,
+        )
+        return sent, staged, data
+
+    def _stage_blobs(self, files: list[BlobFile], bundle: CodeBundle, job: str) -> dict[str, StagedFile]:
+        """Stage the files with a job's large data; return them by their names in the task."""
+        what = f"the variables or arguments of {bundle.entry}"
+        if bundle.bound is not None:
+            publishing.refuse_own_keys(bundle.bound.pickle, f"the variables of {bundle.entry}")
+        return {file.name: self.blobs.stage(file, job, what) for file in files}
 
     def _stage_parcels(self, call: bytes, batch: str) -> tuple[bytes, dict[str, str], frozenset[str]]:
         """Return whole arguments, the staged parcels by their names in the task, and the unshared ones."""
@@ -405,6 +431,16 @@ class JobMaker:
 
     def _signed(self, data: bytes) -> bytes:
         return data if self.key is None else task_keys.sign(data, self.key)
+
+
+def _command_line(job: str, python: str, demand: Demand, options: Options, data_names: list[str]) -> str:
+    """Return the options for the launcher and the worker. The data files have these names in the task."""
+    line = f"--python {python} --max-result {demand.max_nbytes} --task {job}"
+    if options.runtime:
+        line += f" --memory {demand.memory}"
+    for number, file_name in enumerate(data_names):
+        line += f' "--data={file_name}={data_name(number)}"'
+    return line
 
 
 def _temporary_space() -> AbstractContextManager[None]:

@@ -38,6 +38,8 @@ from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data import blob_files
+from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.own_modules import module_origin
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
@@ -129,9 +131,10 @@ class GenericInterface(Interface):
         if runtime_loc is not None:
             self.origin["runtime_loc"] = str(self._runtime_loc)
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
-        self._shared: set[Path] = set()  # files of bundles with large arguments
+        self._shared: set[Path] = set()  # files of bundles to which calls have added something
+        self._blob_paths: dict[int, set[Path]] = {}  # the data files of each worker's last task
         self._announcer = publishing.Announcer(is_rehearsal=True)
-        self._written: dict[str, _Written] = {}  # by the digest of the task's bundle
+        self._written: dict[str, _Written] = {}  # by the unbound digest of the task's bundle
         self._started_tasks = 0
         self._environments = environments.Environments(
             of_this_computer, lambda: "pymw-package", self.preparation, is_rehearsal=True
@@ -332,16 +335,18 @@ class GenericInterface(Interface):
         elif not task.options.runtime:  # the worker ignores PYTHONPATH, as it does for volunteers
             folders = module_origin.added_package_folders(with_compiled=not self.any_python)
             options += [f"--path={os.pathsep.join(folders)}"] if folders else []
-        bundle = folder / task.bundle.digest
+        bundle = folder / task.bundle.unbound_digest
         if not bundle.exists():
-            self._write_bundle(bundle, task.bundle, task.options, plan)
+            self._write_bundle(bundle, task.bundle.unbound(), task.options, plan)
         written = self._written[bundle.name]
         if task.options.files:
             self._announcer.announce_additions()
         resident = self._residents.get(number) or self._started(folder, number)
         call = task.call
         if call is not None:
+            options += self._write_blobs(blob_files.of_job(task.bundle, call), number)
             call, separate = parcels.completed(call, may_stream=True)
+            call = blob_files.completed(task.bundle, call)
             for position, (name, parcel) in enumerate(separate.items()):
                 path = folder / f"parcel{number}_{position}"  # it replaces that of the worker's last task
                 files.write(path, parcel.file.pieces(), sync=False)
@@ -362,6 +367,19 @@ class GenericInterface(Interface):
         if not is_wanted:  # cancelled in the meantime
             self._ended(number, Ending(ending.LOST))
 
+    def _write_blobs(self, of_task: list[BlobFile], number: int) -> list[str]:
+        """Write the large data of a worker's next task, in place of its last one's; return its options."""
+        paths = {file: self._folder.path / Path(file.name).name for file in of_task}
+        earlier = self._blob_paths.get(number, set())
+        self._blob_paths[number] = set(paths.values())
+        for path in earlier.difference(*self._blob_paths.values()):
+            with suppress(OSError):  # the folder is removed at the end
+                path.unlink()
+        for file, path in paths.items():
+            if not path.exists():
+                files.write(path, file.pieces(), sync=False)
+        return [f"--data={file.name}={path}" for file, path in paths.items()]
+
     def _write_bundle(self, path: Path, code: CodeBundle, options: Options, plan: Plan) -> None:
         """Write a bundle for the workers. One with files is filtered and listed, as for volunteers."""
         if code.without_arguments:
@@ -373,9 +391,9 @@ class GenericInterface(Interface):
         self._written[path.name] = _Written(digest, {file.name for file in code.beside})
 
     def _replace_shared(self, new: Path) -> None:
-        """Remove unused bundles with large arguments: a program may have new arrays in each round."""
+        """Remove unused bundles with the files of calls: a program may have new files in each round."""
         with self._lock:
-            used = {task.bundle.digest for task in self._tasks.values() if task.bundle is not None}
+            used = {task.bundle.unbound_digest for task in self._tasks.values() if task.bundle is not None}
         for path in [path for path in self._shared if path.name not in used]:
             with suppress(OSError):  # Windows keeps it while a cancelled task has it open
                 path.unlink()

@@ -19,6 +19,7 @@ from pymw.future import Future
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall
 from pymw.results import Reader
@@ -149,7 +150,8 @@ class Piece:
             self._is_chunk = False
             self._futures = tasks.each(calls)
         packed = getattr(self._futures[0], "call", None)
-        self.weight = self.sent = len(packed) if isinstance(packed, bytes) else 0
+        own_blobs = sum(blob.size for blob in blobs.of(packed) if not blob.is_shared)
+        self.weight = self.sent = len(packed) + own_blobs if isinstance(packed, bytes) else 0
         shared = getattr(packed, "stored", ())
         self.stored = [(array.number, array.size) for array in shared if type(array) is Stored]
 

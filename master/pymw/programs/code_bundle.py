@@ -17,6 +17,7 @@ from types import ModuleType
 from typing import Any
 
 import cloudpickle
+from pymw_packager import hashing
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments, bundle, container
 
@@ -32,6 +33,9 @@ from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.program import PickleCache, Program, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
+from pymw.programs.large_data import lean_function
+from pymw.programs.large_data.blobs import Blob, Named
+from pymw.programs.large_data.lean_function import LeanFunction
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
 from pymw.programs.own_modules import replaced
@@ -48,6 +52,8 @@ from pymw.tasks.options import HERE
 ModuleLike = str | PathLike[str] | ModuleType
 
 _MODULES, _FILES = "modules/", "files/"
+# A fact with the hash of `bound`, so that digests tell the values of a partial apart. Workers never get it.
+_BOUND = "bound"
 _CODING = "# -*- coding: utf-8 -*-\n"
 
 # Every bundle needs this codec. If `submit` imported it, Python could drop a Ctrl-C that comes just then.
@@ -69,11 +75,14 @@ class CodeBundle:
         asked: The versions that the program asked for; "" if the source determines them.
         large: The data files that are sent beside the file, and those that are spooled.
         sends_installed: See Modules.
-        stored: The large data that the function refers to.
+        stored: The large data that the function refers to, for processes on this computer.
+        blobs: The large data that it names, for PyMW's worker.
+        bound: The values of its partial, if each job's arguments must bring them.
+        whole_function: For a run, the member `function` with its blobs and its partial, if it lacks these.
         speaks_of: The packages that its pickle names, or that it imports when it is called.
         function: The function itself.
         for_settings: The imports that the program's settings cause, by the package that they are for.
-        without_arguments: The function's own bundle, if this one also has large arguments.
+        without_arguments: The function's own bundle, if this one has more that calls have added.
         program: The function's variables, for a bundle with a pickle.
         settings: The settings that count for its key.
     """
@@ -89,6 +98,9 @@ class CodeBundle:
     large: tuple[LargeFile, ...] = field(default=(), repr=False)
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
+    blobs: tuple[Blob, ...] = field(default=(), repr=False, compare=False)
+    bound: Named | None = field(default=None, repr=False, compare=False)
+    whole_function: bytes = field(default=b"", repr=False, compare=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
@@ -104,6 +116,26 @@ class CodeBundle:
     def key(self) -> bytes:
         """Return 32 bytes that are the same in every process that bundles the same script and files."""
         return self.key_of(self.data, self.identity, fingerprint.of_module)
+
+    @cached_property
+    def unbound_digest(self) -> str:
+        """Return a digest that is equal for bundles which differ only in the values of their partial."""
+        if self.bound is None:
+            return self.digest
+        archive = container.read(self.data, bundle.KIND)
+        parts = [f"{fact}: {text}" for fact, text in archive.facts.items() if fact != _BOUND]
+        parts += [f"{member.digest} {name}" for name, member in archive.members.items()]
+        return fingerprint.of_parts(sorted(parts)).hex()
+
+    def unbound(self) -> CodeBundle:
+        """Return the bundle that workers get, which is the same for all values of its partial."""
+        return self if self.bound is None else replace(self.changed({}, {_BOUND: None}), bound=None)
+
+    def self_contained(self) -> bytes:
+        """Return the file that a run saves, which needs neither blobs nor a partial from elsewhere."""
+        if not self.whole_function:
+            return self.data
+        return self.changed({"function": self.whole_function}, {_BOUND: None}).data
 
     @cached_property
     def mentions(self) -> frozenset[str]:
@@ -227,12 +259,15 @@ class CodeBundle:
         streamed = self.streamed()
         return replace(self, data=b"".join(streamed.pieces()), digest=streamed.digest, large=self.beside)
 
-    def changed(self, members: Mapping[str, bytes], facts: Mapping[str, str] | None = None) -> CodeBundle:
-        """Return the bundle with these members and facts of its file added or replaced."""
+    def changed(
+        self, members: Mapping[str, bytes], facts: Mapping[str, str | None] | None = None
+    ) -> CodeBundle:
+        """Return the bundle with these members and facts of its file added or replaced; None removes one."""
         archive = container.read(self.data, bundle.KIND)
         all_members = {name: archive.read(name) for name in archive.members}
         all_members.update(members)
-        all_facts = {**archive.facts, **(facts or {})}
+        given = {**archive.facts, **(facts or {})}
+        all_facts = {fact: text for fact, text in given.items() if text is not None}
         data = container.pack(bundle.KIND, all_facts, all_members)
         return replace(self, data=data, digest=bundle.read(data).digest)
 
@@ -246,8 +281,9 @@ class CodeBundle:
         function = bundle.read(self.data).function()
         if self.form == bundle.SOURCE:
             return self.changed({"function": function + source.encode()})
-        protocol, instructions = function[:2], function[2:].removesuffix(STOP)
-        return self.changed({"function": protocol + wrapper + instructions + TUPLE1 + REDUCE + STOP})
+        whole_function = self.whole_function and _wrapped_pickle(self.whole_function, wrapper)
+        changed = self.changed({"function": _wrapped_pickle(function, wrapper)})
+        return replace(changed, whole_function=whole_function)
 
     def pack(self, args: tuple[Any, ...] = (), kwargs: Mapping[str, Any] | None = None) -> Call:
         """Pickle the arguments of one call.
@@ -272,9 +308,11 @@ class CodeBundle:
 
     @property
     def unpacked_size(self) -> int:
-        """Return the number of bytes in its files, before any compression."""
+        """Return the number of bytes in its files and blobs, before any compression."""
         members = container.read(self.data, bundle.KIND).members.values()
-        return self.spooled_size + sum(int(member.size) for member in members)
+        blobs = self.blobs + (self.bound.blobs if self.bound else ())
+        beside = self.spooled_size + sum(blob.size for blob in blobs)
+        return beside + sum(int(member.size) for member in members)
 
     def signed(self, key: task_keys.TaskKey) -> CodeBundle:
         """Return the same bundle with a signature, for volunteers. Raises KeyFileError."""
@@ -334,10 +372,19 @@ class CodeBundle:
             python = _versions_for(contents.function().decode(), needed)
         file_names = [name for name in archive.members if name.startswith(_FILES)]
         small_files = {name.removeprefix(_FILES): archive.read(name) for name in file_names}
-        files = DataFiles(small_files, self.large, contents.file_facts)
+        files = DataFiles(small_files, self.large, contents.file_facts | _fact_of(self.bound))
         larger = _pack(needed, files, self.entry, self.form, python, contents.function())
         modules = larger.modules | self.modules
         return replace(self, python=python, data=larger.data, digest=larger.digest, modules=modules)
+
+
+def _wrapped_pickle(function: bytes, wrapper: bytes) -> bytes:
+    protocol, instructions = function[:2], function[2:].removesuffix(STOP)
+    return protocol + wrapper + instructions + TUPLE1 + REDUCE + STOP
+
+
+def _fact_of(bound: Named | None) -> dict[str, str]:
+    return {} if bound is None else {_BOUND: hashing.sha256(bound.pickle)}
 
 
 def pickled(
@@ -377,15 +424,15 @@ def pickled(
     try:
         snapshot, sent_settings = _read_program(function, extra, settings, workers, python != HERE, cache)
         program = Program(snapshot, workers, cache)
-        data, stored = program.pickle_function(function, sent_settings.pickles)
+        lean = lean_function.of(program, function, sent_settings.pickles, workers)
     except Warning:  # the program has made it an error
         raise
     except (Exception, SystemExit) as error:
         raise _cannot_be_pickled(entry, error) from error
 
     _find_modules(needed, program, sent_settings)
-    data = _for_older_workers(data, program, needed, workers)
-    packed = _pack(needed, data_files.read(files), entry, bundle.PICKLE, python, data)
+    complete = partial(_for_older_workers, program=program, needed=needed, workers=workers)
+    packed = _pack_pickle(lean, needed, data_files.read(files), entry, python, complete)
 
     settings_in_key = values.that_matter(sent_settings.settings)
     identity = fingerprint.of_program(program, settings_in_key) if workers.is_stored else None
@@ -393,12 +440,28 @@ def pickled(
         packed,
         identity=identity or b"",
         sends_installed=sends_installed,
-        stored=stored,
         speaks_of=frozenset(program.packages),
         function=function,
         program=program,
         settings=settings_in_key,
         for_settings=sent_settings.imports,
+    )
+
+
+def _pack_pickle(
+    lean: LeanFunction,
+    needed: Modules,
+    files: DataFiles,
+    entry: str,
+    python: str,
+    complete: Callable[[bytes], bytes],
+) -> CodeBundle:
+    """Do what `_pack` does for a pickled function, whose pickles first go through `complete`."""
+    files = replace(files, facts=files.facts | _fact_of(lean.bound))
+    packed = _pack(needed, files, entry, bundle.PICKLE, python, complete(lean.pickle))
+    whole_function = lean.whole and complete(lean.whole)
+    return replace(
+        packed, stored=lean.stored, blobs=lean.blobs, bound=lean.bound, whole_function=whole_function
     )
 
 

@@ -63,6 +63,7 @@ class Workers:
         is_local: Whether they are the user's own processes, which run many tasks, and not volunteers.
         is_stored: Whether a run keeps the bundles. They need keys then, and may reach volunteers later.
         is_program: Whether tasks run in the program's own process, where nothing differs.
+        gets_blobs: Whether large data and a partial's values reach them beside the bundle.
         gets_environment: Whether they follow the program's changes of environment variables.
         replaces: The pool that the program was written for.
         keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
@@ -74,6 +75,7 @@ class Workers:
     is_local: bool = False
     is_stored: bool = True
     is_program: bool = False
+    gets_blobs: bool = False
     gets_environment: bool = False
     replaces: ReplacedPool = ReplacedPool.NONE
     keeps_changes: bool = False

@@ -29,6 +29,7 @@ from pymw.interfaces.pool import returned
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data import blobs
 from pymw.runs import live_account, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
@@ -114,7 +115,7 @@ class RunDispatcher(Dispatcher):
         bundle, call = task.bundle, task.call
         # A task that runs in this process is saved all the same. And its key must not depend on whether other
         # tasks have the same arguments.
-        if bundle is None or not isinstance(call, bytes) or bundle.without_arguments:
+        if bundle is None or not isinstance(call, bytes) or bundle.without_arguments or blobs.of(call):
             bundle, call = task.work.pack(args, kwargs)
         call = parcels.completed(call).call  # a command's files are saved, for `pymw retry`
         if len(call) > store.LARGEST:
@@ -162,8 +163,9 @@ class RunDispatcher(Dispatcher):
         if key not in numbers:
             numbers[key] = max(numbers.values(), default=0) + 1
             rows.append((Change.FUNCTION, (numbers[key], key, store.sqlite_text(bundle.entry))))
-            if len(bundle.data) <= _LARGEST_CODE:
-                rows.append((Change.CODE, (numbers[key], bundle.data, json.dumps(options.to_keep()))))
+            if len(bundle.data) + len(bundle.whole_function) <= _LARGEST_CODE:
+                data = bundle.self_contained()
+                rows.append((Change.CODE, (numbers[key], data, json.dumps(options.to_keep()))))
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))

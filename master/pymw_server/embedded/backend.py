@@ -79,6 +79,12 @@ class EmbeddedBackend(Backend):
     def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
         return self._project.stage(path, "bundle")  # unlike a large file, it is not kept for other programs
 
+    def stage_blobs(self, data: bytes, batch: str) -> str:
+        return self._project.stage(data, "data")
+
+    def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
+        return self._project.release(names)
+
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         staged = self._project.stage_all([job.arguments for job in jobs], "arguments")
         self._project.submit(

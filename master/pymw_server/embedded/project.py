@@ -303,6 +303,17 @@ class Project:
                 input_files.store(self._layout, data, kind)
         return [file.name for file in staged]
 
+    def release(self, names: Sequence[str]) -> list[str]:
+        """Remove those of these staged files that no unfinished workunit names; return their names.
+
+        Clients delete them after their next request. Raises ProjectError.
+        """
+        removed = []
+        for start in range(0, len(names), removal.PORTION):
+            with self._writing() as db, files.error_context(self.folder, "written"):
+                removed += input_files.drop_finished(db, self._layout, names[start : start + removal.PORTION])
+        return removed
+
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
         store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
         if len(contents) == 1:  # a thread would only delay it

@@ -77,6 +77,12 @@ class ServerBackend(DescribedBackend):
         self._bundles[staged.name] = staged
         return staged.name
 
+    def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
+        self._staging.release(names, batch)
+        for name in names:
+            self._bundles.pop(name, None)
+        return names
+
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         """Stage the arguments, create the workunits, and check that the database has them."""
         self._wait_for_folder()
@@ -232,7 +238,8 @@ class ServerBackend(DescribedBackend):
         arguments = self._staging.arguments_name(job.name)
         workunit = job.workunit(arguments, batch)
         workunit.check()
-        kind = job.demand, len(job.data), job.layers, job.layers_disk
+        lifetimes = tuple((file.sticky, file.lifetime) for file in workunit.inputs)
+        kind = job.demand, lifetimes, job.layers, workunit.disk_bound
         if kind not in self._templates:
             self._check_quorum(job.demand)
             self._templates[kind] = templates.write_templates(self._home.folder, workunit)

@@ -2,7 +2,7 @@
 
 A code bundle is named after its content, and stays until no batch needs it; TASK_DIR has a marker for each
 batch that does. An arguments file is named after its job, and BOINC's file_deleter removes it when the job
-has ended. A layer is staged as a bundle is.
+has ended. Layers and large data are staged as a bundle is.
 """
 
 from __future__ import annotations
@@ -99,6 +99,16 @@ class Staging:
         """Remove a batch's folder, and the bundles that no other batch needs."""
         with self._folder.locked(), error_context(self._folder.path / batch, "removed"):
             self._folder.remove(batch, self._drop)
+
+    def release(self, names: Sequence[str], batch: str) -> None:
+        """Note that a batch no longer needs these bundles, and remove those that no other batch needs."""
+        with self._folder.locked(), error_context(self._folder.path / batch, "written"):
+            for name in names:
+                own = self._folder.batch(batch).folder / BUNDLES / name
+                markers = set(self._folder.path.glob(f"[!.]*/{BUNDLES}/{name}"))
+                if markers <= {own}:
+                    self._drop(name)
+                own.unlink(missing_ok=True)  # last: after a crash, it still leads to the file
 
     def _drop(self, name: str) -> None:
         """Remove a bundle that no batch needs any more."""

@@ -29,7 +29,7 @@ import sys
 import types
 import weakref
 
-from pymw_worker import text
+from pymw_worker import errors, text
 from pymw_worker.task_process import call_checks, library_settings, task_changes
 
 try:
@@ -220,7 +220,7 @@ class State(object):
         """Give a group's variables the program's values."""
         try:
             self.assign(group.variables, _Unpickler(text.BytesIO(group.data)).load_all())
-        except MemoryError:
+        except (MemoryError, errors.FormatError):  # another computer, or another download, may do better
             raise
         except Exception:
             if group.is_required:

@@ -18,6 +18,7 @@ from pymw_worker import checkpoint, errors, names, reporting, text, values
 PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
 MAX_TRACEBACKS = 50
+SEVERAL = "pymw_calls"  # the keyword argument by which OneOrSeveral knows a job with several calls
 
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
 _CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
@@ -130,6 +131,17 @@ class _CallMarker(object):
 
     def _digits(self, number):
         return ("%9d" % number).encode("ascii")
+
+
+class OneOrSeveral(Calls):
+    """Wraps a function so that all jobs of a map have the same bundle, however many calls they make."""
+
+    def __call__(*args, **kwargs):
+        """Make the calls of Calls if the keyword SEVERAL is given; otherwise call the function itself."""
+        self, args = args[0], args[1:]  # the function may have a keyword argument named self
+        if kwargs.pop(SEVERAL, False):
+            return Calls.__call__(self, *args)
+        return self.function(*args, **kwargs)
 
 
 class _Ended(object):

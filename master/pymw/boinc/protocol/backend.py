@@ -37,6 +37,7 @@ from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
 UPLOAD_TITLE = "packages and files"  # of the progress bar
 _COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
+_DISK_STEP = 1 << 28  # bytes; less than this fits into the room for the task's own files
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
 _FEW_PROCESSORS = 16  # a map's waiting jobs for these take about half of the feeder's slots
 _COMMONEST = "x86_64-pc-linux-gnu"
@@ -78,6 +79,8 @@ class Job:
         demand: the job's requirements for volunteers' computers.
         data: names of staged data files. The application opens them as data_name(0) and so on.
         own_data: those of them that volunteers delete after this job.
+        lifetimes: of those of them that `stage_blobs` has named, as in Input; 0 is like `own_data`.
+        blobs_size: the bytes in these.
         layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
         layers_disk: bytes that its layers take on a computer.
         function, calls, network: as in Workunit.
@@ -96,6 +99,8 @@ class Job:
     calls: int = 1
     network: bool | None = None
     own_data: frozenset[str] = frozenset()
+    lifetimes: Mapping[str, int] = field(default_factory=dict)
+    blobs_size: int = 0
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
@@ -106,6 +111,7 @@ class Job:
         if demand.runtime:
             # Of files that the task overwrites, the old ones are kept for the last snapshot.
             disk += demand.disk + SNAPSHOTS * demand.memory
+        disk += self.blobs_size // _DISK_STEP * _DISK_STEP  # on Windows, the task gets copies
         if demand.seconds is not None:
             # Rounded, so that a stock server, which keeps a template for each kind of job, needs only a few.
             operations = float(f"{demand.seconds * TYPICAL_FPOPS:.2e}")
@@ -114,10 +120,7 @@ class Job:
             inputs=(
                 Input(self.bundle, names.BUNDLE, sticky=True),
                 Input(arguments, names.ARGUMENTS),
-                *(
-                    Input(file, data_name(number), file not in self.own_data)
-                    for number, file in enumerate(self.data)
-                ),
+                *(self._data_input(number, file) for number, file in enumerate(self.data)),
                 *self.layers,
             ),
             command_line=self.command_line,
@@ -144,6 +147,11 @@ class Job:
             calls=self.calls,
             network=self.network,
         )
+
+    def _data_input(self, number: int, file: str) -> Input:
+        lifetime = self.lifetimes.get(file)
+        is_sticky = file not in self.own_data and lifetime != 0
+        return Input(file, data_name(number), is_sticky, lifetime=lifetime)
 
 
 def data_name(number: int) -> str:
@@ -226,6 +234,17 @@ class Backend(
         Without `is_shared`, only the next submission needs it.
         """
         return self.stage(path, batch)
+
+    def stage_blobs(self, data: bytes, batch: str) -> str:
+        """Stage a file with a program's large data, until `release_blobs` or `forget`; return its name."""
+        return self.stage(data, batch)
+
+    def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
+        """Let the project delete files from `stage_blobs` that no unfinished job of the batch names.
+
+        It keeps those that other programs need. Returns the names for which this need not be called again.
+        """
+        return names
 
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
         """Stage several large files with one progress bar, and return their names."""

@@ -34,7 +34,8 @@ _ADDED = {"alike": False, "by_program": False, "cores": 1, "runtime": "", "gpu":
 
 # Clients keep sticky files forever, unless the server limits the time after their last use.
 STICKY_SECONDS = 14 * 86400
-STICKY = f"<sticky/>\n<sticky_lifetime>{STICKY_SECONDS}</sticky_lifetime>\n"
+STICKY_FOR = "<sticky/>\n<sticky_lifetime>{}</sticky_lifetime>\n"
+STICKY = STICKY_FOR.format(STICKY_SECONDS)
 
 # Clients fail a task whose optional output is too large. Printed output must never cost a task its value, so
 # there is room for the largest log, which holds at most 1 MiB of each stream.
@@ -52,6 +53,8 @@ class Input:
         platforms: only app versions of these get it; empty: all do.
         disk: of a layer, the bytes that it adds to the workunit's disk_bound. A project keeps this with the
             file, so it is not part of the workunit's text.
+        lifetime: of a file that the program releases itself, the seconds that take the place of
+            STICKY_SECONDS on a stock server; None for other files. It is not part of the text either.
     """
 
     file: str
@@ -59,6 +62,7 @@ class Input:
     sticky: bool = False
     platforms: tuple[str, ...] = ()
     disk: int = field(default=0, compare=False)
+    lifetime: int | None = field(default=None, compare=False)
 
     @property
     def is_layer(self) -> bool:
@@ -225,7 +229,7 @@ class Workunit:
             if not part["platforms"]:
                 del part["platforms"]
         for file in fields["inputs"]:
-            del file["disk"]
+            del file["disk"], file["lifetime"]
         for output in fields["outputs"]:
             if not output["max_nbytes"]:
                 del output["max_nbytes"]

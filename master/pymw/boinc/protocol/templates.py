@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pymw_packager.names import APP
 
-from pymw.boinc.protocol.jobs import STICKY, Workunit
+from pymw.boinc.protocol.jobs import STICKY_FOR, STICKY_SECONDS, Input, Workunit
 from pymw.boinc.protocol.markup import block, element
 from pymw.system import files
 
@@ -26,8 +26,7 @@ def input_template(workunit: Workunit) -> str:
 
     It does not depend on the workunit's name, its command line or the names of its files.
     """
-    # All jobs of a function share a bundle: the server does not delete it, and clients keep it.
-    infos = (block("file_info", f"{STICKY}<no_delete/>\n" if file.sticky else "") for file in workunit.inputs)
+    infos = map(_input_info, workunit.inputs)
     references = (block("file_ref", element("open_name", file.logical_name)) for file in workunit.inputs)
     return block(
         "input_template",
@@ -47,6 +46,13 @@ def input_template(workunit: Workunit) -> str:
             element("max_success_results", workunit.max_total_results),
         ),
     )
+
+
+def _input_info(file: Input) -> str:
+    """Describe an input. If other jobs may name it, the server must not delete it when this one ends."""
+    sticky = STICKY_FOR.format(file.lifetime or STICKY_SECONDS) if file.sticky else ""
+    is_released_by_program = file.sticky or file.lifetime is not None
+    return block("file_info", sticky + ("<no_delete/>\n" if is_released_by_program else ""))
 
 
 def output_template(workunit: Workunit) -> str:

@@ -30,6 +30,7 @@ from pymw.boinc.protocol.backend import (
     FinishedJob,
     Job,
     LimitExceeded,
+    NotStaged,
     Unreachable,
     batch_of,
 )
@@ -74,7 +75,8 @@ _MESSAGES = 5.0  # seconds between queries for messages of running tasks
 _SWEEP = 300.0  # seconds after which all jobs are queried, whether or not they have changed
 _CONNECTIONS = 4
 _BATCHES_IN_QUERY = 50
-_JOBS_IN_ABORT = 200
+_JOBS_IN_ABORT = _FILES_IN_RELEASE = 200
+_NOT_STAGED = "stage it first"  # how an embedded project rejects a job whose file it has removed
 _NO_BATCH = "no batch named "  # how the project rejects a query for an unknown one
 _REASONS = 200  # jobs in one query for reasons
 
@@ -109,6 +111,7 @@ class RemoteBackend(DescribedBackend):
         self._folder = TemporaryFolder()
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
+        self._blob_uploads = Submission(self._rpc, self._executor, self._closing, is_brief=True)
         self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
         self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.is_embedded)
         self._lock = threading.RLock()
@@ -146,6 +149,26 @@ class RemoteBackend(DescribedBackend):
         if is_shared:  # it is uploaded again if the project removes it
             self._bundles[name] = path.replace(self._folder.path / name)
         return name
+
+    def stage_blobs(self, data: bytes, batch: str) -> str:
+        """Keep the file here. Each submission uploads it if the project lacks it."""
+        name = job_names.remote_file("bundle", data)
+        path = self._folder.path / name
+        with error_context(path, "written"):
+            path.write_bytes(data)
+        self._bundles[name] = path
+        return name
+
+    def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
+        """Ask an embedded project to remove files. On a stock server they expire by themselves."""
+        released = names[:_FILES_IN_RELEASE]
+        if self.is_embedded:
+            with suppress(Rejected):  # servers of earlier versions lack the call
+                released = self._quick_rpc.release_files(released)
+        for name in released:
+            self._bundles.pop(name, None)
+            (self._folder.path / name).unlink(missing_ok=True)
+        return released
 
     def _upload_bundle(self, data: bytes | Path) -> str:
         name = job_names.remote_file("bundle", data)
@@ -189,13 +212,21 @@ class RemoteBackend(DescribedBackend):
             name for job in jobs for name in (job.bundle, *job.data, *(layer.file for layer in job.layers))
         }
         bundles = {name: self._bundles[name] for name in used if name in self._bundles}
+        blobs = {name: self._bundles[name] for job in jobs for name in job.lifetimes}
+        others = {name: content for name, content in bundles.items() if name not in blobs}
         try:
-            self._submission.upload({**bundles, **files}, self.progress)
+            self._blob_uploads.upload(blobs, self.progress)
+            self._submission.upload({**others, **files}, self.progress)
         except FileTooLarge as error:
             error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
-            error.is_about_arguments = any(len(job.arguments) == error.nbytes for job in jobs)
+            error.is_about_arguments = any(error.nbytes in self._sizes_of_arguments(job) for job in jobs)
             raise
         self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
+
+    def _sizes_of_arguments(self, job: Job) -> list[int]:
+        """Return the bytes of those of a job's files that only its own calls need."""
+        own = [self._bundles[name] for name, lifetime in job.lifetimes.items() if not lifetime]
+        return [contents.size(content) for content in (job.arguments, *own)]
 
     def _largest_input(self, job: Job) -> int:
         staged = [self._bundles[name] for name in (job.bundle, *job.data) if name in self._bundles]
@@ -215,6 +246,10 @@ class RemoteBackend(DescribedBackend):
         except ProjectError as error:
             if not isinstance(error, LimitExceeded) or len(workunits) == 1:
                 self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
+                if (
+                    isinstance(error, Rejected) and _NOT_STAGED in error.reason
+                ):  # by another program, just now
+                    raise NotStaged(str(error)) from error
                 raise
             half = len(workunits) // 2
             self._create(workunits[:half], batch, app)

@@ -305,6 +305,12 @@ class Rpc:
         numbers = [int(text) for tag, text in absent if tag == "file" and text.isdecimal()]
         return [names[number] for number in numbers if number < len(names)]
 
+    def release_files(self, names: Sequence[str]) -> list[str]:
+        """Let an embedded project remove input files; return those that no unfinished job has named."""
+        content = self._query("release_files", _files(names, 0), path=JOB_FILE)
+        released = {text.strip() for _, text in elements(replies.first_element(content, "released_files"))}
+        return [name for name in names if name in released]
+
     def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Advance) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))

@@ -27,6 +27,7 @@ from pymw.errors import ProjectError
 JOBS_IN_BATCH = 500  # in one BOINC batch: a request of 1 MB; PHP accepts 8 MB by default
 KEPT = 90 * 86_400.0  # seconds: the minimum time after which the project may expire a batch and remove files
 _STEP = 30 * 86_400.0  # the time until then grows in these steps, so that it rarely needs an update
+_BRIEFLY = 1800.0  # seconds: both of these for the files with large data, which each round may replace
 # A request whose reply was lost may still be running; sending it again meanwhile fails.
 _PAUSE = 2.0  # seconds before asking the project how much of it was done
 _BUSY = 30.0  # seconds for which rejections may have this reason
@@ -37,8 +38,14 @@ _SILENT = Progress()
 class Submission:
     """Uploads input files and submits jobs. Any thread may use it."""
 
-    def __init__(self, rpc: Rpc, executor: Executor, closing: threading.Event) -> None:
-        """Upload several files at once through `executor`. Setting `closing` ends all waits."""
+    def __init__(
+        self, rpc: Rpc, executor: Executor, closing: threading.Event, is_brief: bool = False
+    ) -> None:
+        """Upload several files at once through `executor`. Setting `closing` ends all waits.
+
+        With `is_brief`, a stock project may remove its files soon after the end of the jobs that name them.
+        """
+        self._keep_files_until = _keep_briefly if is_brief else _keep_until
         self._rpc = rpc
         self._executor = executor
         self._closing = closing
@@ -125,7 +132,7 @@ class Submission:
         return batch.id
 
     def _absent(self, names: list[str]) -> list[str]:
-        until = _keep_until()
+        until = self._keep_files_until()
         parts = [names[start : start + _NAMES] for start in range(0, len(names), _NAMES)]
         return [name for part in parts for name in self._rpc.absent_files(part, until)]
 
@@ -149,7 +156,7 @@ class Submission:
         for group in self._groups(files):
             try:
                 with _taken_back_on_error(advance) as count:
-                    self._rpc.upload_files(group, _keep_until(), count)
+                    self._rpc.upload_files(group, self._keep_files_until(), count)
             except LimitExceeded as error:
                 nbytes = sum(map(contents.size, group.values()))
                 if len(group) == 1:
@@ -208,3 +215,7 @@ def _name_of(piece: Piece) -> str:
 
 def _keep_until() -> float:
     return (time.time() + KEPT) // _STEP * _STEP + _STEP
+
+
+def _keep_briefly() -> float:
+    return (time.time() + _BRIEFLY) // _BRIEFLY * _BRIEFLY + _BRIEFLY

@@ -18,6 +18,7 @@ from pymw.files import parcels
 from pymw.interfaces.base import Task
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data import blob_files
 from pymw.tasks.options import Options
 from pymw.tasks.pace import Pace
 
@@ -131,6 +132,7 @@ class Group:
     """The calls of one function. Callers must hold a lock.
 
     Attributes:
+        of_calls: The function's own bundle, which its calls have while they are not a job.
         waiting: The calls that are not in a job yet; some may have been cancelled.
         sent: The unfinished jobs, with their numbers of calls.
         untaken: The jobs that no computer has taken.
@@ -139,6 +141,7 @@ class Group:
 
     def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
         """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
+        self.of_calls = bundle
         self.options = options
         self.waiting: deque[Task] = deque()
         self.sent: dict[Task, int] = {}
@@ -150,8 +153,7 @@ class Group:
         self._made = self._last_call = time.monotonic()
         self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
-        self._single = bundle
-        self._several: CodeBundle | None = None
+        self._of_jobs: CodeBundle | None = None
 
     def add(self, task: Task) -> None:
         """Add a waiting call."""
@@ -170,10 +172,10 @@ class Group:
         return bool(self.waiting or self._failed)
 
     def bundle(self) -> CodeBundle:
-        """Return the bundle whose tasks make several calls."""
-        if self._several is None:
-            self._several = several_calls.making_calls(self._single)
-        return self._several
+        """Return the bundle of all its jobs, so that a computer can serve them with one process."""
+        if self._of_jobs is None:
+            self._of_jobs = several_calls.making_one_or_several(self.of_calls)
+        return self._of_jobs
 
     def next(self, limits: Limits) -> list[Task]:
         """Take the calls for the next job; none if there are enough jobs. Call `note_sent` for the job."""
@@ -193,14 +195,15 @@ class Group:
         """Take the next calls, as far as they fit into `nbytes`; the first always."""
         taken: list[Task] = []
         size = 0
-        files = parcels.Load()
+        files, data = parcels.Load(), blob_files.Load()
         while self.waiting and len(taken) < calls:
             task = self.waiting.popleft()
             if task.done():
                 continue
             size += len(task.call or b"") + _CALL_FRAME
             files.add(task.call)
-            if taken and size + files.size > nbytes:
+            data.add(task.call)
+            if taken and size + files.size + data.size > nbytes:
                 self.waiting.appendleft(task)
                 break
             taken.append(task)

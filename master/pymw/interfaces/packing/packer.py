@@ -27,6 +27,7 @@ from pymw.files import parcels
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob
+from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
@@ -223,6 +224,7 @@ class Packer(Interface):
             if group is None:
                 ends.append((job, end))
             else:
+                job.bundle = group.of_calls  # a single call may come back, and join a group again
                 ends += self._endings(group, job, tasks, end)
         self.listener.ended(ends)
 
@@ -260,7 +262,8 @@ class Packer(Interface):
             if group.options.job_key == task.options.job_key:
                 return group
         may_stop = not self._interface.compares_results()
-        groups.append(Group(task.bundle, task.options, self._sizes_of(task.bundle.digest, may_stop)))
+        sizes = self._sizes_of(task.bundle.unbound_digest, may_stop)
+        groups.append(Group(task.bundle, task.options, sizes))
         return groups[-1]
 
     def _sizes_of(self, digest: str, may_stop: bool) -> Sizes:
@@ -372,13 +375,9 @@ class Packer(Interface):
     def _start_batch(self, group: Group | None, jobs: list[Task]) -> None:
         """Without the lock: give the interface these jobs together."""
         try:
-            for job in jobs:
-                if isinstance(job, PackedJob):
-                    assert group is not None
-                    job.bundle = group.bundle()
-                    calls = self._number(job)
-                    arguments = list(map(bytes, calls)), group.time_limit(len(calls))
-                    job.call = parcels.joined(job.bundle.pack(arguments).pickle, calls)
+            if group is not None:
+                for job in jobs:
+                    self._complete(group, job)
             self._interface.start(jobs)
         except Exception as error:
             self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
@@ -386,6 +385,14 @@ class Packer(Interface):
         for job in jobs:
             if isinstance(job, PackedJob) and not job.tasks:  # cancelled before the interface received it
                 self._interface.cancel(job)
+
+    def _complete(self, group: Group, job: Task) -> None:
+        """Without the lock: give a job its group's bundle, and the arguments of its calls."""
+        code = job.bundle = group.bundle()
+        if isinstance(job, PackedJob):
+            calls = self._number(job)
+            pickled = several_calls.pack_several(code, calls, group.time_limit(len(calls)))
+            job.call = parcels.joined(pickled, calls)
 
     def _number(self, job: PackedJob) -> list[bytes]:
         """Without the lock: return the job's calls, and number its tasks: some may have been cancelled."""

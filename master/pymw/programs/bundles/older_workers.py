@@ -18,6 +18,7 @@ from types import ModuleType
 
 from pymw_worker import old_paths
 from pymw_worker.task_process import (
+    blobs,
     call_checks,
     contents,
     library_settings,
@@ -115,7 +116,8 @@ def with_source(function: bytes) -> bytes:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    return providing([call_checks, contents, task_changes, library_settings, program_state, unsent], function)
+    modules = [call_checks, contents, task_changes, library_settings, program_state, unsent, blobs]
+    return providing(modules, function)
 
 
 def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:

@@ -1,16 +1,18 @@
-"""Sends a `functools.partial` as source: the text of its function, followed by the arguments that it binds.
+"""Recognizes a `functools.partial`, and sends one as source: its function's text, and then its arguments.
 
     master.options(portable=True).map(partial(round_to, digits=2), numbers)
 
-A partial is the usual way to give keywords to a `map`. Its arguments are pickled like those of any call, so
-they mean the same in every version of Python.
+A partial is the usual way to give keywords to a `map`. As source, its arguments are pickled like those of any
+call, so they mean the same in every version of Python. large_data/lean_function.py sends a pickled one.
 """
 
 from __future__ import annotations
 
 import base64
 from functools import partial
+from types import FunctionType
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.program import name_of
@@ -29,6 +31,26 @@ def _pymw_bind(function, encoded):
 
 {entry} = _pymw_bind({name}, "{encoded}")
 """
+
+# The functions that PyMW has put around the user's callables, such as that which calls an initializer first.
+wrapped: WeakKeyDictionary[Any, Any] = WeakKeyDictionary()
+
+
+def outer_partial(function: Any) -> partial[Any] | None:
+    """Return the partial that the user has submitted as this callable; None for another kind of callable."""
+    if type(function) is FunctionType:
+        function = wrapped.get(function)
+    return function if isinstance(function, partial) else None
+
+
+def identity_of_function(outer: partial[Any]) -> str:
+    """Return what tells the function inside a partial from other functions, in every process."""
+    function: Any = outer
+    while isinstance(function, partial):
+        function = function.func
+    named = function if hasattr(function, "__qualname__") else type(function)
+    line = function.__code__.co_firstlineno if type(function) is FunctionType else 0  # for lambdas
+    return f"{getattr(named, '__module__', '')} {named.__qualname__} {line}"
 
 
 class Binding(NamedTuple):

@@ -18,6 +18,7 @@ from pymw_worker.wrappers import calls
 
 from pymw.programs.bundles.older_workers import worker_source
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.large_data import blobs
 
 _MODULE = "pymw_calls"  # the name of calls.py in a bundle
 
@@ -42,11 +43,29 @@ def making_calls(single: CodeBundle) -> CodeBundle:
 
     pymw_worker.wrappers.calls documents its return value.
     """
+    wrapped, entry = _wrapped(single, calls.Calls)
+    return replace(wrapped, entry=entry)
+
+
+def making_one_or_several(single: CodeBundle) -> CodeBundle:
+    """Return a bundle that takes the arguments of one call, or those from `pack_several`."""
+    wrapped, _ = _wrapped(single, calls.OneOrSeveral)
+    return wrapped
+
+
+def pack_several(code: CodeBundle, of_calls: list[bytes], seconds: float | None) -> bytes:
+    """Return the arguments of a job that begins these calls for as many seconds."""
+    pickled = code.pack((list(map(bytes, of_calls)), seconds), {calls.SEVERAL: True}).pickle
+    return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
+
+
+def _wrapped(single: CodeBundle, wrapper: type) -> tuple[CodeBundle, str]:
+    """Return a bundle with its function in a class of calls.py, and the name by which workers find it."""
     entry = single.entry
     if single.form == bundle.SOURCE:  # the function keeps its name, because it may call itself
         entry = f"{_MODULE}_of_{single.entry}"
-    for_source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.Calls({single.entry})\n"
-    for_pickle = pickle.GLOBAL + f"{_MODULE}\nCalls\n".encode()
+    for_source = f"\n\nimport {_MODULE}\n\n{entry} = {_MODULE}.{wrapper.__name__}({single.entry})\n"
+    for_pickle = pickle.GLOBAL + f"{_MODULE}\n{wrapper.__name__}\n".encode()
     wrapped = single.wrapped(for_source, for_pickle)
     members = {f"{bundle.MODULES}{_MODULE}.py": worker_source("pymw_worker.calls").encode()}
-    return replace(wrapped.changed(members, {"entry": entry}), entry=entry)
+    return wrapped.changed(members, {"entry": entry}), entry

@@ -12,7 +12,9 @@ pymw_worker/task_process/program_state.py loads both kinds of pickle.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Any
 
 from pymw_worker.task_process import program_state
@@ -144,9 +146,15 @@ class Program:
         return Versions(pickles | variables.listings, object_ids, imported_modules, self._workers.is_local)
 
     def pickle_function(
-        self, function: Any, settings: list[tuple[str, bytes]]
+        self,
+        function: Any,
+        settings: list[tuple[str, bytes]],
+        pickle_of: Callable[[Group], bytes] = attrgetter("data"),
     ) -> tuple[bytes, tuple[Any, ...]]:
-        """Return the pickle of the function with its state, and the large data that it refers to."""
+        """Return the pickle of the function with its state, and the large data that it refers to.
+
+        `pickle_of` returns the bytes that the state has for a group.
+        """
         snapshot, modules = self.snapshot, self.snapshot.modules
         pickler = DefinitionPickler(None, snapshot.definitions, snapshot.as_text)
         # __main__ comes first: the worker takes the first globals with that name for its own __main__.
@@ -158,7 +166,7 @@ class Program:
             snapshot.definitions.by_name,
             (sorted(modules.imported), self.versions.of_imported_modules, self.versions.of_others),
             (modules.submodules, sorted(modules.importable_by_value)),
-            [self._group_for_worker(group) for group in self._groups],
+            [self._group_for_worker(group, pickle_of(group)) for group in self._groups],
             snapshot.function_has_state,
             settings,
             self._workers.folder(),
@@ -179,12 +187,12 @@ class Program:
             return []
         return sorted(filter(unloaded.leads_to_values, self.snapshot.modules.late))
 
-    def _group_for_worker(self, group: Group) -> tuple[Any, ...]:
+    def _group_for_worker(self, group: Group, data: bytes) -> tuple[Any, ...]:
         """Return a group as plain tuples: a worker has none of the master's classes."""
         variables = self.snapshot.variables
         is_required = not variables.required.isdisjoint(group.variables)
         is_readable = not variables.readable.isdisjoint(group.variables)
-        return tuple(map(tuple, group.variables)), group.data, is_required, is_readable
+        return tuple(map(tuple, group.variables)), data, is_required, is_readable
 
     def pickle_call(self, call: Any, data: bytes, pickler: GraphPickler) -> bytes:
         """Return the pickle of a call's arguments, with the variables that share an object with them.

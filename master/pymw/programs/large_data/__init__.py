@@ -10,8 +10,10 @@ On this computer, all processes map one copy:
     data_file.py         the files that hold them
     array_memory.py      where the elements of an array are
     written_pages.py     asks Linux whether an array was written to, which is faster than comparing it
-Volunteers download it once:
-    shared_arguments.py  moves it from the arguments of the calls into their code bundle
+Volunteers download it once, whether it is in a variable, a closure, a partial or an argument:
+    blobs.py             takes it out of a pickle, and names it by its contents
+    lean_function.py     does that for a function, and takes the values of a partial out of its bundle
+    blob_files.py        puts the blobs of a job into data files; interfaces/boinc_blobs.py stages these
 
 shared_memory.py recognizes the arrays that the program itself shares with other processes.
 """

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw_packager import hashing
@@ -24,6 +25,13 @@ GRACE = 3600.0
 _IS_LARGE = "name GLOB 'large_*'"
 _UNUSED = f"""created + ({_IS_LARGE}) * {jobs.STICKY_SECONDS} < ?
 AND NOT EXISTS (SELECT 1 FROM input_use WHERE file = name)"""
+# A computer may still be about to download the file for a copy of a workunit that has ended.
+_IS_NEEDED = f"""
+SELECT 1 FROM input_use JOIN workunit ON workunit.id = input_use.workunit
+WHERE file = ? AND (
+    (canonical IS NULL AND error_mask = 0)
+    OR EXISTS (SELECT 1 FROM result WHERE result.workunit = workunit.id AND state = {State.IN_PROGRESS:d})
+) LIMIT 1"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +111,23 @@ def drop(db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: floa
         return
     query = f"SELECT name FROM input_file WHERE name = ? AND {_UNUSED}"
     dropped = [name for name in names if db.execute(query, (name, now - GRACE)).fetchone() is not None]
-    db.executemany("DELETE FROM input_file WHERE name = ?", [(name,) for name in dropped])
-    for name in dropped:
+    _remove(db, layout, dropped)
+
+
+def drop_finished(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) -> list[str]:
+    """Remove those of these inputs whose workunits have all ended; return their names. Raises OSError.
+
+    Call it in a transaction. A program that has just staged one of them gets NotStaged, and stages it again.
+    """
+    if layout.is_copied():
+        return []
+    dropped = [name for name in names if db.execute(_IS_NEEDED, (name,)).fetchone() is None]
+    db.executemany("DELETE FROM input_use WHERE file = ?", [(name,) for name in dropped])
+    _remove(db, layout, dropped)
+    return dropped
+
+
+def _remove(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) -> None:
+    db.executemany("DELETE FROM input_file WHERE name = ?", [(name,) for name in names])
+    for name in names:
         layout.download(name).unlink(missing_ok=True)

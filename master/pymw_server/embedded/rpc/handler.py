@@ -161,6 +161,8 @@ class RemoteHandler:
 
     async def _query_files(self, http: Request, command: str, request: str) -> str:
         self._check(http, request)
+        if command == "release_files":
+            return await self._files.release(request)
         if command != "query_files":
             raise Refusal("no such action")
         return await self._files.query(request)

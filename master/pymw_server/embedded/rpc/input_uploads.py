@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements
 from pymw.system import files
 from pymw.system.files import NewFile
@@ -117,6 +118,14 @@ class InputFiles:
         names = _names(request)
         absent = await self._writer.run(lambda db: self._keep(db, names))
         return block("absent_files", *(element("file", number) for number in absent))
+
+    async def release(self, request: str) -> str:
+        """Remove those of these files that no unfinished job names, and return them. Raises Refusal."""
+        names = _names(request)
+        if not all(map(job_names.REMOTE_FILE.fullmatch, names)):
+            raise Refusal("only files that programs have uploaded can be released")
+        removed = await self._writer.run(partial(input_files.drop_finished, layout=self._layout, names=names))
+        return block("released_files", *(element("phys_name", name) for name in removed))
 
     async def upload(self, request: str, parts: AsyncIterator[Part]) -> str:
         """Store these files; after an error, the complete ones stay.

@@ -97,6 +97,14 @@ def every(seconds=0, name=""):
     return due > 0.0
 
 
+def begin_job(name):
+    """Switch `save` and `load` to the next job of a kept process, whose checkpoint's file has this name."""
+    os.environ[names.CHECKPOINT_VARIABLE] = name
+    _job.update({"call": "", "ended": None, "pickled": None})
+    _due.clear()
+    _took[0] = 0.0
+
+
 def begin_call(number, ended):
     """Switch `save` and `load` to another call, in a job of several calls.
 

@@ -34,6 +34,12 @@ LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"
 
+# The extensions of the two folders of a kept process (supervisor/kept_folder.py), and its further files.
+KEPT_FOLDER = ".kpt"
+KEPT_INPUTS = ".kin"
+NEXT_JOB = "pymw_next_job"
+PEAK_MEMORY = "pymw_peak_memory"
+
 # The folder for everything that a task in the wasi runtime has saved (supervisor/wasi_process.py), and the
 # folder in it with the files above.
 SAVED = "pymw_saved"
@@ -65,6 +71,9 @@ STARTER_VARIABLE = "PYMW_STARTER"
 
 # ... and the decoys on which it tries its sandbox (supervisor/decoys.py), until its own code starts.
 DECOYS_VARIABLE = "PYMW_DECOYS"
+
+# ... and, until then too, the token with which it ends each job's output, if the process is to be kept.
+KEEP_VARIABLE = "PYMW_KEEP"
 
 # ... and the number of processors that the client gives it. Since 3.13, Python itself reads this at startup.
 PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"

@@ -1,4 +1,4 @@
-"""An Executor's initializer on interfaces where each job is a new process, such as volunteers' computers.
+"""An Executor's initializer on interfaces whose workers start the processes, such as volunteers' computers.
 
     def load(path):
         global model

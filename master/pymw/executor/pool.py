@@ -64,7 +64,7 @@ class Pool(multiprocessing.pool.Pool):
         Args:
             processes: The number of processes; None: one for each core. With volunteers or a cluster, it is
                 only the size that libraries see.
-            initializer: A function that each process, or each volunteer's job, calls before its first call.
+            initializer: A function that each process calls before its first call.
             initargs: Its arguments.
             maxtasksperchild: The number of tasks after which a process is replaced.
             context: The multiprocessing context of the locks and queues in `initargs`.

@@ -109,8 +109,7 @@ class Executor(Master, ProcessPoolExecutor):
             initializer: A function that each process calls before its first task.
             initargs: Its arguments. They may hold locks, queues and shared values of multiprocessing.
             max_tasks_per_child: The number of tasks after which a process is replaced.
-            interface: As Master's. With volunteers, each job is a process, and `max_workers` is only the
-                number that libraries see.
+            interface: As Master's. With volunteers, `max_workers` is only the number that libraries see.
             options: As Master's.
 
         Raises:
@@ -177,7 +176,7 @@ class Executor(Master, ProcessPoolExecutor):
     def _prepare_jobs(
         self, initializer: Callable[..., object] | None, initargs: tuple[Any, ...], max_tasks: int | None
     ) -> None:
-        """Apply the arguments about processes to an interface on which each job has a new one."""
+        """Apply the arguments about processes to an interface whose workers start these by themselves."""
         if initializer is None and max_tasks is None:
             return
         if self._interface.kind not in Interfaces.WITH_WORKER:
@@ -188,8 +187,11 @@ class Executor(Master, ProcessPoolExecutor):
             )
         if initializer is not None:
             self._job_initializer = JobInitializer(initializer, tuple(initargs))
-        if max_tasks == 1:
-            self._options = self._options.changed(fresh=True)
+        if max_tasks is not None and not self._options.keep_process:
+            # It counts jobs, and no process then runs more than one.
+            self._options = self._options.changed(
+                keep_process=False, fresh=self._options.fresh or max_tasks == 1
+            )
 
     def _as_sent(self, fn: Callable[..., Any], options: Options) -> Callable[..., Any]:
         if self._job_initializer is None or isinstance(fn, SeveralCalls):

@@ -203,6 +203,7 @@ class BOINCInterface(Interface):
     def open(self, listener: Listener) -> None:
         """Start the thread that reports volunteers' results."""
         super().open(listener)
+        self._jobs.combines_calls = bool(self.job_seconds)
         if self.label:
             self._batch = labelled(self.label, self._batch)
             self._batches = {self._batch}

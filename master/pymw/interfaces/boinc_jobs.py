@@ -32,6 +32,7 @@ from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.boinc_blobs import StagedBlobs, StagedFile
+from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
@@ -203,6 +204,7 @@ class JobMaker:
     Attributes:
         demand: requirements of tasks whose options do not set them.
         agreement: when their results agree, unless options set it.
+        combines_calls: whether several calls of a map may share a job.
         environments: the layers of its tasks.
         run_times: those of finished tasks.
         blobs: the files with the large data of its jobs.
@@ -216,6 +218,7 @@ class JobMaker:
         """Prepare jobs whose command lines end with `arguments`; report long steps to `preparation`."""
         self.demand = backend.demand()
         self.agreement: Agreement = agreements.BITWISE
+        self.combines_calls = False
         self.run_times = RunTimes()
         self.blobs = StagedBlobs(backend)
         self.announcer = publishing.Announcer()
@@ -295,6 +298,7 @@ class JobMaker:
             agreement=agreements.to_text(agreement),
             live=live,
             most=demand.disk,
+            keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             **task.options.for_worker(),
         )
         return Job(
@@ -337,6 +341,10 @@ class JobMaker:
     def limit(self, options: Options) -> int:
         """Return the maximum size of a task's result file in bytes."""
         return (options.max_result or self.demand.max_nbytes) + _OVERHEAD
+
+    def _may_keep_process(self, task: Task, demand: Demand) -> bool:
+        """Return False also for results that are compared: each computer has run other jobs before."""
+        return demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
 
     def _learned_seconds(
         self, task: Task, bundle: CodeBundle, estimated: float | None, longest: float

@@ -34,6 +34,7 @@ from pymw.interfaces import environments
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.cards import MAX_OVERTAKEN, LocalCards
 from pymw.interfaces.held_tasks import HeldTasks
+from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.resident_worker import ResidentWorker
 from pymw.interfaces.volunteer_check import VolunteerCheck
 from pymw.programs.bundles import runtime_limits
@@ -49,6 +50,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _STOPPING = 10.0  # seconds; the worker first asks the task to end
+_PROGRAM = "generic"  # its name in the arguments: our workers serve no other one
 
 
 def wasi_program(given: Path | None, folder: Path, packages: tuple[str, ...] = ()) -> Path:
@@ -97,7 +99,7 @@ class _Written(NamedTuple):
 
 
 class GenericInterface(Interface):
-    """Runs each task in a new process, in the worker that volunteers run, under any Python."""
+    """Runs tasks in the worker that volunteers run, under any Python."""
 
     kind_with_bundles = Interfaces.GENERIC
     has_runtimes = shares_arguments = completes_calls = True
@@ -151,7 +153,8 @@ class GenericInterface(Interface):
 
     def open(self, listener: Listener) -> None:
         """Start serving. Raises TypeError for a class that cannot be allowed."""
-        if self.allow:
+        # A bundle has the settings of imported libraries, so a later import would cost the kept processes.
+        if self.allow or self.job_seconds:
             self._check  # noqa: B018  numpy is not imported before it is needed
         super().open(listener)
 
@@ -355,6 +358,7 @@ class GenericInterface(Interface):
                 f"{task.work.name} {number}",
                 call,
                 live=Live(output=task.options.live_output),
+                keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
                 **task.options.for_worker(),
             )
             (resident.folder / names.ARGUMENTS).write_bytes(arguments)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pymw_worker import names
 from pymw_worker.formats import line_words
-from pymw_worker.supervisor import process
+from pymw_worker.supervisor import process, workspace
 from pymw_worker.task_api import progress_file, reports
 
 from pymw.boinc.protocol import task_messages
@@ -35,7 +35,7 @@ class ResidentWorker:
         self._answered = answered
         self._ending = False
         self._runs = self._answers = 0
-        self._reports_in = folder
+        self._in_runtime = False
         self._timer: threading.Timer | None = None
         self._stderr = folder.with_name(f"{folder.name}.stderr")
         with self._stderr.open("wb") as stderr, forks.delayed:
@@ -54,8 +54,7 @@ class ResidentWorker:
     def run(self, *options: str) -> None:
         """Make it run a task in its slot, with the worker's options. Raises OSError if it is dead."""
         self._runs += 1
-        in_runtime = options[:1] == ("--runtime",)
-        self._reports_in = self.folder / names.SAVED / names.SAID if in_runtime else self.folder
+        self._in_runtime = options[:1] == ("--runtime",)
         self._write("run", str(self.folder), *options)
 
     def is_busy(self) -> bool:
@@ -72,11 +71,11 @@ class ResidentWorker:
 
     def progress(self) -> float:
         """Return how much of its task is done, from 0 to 1."""
-        return float(progress_file.read_progress(str(self._reports_in / names.PROGRESS)) or 0.0)
+        return float(progress_file.read_progress(str(self._outbox() / names.PROGRESS)) or 0.0)
 
     def records(self) -> bytes:
         """Return the records of its task's reports."""
-        return bytes(reports.read(str(self._reports_in / names.REPORTS)))
+        return bytes(reports.read(str(self._outbox() / names.REPORTS)))
 
     def output(self) -> tuple[str, str]:
         """Return the end of its task's output, if the arguments ask for it."""
@@ -99,6 +98,12 @@ class ResidentWorker:
             self._process.kill()
             self._process.wait()
         self._thread.join(_END_TIMEOUT)
+
+    def _outbox(self) -> Path:
+        """Return the folder in which its task writes progress and reports."""
+        if self._in_runtime:
+            return Path(self.folder, names.SAVED, names.SAID)
+        return Path(workspace.outbox_of(str(self.folder)))
 
     def _write(self, *line: str) -> None:
         assert self._process.stdin is not None

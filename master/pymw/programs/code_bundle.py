@@ -331,12 +331,13 @@ class CodeBundle:
         most: int | None = None,
         timeout: float | None = None,
         gpu: tuple[str, int] | None = None,
+        keep: str = "",
     ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
         The arguments are those of pymw_worker.formats.arguments.pack.
         """
-        options = run, compress, network, agreement, live, outputs, most, timeout, gpu
+        options = run, compress, network, agreement, live, outputs, most, timeout, gpu, keep
         return bytes(arguments.pack(self.digest, task, pickle, *options))
 
     def arguments(

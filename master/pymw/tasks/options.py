@@ -158,6 +158,10 @@ def _count(name: str, value: Any) -> int:
     return checks.whole(name, value, 0)
 
 
+def _optional_flag(name: str, value: Any) -> bool | None:
+    return None if value is None else checks.flag(name, value)
+
+
 def _cores(name: str, value: Any) -> int | None:
     return None if value is None else checks.whole(name, value)
 
@@ -203,6 +207,9 @@ class Options:
             "*.csv", "plots/" or "**/*.log".
         in_place: Put the output files into the program's current directory, at the paths that the task wrote.
         fresh: Run the task in a new process.
+        keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
+            that its imports and caches remain. By default, only calls of a map share processes, if they may
+            share a job (docs/pool.md).
         live_output: Update future.stdout and future.stderr while the task runs.
         network: Let the task use the network on volunteers' computers. Elsewhere it always may.
         agreement: For boinc, when the results of several computers count as equal: "bitwise", "alike",
@@ -255,6 +262,7 @@ class Options:
         Support.WARNS,
         'fresh=True has no effect on this interface, whose workers run many tasks: use "multicore"',
     )
+    keep_process: bool | None = _of_computer(None, _optional_flag, Interfaces.WITH_WORKER)
     live_output: bool = _option(
         False,
         checks.flag,
@@ -437,6 +445,7 @@ class TaskOptions(TypedDict, total=False):
     files: bool | str | PathLike[str] | Files
     outputs: str | PathLike[str] | Iterable[str | PathLike[str]]
     fresh: bool
+    keep_process: bool | None
     live_output: bool
     network: bool
     agreement: Agreement | None

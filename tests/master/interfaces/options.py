@@ -31,6 +31,7 @@ EXAMPLES: dict[str, dict[str, Any]] = {
     "files": {"files": [__file__]},
     "outputs": {"outputs": "*.csv"},
     "fresh": {"fresh": True},
+    "keep_process": {"keep_process": True},
     "live_output": {"live_output": True},
     "network": {"network": True},
     "agreement": {"agreement": "alike"},
@@ -49,13 +50,15 @@ EXAMPLES: dict[str, dict[str, Any]] = {
     "gpu_memory": {"gpu": "opencl", "gpu_memory": 1e9},
 }
 
-# Options that need a graphics card, a runtime or an index of packages, and the folder whose tests have these.
+# Options that need a graphics card, a runtime, an index of packages or a worker that stays, and the folder
+# whose tests have these.
 SHOWN_ELSEWHERE = {
     "gpu": "gpu",
     "gpu_memory": "gpu",
     "runtime": "wasi",
     "packages": "layers",
     "environment": "layers",
+    "keep_process": "stay",
 }
 
 

@@ -22,14 +22,15 @@ BYTES, BASE64, BESIDE = "bytes", "base64", "beside"
 
 _parcels = {}  # by key: the Container, and the task's folder
 _made = []  # for the running call: the path of each file with its size and time, and of each folder with None
-_earlier = []  # the keys of the job's earlier calls
+_earlier = []  # the keys of the last call in this folder, which may be that of an earlier job
 
 
 def receive(*arguments):
     """Keep the parcels of a job, given as key, form and content of each. Raises FormatError, Untrusted."""
     folder = os.getcwd()
     _parcels.clear()
-    del _earlier[:]
+    if not _is_worker():  # there, a kept process has the same folder for all jobs
+        del _earlier[:]
     for start in range(0, len(arguments), 3):
         key, form, content = arguments[start : start + 3]
         if form == BESIDE:
@@ -53,7 +54,7 @@ def put(keys):
             elif not _is_worker():  # there, it is from before the task's last checkpoint
                 continue
             _made.append((path, (parcel.members[str(number)].size, int(seconds))))
-    _earlier.append(keys)
+    _earlier[:] = [keys]
     if not _is_worker():  # a process of a pool would keep them until its next task
         _parcels.clear()
 

@@ -8,6 +8,7 @@ KIND = "arguments"
 
 _YES = "yes"
 _TIMEOUT = "timeout"
+_KEEP = "keep"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
 _OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
@@ -62,6 +63,7 @@ def pack(
     most=None,
     timeout=None,
     gpu=None,
+    keep="",
 ):
     """Return the bytes of an arguments file. See Arguments and container.pack for the other parameters.
 
@@ -70,6 +72,7 @@ def pack(
         most: the limit on their size in bytes; None for no limit.
         timeout: seconds that the task may run; None for no limit.
         gpu: as the function `gpu` returns it.
+        keep: likewise.
     """
     facts = {"bundle": bundle, "task": task}
     if run:
@@ -80,6 +83,8 @@ def pack(
         facts[outcome.AGREEMENT] = agreement
     if timeout is not None:
         facts[_TIMEOUT] = repr(float(timeout))
+    if keep:
+        facts[_KEEP] = keep
     if live:
         facts["live"] = "%d%s" % (live.period, _WITH_OUTPUT if live.output else "")
     members = {_ARGUMENTS: pickle}
@@ -153,6 +158,14 @@ def ask_for_network(path):
         return _network(container.read(path, KIND))
     except FormatError:
         return False  # the task will not run at all
+
+
+def keep(path):
+    """Return the name of the task's program if the task may share a process with other jobs; otherwise ""."""
+    try:
+        return container.read(path, KIND).facts.get(_KEEP, "")
+    except FormatError:
+        return ""  # the task will not run at all
 
 
 def gpu(path):

@@ -66,7 +66,13 @@ def read(source, limit=None):
 
 
 class Tail(object):
-    """Keeps only the last bytes of a stream."""
+    """Keeps only the last bytes of a stream.
+
+    Attributes:
+        is_complete: whether it wants no more, although the stream goes on.
+    """
+
+    is_complete = False
 
     def __init__(self, kept=KEPT):
         self._kept = kept

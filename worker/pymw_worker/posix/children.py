@@ -59,6 +59,22 @@ def remove_helper(pid):
     _helpers.discard(pid)
 
 
+def collect_helper(pid):
+    """Undo `add_helper` for a process that has been killed; return False if it has not ended yet."""
+    try:
+        if _keeping:
+            child = _look_at(pid)
+            if child is None:
+                return False
+            _keep_or_collect([child])
+        elif os.waitpid(pid, os.WNOHANG)[0] == 0:
+            return False
+    except OSError:
+        pass  # it has been collected, or is no child of this process
+    remove_helper(pid)
+    return True
+
+
 def outsiders():
     """Return the set of children that are not a part of the running task."""
     return _helpers | _zombies
@@ -110,6 +126,11 @@ def _collect_keeping():
     known = outsiders()
     looked_at = [_look_at(pid) for pid in census.children() or () if pid not in known]
     ended = [child for child in looked_at if child is not None]
+    _keep_or_collect(ended)
+    return ended
+
+
+def _keep_or_collect(ended):
     for child in ended:
         if child.cpu < _WORTH_KEEPING:
             os.waitpid(child.pid, 0)
@@ -118,7 +139,6 @@ def _collect_keeping():
     if len(_zombies) > _keeping[0]:
         while _zombies:
             os.waitpid(_zombies.pop(), 0)
-    return ended
 
 
 def _look_at(pid):

@@ -30,6 +30,10 @@ class Leftovers(object):
         for kind in self._kinds:
             kind.note()
 
+    def exist(self):
+        """Return whether the task had any at the last `note`."""
+        return bool([kind for kind in self._kinds if kind.of_task])
+
     def remove(self):
         """Remove the task's memory, after it has ended."""
         for kind in self._kinds:
@@ -41,17 +45,17 @@ class _Kind(object):
 
     def __init__(self):
         self._seen = self._existing()
-        self._of_task = set()
+        self.of_task = set()
 
     def note(self):
         existing = self._existing()
         new, self._seen = existing - self._seen, existing
-        self._of_task &= existing
+        self.of_task &= existing
         if new:
-            self._of_task.update(self._of_processes(new, census.descendants(()) or ()))
+            self.of_task.update(self._of_processes(new, census.descendants(()) or ()))
 
     def remove(self):
-        for name, _ in self._of_task & self._existing():
+        for name, _ in self.of_task & self._existing():
             self._delete(name)
 
 

@@ -81,9 +81,11 @@ class Tree(object):
         self._release_guard = release_guard
         self._group = process.pid
         self._members = []
+        self._aside = []  # the ids of its processes, while it is set aside
         self._next_census = 0.0
         self._ended_cpu = 0.0
         self._cpu = 0.0
+        self._has_own_guard = False
         self.memory = 0
         guard.set_victims([-self._group])
 
@@ -106,6 +108,8 @@ class Tree(object):
     def cpu_time(self):
         """Return the CPU seconds of the whole tree so far, including ended processes. It never decreases."""
         started = time.time()
+        if self._aside:
+            return self._cpu
         if not 0.0 <= self._next_census - started < 3600.0:  # due, or the clock was changed
             self._take_census()
             self._next_census = started + _CENSUS_COST * max(0.0, time.time() - started)
@@ -147,6 +151,47 @@ class Tree(object):
             self.poll()
             self._take_census()
         self.poll()
+        self._release_guard()
+
+    def set_aside(self):
+        """Suspend the tree until `take_back` or `discard`. Meanwhile other trees may run."""
+        self.suspend()
+        self._members = census.refresh(self._members)
+        self._count_cpu()
+        if not self._has_own_guard:  # a starter's guard watches only its latest tree
+            guard = Guard()
+            guard.set_victims([-self._group])
+            self._release_guard()
+            self._guard, self._release_guard, self._has_own_guard = guard, guard.dismiss, True
+        self._guard.set_victims([-self._group] + self._strays())
+        self._aside = [self._group] + [member.pid for member in self._members if member.pid != self._group]
+        for pid in self._aside:
+            children.add_helper(pid)
+
+    def size(self):
+        """Return the number of processes in a tree that is set aside, and the bytes of their memory."""
+        return len(self._aside), sum([member.memory for member in self._members])
+
+    def take_back(self):
+        """Resume a tree that was set aside; return False instead if one of its processes has died."""
+        if len(census.refresh(self._members)) < len(self._members) or not _is_running(self._group):
+            return False
+        for pid in self._aside:
+            children.remove_helper(pid)
+        self._aside = []
+        self.resume()
+        return True
+
+    def discard(self):
+        """Kill a tree that is set aside. Unlike `kill`, this leaves the other children alone."""
+        self._members = census.refresh(self._members)
+        self._signal(signal.SIGKILL)
+        deadline = Deadline(_KILL_TIMEOUT)
+        for pid in self._aside:  # a parent comes before its children, which this process then adopts
+            while not children.collect_helper(pid) and not deadline.has_passed():
+                time.sleep(0.002)
+        self._aside = []
+        self.status = self._process.returncode = -signal.SIGKILL
         self._release_guard()
 
     def _wait(self, seconds):
@@ -209,6 +254,13 @@ class Started(object):
         self.stderr = os.fdopen(stderr, "rb", 0)
 
 
+def _is_running(child):
+    try:
+        return os.waitpid(child, os.WNOHANG)[0] == 0
+    except OSError:  # it has been collected
+        return False
+
+
 def _has_processes(group):
     try:
         os.killpg(group, 0)
@@ -237,14 +289,14 @@ class Capture(object):
     """The last bytes from a pipe, which are read in `wait` and `finish`.
 
     Attributes:
-        closed: whether all processes that could write to the pipe have closed it.
+        closed: whether all processes that could write to the pipe have closed it, or the Tail is complete.
     """
 
-    def __init__(self, pipe, kept=KEPT):
+    def __init__(self, pipe, kept=KEPT, tail=None):
         self.closed = False
         self.descriptor = pipe.fileno()
         self._pipe = pipe
-        self._tail = Tail(kept)
+        self._tail = tail or Tail(kept)
 
     def finish(self, timeout):
         """Wait at most `timeout` seconds until the pipe is closed; return (last bytes, bytes cut)."""
@@ -264,6 +316,7 @@ class Capture(object):
             piece = None
         if piece:
             self._tail.add(piece)
+            self.closed = self._tail.is_complete
         else:
             self.closed = True
             self._pipe.close()

@@ -13,7 +13,7 @@ class JobLayers(object):
 
     Attributes:
         chosen: its layers.choice.Layers; None if it has none.
-        is_unpacking: whether the last process that was started unpacks them, before the task's own.
+        is_unpacking: whether the present process unpacks them, before the task's own.
     """
 
     def __init__(self, slot, options, is_sealed):
@@ -44,8 +44,8 @@ class JobLayers(object):
                 return sys.exc_info()[1]
         return None
 
-    def must_unpack(self):
-        """Return whether the next process must unpack the layers. True only once, so that the task starts."""
-        are_ready = self.chosen.are_ready()  # also after unpacking: it finds the longest paths
-        self.is_unpacking = not self.is_unpacking and not are_ready
-        return self.is_unpacking
+    def prepare(self):
+        """Decide whether the next process must unpack the layers: only once, so that the task starts."""
+        if self.chosen:
+            are_ready = self.chosen.are_ready()  # also after unpacking: it finds the longest paths
+            self.is_unpacking = not self.is_unpacking and not are_ready

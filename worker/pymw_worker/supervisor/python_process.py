@@ -7,7 +7,37 @@ from pymw_worker import names
 from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.formats import outcome
 from pymw_worker.formats.arguments import ask_for_network, gpu
-from pymw_worker.supervisor import decoys, environment, portable, workspace
+from pymw_worker.supervisor import decoys, environment, portable, process, workspace
+
+
+class Launch(object):
+    """How a task's process is started.
+
+    Args:
+        start: a function like Starter.start.
+        variables: its environment variables.
+
+    Attributes:
+        python: the command of its Python; None for this process's program.
+        layers: the folders of its layers.
+        may_fork: whether it may be a fork.
+    """
+
+    def __init__(self, start, variables):
+        self.start = start
+        self.variables = variables
+        self.python = None
+        self.layers = []
+        self.may_fork = True
+
+    def begin(self, bundle, arguments, files, readable):
+        """Start the process in a Workspace, and return its Tree. Raises EnvironmentError.
+
+        Args:
+            bundle, arguments, readable: the paths of its inputs.
+        """
+        paths = [bundle, arguments, files.folder] + readable + self.layers
+        return self.start(paths, files.task_folder, self.variables, self.python)
 
 
 class PythonProcess(object):
@@ -33,9 +63,8 @@ class PythonProcess(object):
         self.grace = client.grace
 
     def prepare(self):
-        """Put the job's data files into the task's folder. Raises EnvironmentError."""
-        for name, source in self._options.data:
-            workspace.place(self._slot.resolve(source), self._files.task_folder, name)
+        """Find out what the next process must do. Raises EnvironmentError."""
+        self._layers.prepare()
 
     def start(self, bundle, arguments, scratch):
         """Start the task and return its Tree. Raises EnvironmentError.
@@ -43,44 +72,46 @@ class PythonProcess(object):
         Args:
             bundle, arguments, scratch: paths.
         """
+        launch = Launch(self._start, self._variables(bundle, arguments, scratch))
+        variables, layers = launch.variables, self._layers.chosen
+        if layers:
+            variables.update(layers.variables())
+            if self._layers.is_unpacking:
+                return layers.unpack(self._files.task_folder, variables)
+            launch.layers, launch.python = layers.paths(), layers.command()
+        if names.CARD_VARIABLE in variables:
+            launch.python = self._python_for_drivers(launch.python, variables)
+        if self._options.path and not self._slot.has_client:  # a server writes the command line
+            variables["PYTHONPATH"] = self._options.path
+            launch.python = launch.python or [sys.executable]  # a fork would not read that variable
+        if portable.is_wanted(arguments):
+            variables.update(portable.variables(environment.THREAD_VARIABLES))
+            launch.start, launch.may_fork = environment.Starter().start, False
+        return self._start_task(launch, bundle, arguments)
+
+    def _start_task(self, launch, bundle, arguments):
+        data = [(name, self._slot.resolve(source)) for name, source in self._options.data]
+        for name, path in data:
+            workspace.place(path, self._files.task_folder, name)
+        return launch.begin(bundle, arguments, self._files, [os.path.realpath(path) for _, path in data])
+
+    def _variables(self, bundle, arguments, scratch):
         processors = self._client.processors
         if processors is not None:
             processors = self._options.nthreads or processors
         variables = environment.variables(
-            os.environ, self._slot.folder, scratch, self._slot.has_client, processors
+            os.environ, self._files.folder, scratch, self._slot.has_client, processors
         )
         variables[names.CHECKPOINT_VARIABLE] = os.path.basename(self._files.checkpoint)
         if self._slot.has_client:
             variables.update(decoys.variables(self._slot, bundle, self._options))
         if ask_for_network(arguments):
             variables.update(environment.proxies(os.environ))
-        variables.pop(names.CARD_VARIABLE, None)  # of a task that has started this worker
+        for name in (names.CARD_VARIABLE, names.LAYERS_VARIABLE):  # of a task that has started this worker
+            variables.pop(name, None)
         if gpu(arguments):
             variables.update(self._card_variables())
-        start, readable, python, layers = self._start, [], None, self._layers.chosen
-        variables.pop(names.LAYERS_VARIABLE, None)  # likewise
-        if layers:
-            must_unpack = self._layers.must_unpack()
-            variables.update(layers.variables())
-            if must_unpack:
-                return layers.unpack(self._files.task_folder, variables)
-            readable, python = layers.paths(), layers.command()
-        if names.CARD_VARIABLE in variables:
-            python = self._python_for_drivers(python, variables)
-        if self._options.path and not self._slot.has_client:  # a server writes the command line
-            variables["PYTHONPATH"] = self._options.path
-            python = python or [sys.executable]  # a fork would not read that variable
-        if portable.is_wanted(arguments):
-            variables.update(portable.variables(environment.THREAD_VARIABLES))
-            start = environment.Starter().start
-        return start(
-            [bundle, arguments, self._slot.folder]
-            + [os.path.realpath(self._slot.resolve(source)) for _, source in self._options.data]
-            + readable,
-            self._files.task_folder,
-            variables,
-            python,
-        )
+        return variables
 
     def _card_variables(self):
         """Return the variables that lead to the task's graphics card; none if it has been given no card."""
@@ -99,6 +130,21 @@ class PythonProcess(object):
         words, folder = python or [sys.executable], os.path.join(self._slot.path(names.SCRATCH), "pymw_bin")
         variables[names.STARTER_VARIABLE] = starter = system_libc.write_starter(words[0], folder) or ""
         return [starter] + words[1:] if starter else python
+
+    def captures(self, tree):
+        """Return the Captures of the task's stdout and stderr."""
+        return process.Capture(tree.stdout), process.Capture(tree.stderr)
+
+    def pause(self):
+        """Return False: the process is not kept after its task."""
+        return False
+
+    def kill(self, tree, grace):
+        """End the task's processes, as Tree.kill does."""
+        tree.kill(grace)
+
+    def release(self):
+        """Do nothing: no later job needs the task's place."""
 
     def save_if_due(self):
         """Do nothing: the task itself saves checkpoints."""

@@ -13,6 +13,7 @@ from pymw_worker.boinc.slot import Slot
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import environment, options, supervise
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
+from pymw_worker.supervisor.keeper import Keeper
 from pymw_worker.supervisor.options import NotUnderstood
 from pymw_worker.system import durable
 from pymw_worker.system.clock import Clock
@@ -66,13 +67,28 @@ def main(loaded):
 def _serve(master, start_process, interruption):
     """Run the master's tasks until it has ended; return the exit code for this process."""
     master.answer("ready", "%d.%d.%d" % sys.version_info[:3])
-    while True:
-        request = _next_task(master, interruption)
-        if request is None:
-            return exit_codes.OK
-        answer = _run(request, master, start_process, interruption)
-        if not master.gone:
-            master.answer(*answer)
+    keeper = None
+    try:
+        while True:
+            request = _next_task(master, interruption)
+            if request is None:
+                return exit_codes.OK
+            keeper = _keeper_for(Slot(request[0]), keeper)
+            answer = _run(request[1:], master, start_process, interruption, keeper)
+            if not master.gone:
+                master.answer(*answer)
+    finally:
+        if keeper is not None:
+            keeper.close()
+
+
+def _keeper_for(slot, last):
+    """Return the Keeper of a slot. Processes are kept only for as long as the tasks have the same slot."""
+    if last is not None:
+        if (last.slot.folder, last.slot.has_client) == (slot.folder, slot.has_client):
+            return last
+        last.close()
+    return Keeper(slot)
 
 
 def _next_task(master, interruption):
@@ -85,16 +101,18 @@ def _next_task(master, interruption):
         interruption.at_once = False
 
 
-def _run(request, master, start_process, interruption):
-    """Run one task; return the words of the answer. Raises Interrupted and NotUnderstood."""
-    task_options = options.parse(request[1:])
-    slot = Slot(request[0])
+def _run(words, master, start_process, interruption, keeper):
+    """Run a task in the Keeper's slot; return the words of the answer. Raises Interrupted, NotUnderstood."""
+    task_options = options.parse(words)
+    slot = keeper.slot
     clock = Clock()
     try:
         try:
             if not slot.lock(0):
                 return "failed", "another worker is using %s" % slot.folder
-            supervisor = supervise.Supervisor(slot, master, clock, task_options, interruption, start_process)
+            supervisor = supervise.Supervisor(
+                slot, master, clock, task_options, interruption, start_process, keeper=keeper
+            )
             code = supervisor.run()
         finally:
             slot.unlock()

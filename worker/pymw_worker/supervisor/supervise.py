@@ -86,10 +86,13 @@ class Supervisor(object):
         interruption: the Interruption of this process.
         start: starts the task's process, as Starter.start does.
         python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
+        keeper: the Keeper of a worker that runs several jobs, or None.
         stay: a function like Stay.run, to call when the task has a result; None if the job must not stay.
     """
 
-    def __init__(self, slot, client, clock, options, interruption, start, python=None, stay=None):
+    def __init__(
+        self, slot, client, clock, options, interruption, start, python=None, stay=None, keeper=None
+    ):
         self._slot = slot
         self._client = client
         self._clock = clock
@@ -104,23 +107,35 @@ class Supervisor(object):
         self._log = slot.resolve(options.log)
         self._files = slot.resolve(options.files)
         self._is_sealed = bool(options.trust) and slot.has_client and can_be_sealed(slot.folder)
+        self._keeper = keeper
+        program = keeper and keeper.program_of(options, self._arguments)
+        kept_in = keeper.slot.folder if program else None
         self._workspace = workspace.Workspace(
-            slot, self._bundle, self._arguments, self._is_sealed, bool(options.runtime)
+            slot, self._bundle, self._arguments, self._is_sealed, bool(options.runtime), kept_in
         )
         self._layers = job_layers.JobLayers(slot, options, self._is_sealed)
-        if options.runtime:
-            from pymw_worker.supervisor import wasi_process  # only now: it imports pickle, which is slow
-
-            self._runner = wasi_process.WasiProcess(options, slot, self._workspace, client, clock)
-        else:
-            self._runner = python_process.PythonProcess(
-                options, slot, self._workspace, client, start, self._layers
-            )
+        self._runner = self._make_runner(start, program)
         self._tree = None
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
-        self._scratch = slot.path(names.SCRATCH)
+        self._scratch = self._workspace.scratch
         self._all_kills = 0
         self._suspended = False
+
+    def _make_runner(self, start, program):
+        """Return the part of the supervisor that depends on the kind of the task's process."""
+        common = self._options, self._slot, self._workspace, self._client
+        if self._options.runtime:
+            from pymw_worker.supervisor import wasi_process  # only now: it imports pickle, which is slow
+
+            return wasi_process.WasiProcess(*(common + (self._clock,)))
+        for_python = common + (start, self._layers)
+        # After a checkpoint in the job's own slot, the task continues there.
+        has_begun_in_slot = not self._workspace.state.kept and os.path.exists(self._workspace.checkpoint)
+        if program and not has_begun_in_slot:
+            from pymw_worker.supervisor import kept_runner
+
+            return kept_runner.KeptRunner(self._keeper, program, *for_python)
+        return python_process.PythonProcess(*for_python)
 
     def run(self):
         """Run the task, or deliver the outcome of an earlier run. Returns the exit code.
@@ -175,6 +190,7 @@ class Supervisor(object):
         if refusal:
             return self._refuse(refusal)
         self._prepare()
+        end = None
         try:
             self._start()
             end = self._watch()
@@ -184,10 +200,18 @@ class Supervisor(object):
                     end = ENDED
         finally:
             if self._tree is not None:
-                self._leftovers.note()
-                self._tree.kill(0 if self._slot.is_lost() else self._runner.grace)
+                self._stop_process(end)
             self._tidy()
         return self._act_on(end)
+
+    def _stop_process(self, end):
+        """Kill the task's processes, unless they are paused for a later job."""
+        self._leftovers.note()
+        is_lost = self._slot.is_lost()
+        # The task's shared memory is removed after each job, and a kept process might still need it.
+        may_keep = end == ENDED and not is_lost and not self._leftovers.exist()
+        if not (may_keep and self._runner.pause()):
+            self._runner.kill(self._tree, 0 if is_lost else self._runner.grace)
 
     def _act_on(self, end):
         """Do what follows from the way in which a process has ended; return what `_run_once` does."""
@@ -243,6 +267,9 @@ class Supervisor(object):
         if self._slot.has_client:
             workspace.make_removable(self._slot.folder)
             workspace.remove_links(self._slot)
+        if self._workspace.state.kept and os.path.isdir(self._workspace.folder):
+            workspace.make_removable(self._workspace.folder)
+            workspace.remove_links_in(self._workspace.folder)
         if os.name != "nt":
             short_path.remove(self._scratch)
         elif self._slot.has_client:
@@ -256,6 +283,8 @@ class Supervisor(object):
         if os.name == "nt" and self._slot.has_client:
             sandbox.open_slot(self._slot.folder)
         self._workspace.prepare(self._may_resume())
+        if self._keeper is not None:
+            self._keeper.tidy(self._workspace.state.kept)
         self._runner.prepare()
         state = self._workspace.state
         state.starts += 1
@@ -275,18 +304,21 @@ class Supervisor(object):
         Loading it runs code, and the server can send a file with the same name. If the worker cannot seal its
         files there, the client must confirm that the job has reached a checkpoint.
         """
-        if self._is_sealed or not (self._options.trust and self._slot.has_client):
+        if not (self._options.trust and self._slot.has_client):
             return True
-        has_run_here = self._tree is not None  # the client copies files only before it starts the worker
-        return has_run_here or self._client.previous_elapsed > 0
+        if self._tree is not None:  # the client copies files only before it starts the worker
+            return True
+        if self._workspace.state.kept and trust.may_have_planted(self._workspace, self._bundle):
+            self._say("starting from the beginning, code in the task's folder is newer than its checkpoint")
+            return False
+        return self._is_sealed or self._client.previous_elapsed > 0
 
     def _start(self):
-        self._scratch = short_path.of(self._scratch)
+        self._scratch = short_path.of(self._workspace.scratch)
         self._tree = self._runner.start(self._bundle, self._arguments, self._scratch)
         if self._layers.is_unpacking:
             self._limit = None
-        self._stdout = process.Capture(self._tree.stdout)
-        self._stderr = process.Capture(self._tree.stderr)
+        self._stdout, self._stderr = self._runner.captures(self._tree)
         self._messages = live.Messages(
             self._slot, self._client, self._clock, self._arguments, self._workspace
         )
@@ -363,6 +395,8 @@ class Supervisor(object):
         self._next_report = self._clock.now() + REPORT_PERIOD
         self._leftovers.note()
         cpu = self._cpu()
+        if self._keeper is not None:
+            self._keeper.make_room(self._tree.memory)
         mark = self._checkpoint_mark()
         before, self._checkpoint = self._checkpoint, mark
         if mark not in (None, before):  # a runtime skips one if the disk is full
@@ -478,6 +512,8 @@ class Supervisor(object):
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
         self._slot.check()
+        self._workspace.leave_kept_folder()
+        self._runner.release()
         facts.packages = (self._layers.chosen.packages or []) if self._layers.chosen else []
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)

@@ -8,7 +8,7 @@ import os
 import re
 import sys
 
-from pymw_worker import permissions, text
+from pymw_worker import names, outputs, permissions, text
 from pymw_worker.errors import FormatError, Unloadable, Untrusted
 from pymw_worker.formats import arguments, bundle, container, member_names, signatures
 from pymw_worker.system import paths
@@ -92,8 +92,8 @@ def misnamed(slot, options):
     """
     if options.trust is None or not slot.has_client:
         return None
-    names = [options.bundle, options.arguments, options.result, options.log, options.files]
-    for name in names + [source for _, source in options.data]:
+    files = [options.bundle, options.arguments, options.result, options.log, options.files]
+    for name in files + [source for _, source in options.data]:
         parts = name.replace("\\", "/").split("/")
         if name[:1] in "/\\" or ":" in name or ".." in parts:
             return Untrusted("the workunit names the file %s, which is not in its slot" % paths.to_text(name))
@@ -128,6 +128,49 @@ def network_refusal(slot, arguments_path):
     )
 
 
+def may_have_planted(files, bundle_path):
+    """Return whether a server may have put code into the task's folder since its checkpoint.
+
+    The name of a KeptFolder is random, but the traceback of an earlier job may have shown it. A server can
+    send files only before a start of the worker, so these are newer than the checkpoint.
+
+    Args:
+        files: the job's Workspace.
+    """
+    if not os.path.exists(files.checkpoint):  # the folder is not used again
+        return False
+    try:
+        saved = os.path.getmtime(files.checkpoint)
+        newer = _files_since(files.task_folder, saved)
+        signed = bundle.read(bundle_path).inputs()
+        changed = outputs.chosen(newer, ["**"], signed)
+    except (EnvironmentError, FormatError):
+        return True
+    signed_names = set(map(member_names.folded, signed))
+    return bool([name for name in changed if member_names.folded(name) in signed_names or _is_code(name)])
+
+
+def _files_since(folder, moment):
+    """Return the paths of the files below a folder that are newer than a time, by their names there."""
+    top, files = paths.whole(folder), {}
+    for parent, _, file_names in os.walk(top):
+        for path in [os.path.join(parent, name) for name in file_names]:
+            status = os.lstat(path)
+            # On Windows, a copy has the original's time of change; st_ctime is the time of its creation.
+            written = max(status.st_mtime, status.st_ctime) if os.name == "nt" else status.st_mtime
+            if written > moment and not os.path.islink(path):
+                files[paths.to_text(path[len(top) + 1 :]).replace(os.sep, "/")] = path
+    files.pop(names.MAIN, None)  # each start writes it anew
+    return files
+
+
+def _is_code(name):
+    """Return whether `import` could use a file of this name in the task's folder."""
+    # upper() first, because file systems also take the old long s for an s.
+    extensions = [os.path.splitext(part)[1].upper().lower() for part in member_names.folded(name).split("/")]
+    return bool(set(extensions).intersection(_IMPORTABLE))
+
+
 def _check_data(data, bundle_box):
     """Raise Untrusted if a data file could replace signed code: a file of the bundle, or any module.
 
@@ -139,10 +182,7 @@ def _check_data(data, bundle_box):
     for name, path in data:
         if not os.path.isfile(path):
             raise Untrusted("the data file %s is not a file" % name)
-        found_as = member_names.folded(name)
-        for part in found_as.split("/"):
-            # upper() first, because file systems also take the old long s for an s.
-            if os.path.splitext(part)[1].upper().lower() in _IMPORTABLE:
-                raise Untrusted("the data file %s is not signed, and could be taken for code" % name)
-        if found_as in signed:
+        if _is_code(name):
+            raise Untrusted("the data file %s is not signed, and could be taken for code" % name)
+        if member_names.folded(name) in signed:
             raise Untrusted("the data file %s would replace a file of the code bundle" % name)

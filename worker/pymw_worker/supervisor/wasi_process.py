@@ -117,6 +117,21 @@ class WasiProcess(object):
         self._next = self._clock.now() + self._period
         return self._tree
 
+    def captures(self, tree):
+        """Return the Captures of the task's stdout and stderr."""
+        return process.Capture(tree.stdout), process.Capture(tree.stderr)
+
+    def pause(self):
+        """Return False: the process is not kept after its task."""
+        return False
+
+    def kill(self, tree, grace):
+        """End the task's processes, as Tree.kill does."""
+        tree.kill(grace)
+
+    def release(self):
+        """Do nothing: no later job needs the task's place."""
+
     def save_if_due(self):
         """Ask for a snapshot if the last one is old enough. Call it often while the task runs."""
         if self._client.can_resume and self._clock.now() >= self._next:

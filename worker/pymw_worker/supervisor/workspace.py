@@ -30,9 +30,15 @@ _FILES = (
     names.CHECKPOINT,
     names.STATE,
 )
+# What a task leaves for the log and the result. The outcome is last, as it shows that the others are there.
+_OF_RUN = (names.PACKED, names.TRACEBACK, names.REPORTS, names.CALL_TIME, names.OUTCOME)
+# A kept process writes these only once, and they hold for all of its jobs.
+_OF_PROCESS = (names.SANDBOX, names.STOPPED, names.LACKS)
+_MOST_OF_PROCESS = 1 << 20  # bytes of each
 # Names of the task's folder and checkpoint with a secret, so that the server can't put files there.
 _SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = ".tsk", ".sav", ".all"
 _SECRET = re.compile("[a-z2-7]{8}\\.(tsk|sav|all)\\Z")
+_SECRET_STEM = re.compile("[a-z2-7]{8}\\Z")
 _NAMED_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.s[0-9][0-9]\\Z" % names.CHECKPOINT)
 # Of Windows' GetFileAttributes: its failure, and FILE_ATTRIBUTE_REPARSE_POINT with FILE_ATTRIBUTE_DIRECTORY.
 _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
@@ -56,6 +62,7 @@ class JobState(object):
         reported: number of the last report that was sent.
         secret: the part of the names of the task's folder and checkpoint that no server can know; "" if they
             need none.
+        kept: the name of the KeptFolder in which the task's files are; "" if they are in the job's slot.
     """
 
     def __init__(self, job, sealed=False):
@@ -67,11 +74,12 @@ class JobState(object):
         self.kills = 0
         self.started = time.time()
         self.reported = 0
-        self.secret = _secret() if sealed else ""
+        self.secret = new_secret() if sealed else ""
+        self.kept = ""
 
     def write(self, path):
         """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
-        lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret]
+        lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret, "kept: %s\n" % self.kept]
         lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
         if self.secret:
             system_seals().write(path, "".join(lines))
@@ -109,9 +117,26 @@ def read_state(path, job, sealed=False):
                 setattr(state, name, type(getattr(state, name))(facts[name]))
         if sealed:
             state.secret = str(facts["secret"])
+        state.kept = _kept_name(facts.get("kept", ""))
     except (KeyError, ValueError):
         return JobState(job, sealed)
     return state
+
+
+def outbox_of(folder):
+    """For a master: return the folder in which the task of a resident worker's slot writes its progress."""
+    try:
+        lines = durable.read_bytes(os.path.join(folder, names.STATE), 4096).decode("latin-1").splitlines()
+    except EnvironmentError:
+        return folder
+    facts = dict([line.partition(": ")[::2] for line in lines])
+    return os.path.join(folder, _kept_name(facts.get("kept", "")))
+
+
+def _kept_name(name):
+    """Return the name of a KeptFolder; "" for any other text."""
+    stem, extension = os.path.splitext(name)
+    return str(name) if is_secret(stem) and extension == names.KEPT_FOLDER else ""
 
 
 def system_seals():
@@ -123,7 +148,12 @@ def system_seals():
     return seals
 
 
-def _secret():
+def is_secret(name):
+    """Return whether `new_secret` could have returned this."""
+    return bool(_SECRET_STEM.match(name))
+
+
+def new_secret():
     """Return 8 random characters. Windows gives longer names a short alias, which can be guessed."""
     secret = base64.b32encode(os.urandom(5)).decode("ascii").lower()
     return str(secret)  # Python 2 must not mix text into paths and environment variables
@@ -135,11 +165,13 @@ class Workspace(object):
     Attributes:
         state: the record of earlier runs.
         has_checkpoint: whether the task can continue from one.
-        task_folder, checkpoint: paths of the task's current folder and of its checkpoint.
+        folder: path of the folder that the task has as its slot: the job's, or that of a kept process.
+        task_folder, scratch, checkpoint: paths of the task's current folder, its folder for temporary files,
+            and its checkpoint.
         outbox: path of the folder in which the task writes its outcome and other files for the supervisor.
     """
 
-    def __init__(self, slot, bundle, arguments, sealed=False, has_runtime=False):
+    def __init__(self, slot, bundle, arguments, sealed=False, has_runtime=False, kept_in=None):
         """Find a job's files in a slot.
 
         Args:
@@ -147,19 +179,51 @@ class Workspace(object):
             sealed: whether to ignore files that the server may have sent. It can have files copied into a
                 slot under any name, before each start, but it cannot know the secret names in the state.
             has_runtime: whether the task runs in the wasi runtime, whose checkpoint includes these folders.
+            kept_in: the path of the folder that has the KeptFolders; None if the task cannot run in one.
         """
         self._slot = slot
         self.state = read_state(slot.path(names.STATE), _job(bundle, arguments), sealed)
-        secret = self.state.secret
-        self.task_folder = slot.path(secret + _SECRET_FOLDER if secret else names.TASK_FOLDER)
-        self.checkpoint = slot.path(secret + _SECRET_CHECKPOINT if secret else names.CHECKPOINT)
-        self.outbox = slot.folder
+        self._kept_in = kept_in
         self._saved = None
         if has_runtime:
+            secret = self.state.secret
             self._saved = slot.path(secret + _SECRET_SAVED if secret else names.SAVED)
+        self.has_checkpoint = False
+        self.enter(self.state.kept if kept_in else "")
+
+    def enter(self, kept):
+        """From now on the task's files are in the KeptFolder of this name, or for "" in the job's slot."""
+        self.state.kept, secret = kept, self.state.secret
+        self.folder = self.outbox = os.path.join(self._kept_in, kept) if kept else self._slot.folder
+        # Later jobs must find the task's folder, and the name of a KeptFolder is random already.
+        self.task_folder = self._own(secret + _SECRET_FOLDER if secret and not kept else names.TASK_FOLDER)
+        self.scratch = self._own(names.SCRATCH)
+        self.checkpoint = self._own(secret + _SECRET_CHECKPOINT if secret else names.CHECKPOINT)
+        if self._saved:
             self.outbox = os.path.join(self._saved, names.SAID)
             self.checkpoint = os.path.join(self._saved, "snapshot")
-        self.has_checkpoint = False
+
+    def leave_kept_folder(self):
+        """Move the files of a task that has ended into the job's slot. Raises EnvironmentError."""
+        if not self.state.kept:
+            return
+        for name in _OF_PROCESS:
+            if os.path.isfile(self._own(name)):
+                data = durable.read_plain(self._own(name), _MOST_OF_PROCESS)
+                durable.write_in_place(self._slot.path(name), data)
+        for name in _OF_RUN:
+            if os.path.isfile(self._own(name)):
+                durable.replace(self._own(name), self._slot.path(name))
+        for path in (self.checkpoint, self._own(names.PROGRESS), self._own(names.CALL_NUMBER)):
+            remove(path)
+        self._remove_all(_NAMED_CHECKPOINT)
+        self.enter("")
+        self.remember()  # before another job leaves its outcome there
+
+    def _own(self, name):
+        """Return the path of a file in `folder`. Raises SlotLost."""
+        self._slot.check()
+        return os.path.join(self.folder, name)
 
     def path(self, name):
         """Return the path of a file from the task to the supervisor."""
@@ -172,12 +236,12 @@ class Workspace(object):
         """
         if self.state.starts == 0:
             return False
-        durable.check_readable(self.path(names.OUTCOME))
-        try:
-            outcome.read(self.path(names.OUTCOME))
-        except FormatError:
-            return False
-        return True
+        has_left = self.state.kept and _is_outcome(self._slot.path(names.OUTCOME))
+        if has_left or not os.path.isdir(self.folder):
+            self.enter("")
+        if self.state.kept:  # an earlier worker may have been killed before it could do so
+            remove_links_in(self.folder)
+        return _is_outcome(self.path(names.OUTCOME))
 
     def prepare(self, may_resume=True):
         """Make the folders for a run of the task. Raises EnvironmentError.
@@ -186,11 +250,12 @@ class Workspace(object):
             may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
                 those of an earlier run of this job are kept if there is a checkpoint.
         """
-        durable.sweep(self._slot.folder)
+        durable.sweep(self.folder)
         if self.state.starts == 0 or not may_resume:
             self.clear()
         self.has_checkpoint = os.path.exists(self.checkpoint)
         if not self.has_checkpoint:
+            self.enter("")
             self.state.cpu = self.state.elapsed = 0.0
             remove(self.task_folder)
             remove(self._slot.path(names.REPORTS))
@@ -209,8 +274,8 @@ class Workspace(object):
             names.CALL_TIME,
             names.CALL_NUMBER,
         ):
-            remove(self._slot.path(name))
-        for path in (self.task_folder, self._slot.path(names.SCRATCH)):
+            remove(self._own(name))
+        for path in (self.task_folder, self.scratch):
             if not os.path.isdir(path):
                 os.mkdir(path)
 
@@ -219,7 +284,8 @@ class Workspace(object):
         self.state.write(self._slot.path(names.STATE))
 
     def clear(self):
-        """Remove all of the job's files. Raises EnvironmentError."""
+        """Remove all of the job's files; those in a KeptFolder are the Keeper's. Raises EnvironmentError."""
+        self.enter("")
         for name in _FOLDERS + _FILES:
             remove(self._slot.path(name))
         self._remove_all(_SECRET, _NAMED_CHECKPOINT)
@@ -237,9 +303,9 @@ class Workspace(object):
 
     def _clear_scratch(self):
         if self._slot.has_client:  # a warm process may have this very folder as its /tmp
-            empty(self._slot.path(names.SCRATCH))
+            empty(self.scratch)
         else:
-            remove(self._slot.path(names.SCRATCH))
+            remove(self.scratch)
 
     def _empty_outbox(self):
         if self._saved:
@@ -247,9 +313,19 @@ class Workspace(object):
             os.makedirs(self.outbox)
 
     def _remove_all(self, *patterns):
-        for name in os.listdir(self._slot.folder):
+        for name in os.listdir(self.folder):
             if [pattern for pattern in patterns if pattern.match(name)]:
-                remove(self._slot.path(name))
+                remove(self._own(name))
+
+
+def _is_outcome(path):
+    """Return whether a file is a complete outcome. Raises EnvironmentError if it cannot be read now."""
+    durable.check_readable(path)
+    try:
+        outcome.read(path)
+    except FormatError:
+        return False
+    return True
 
 
 def place(source, folder, name, linked=True):
@@ -261,8 +337,8 @@ def place(source, folder, name, linked=True):
     target = paths.below(folder, name)
     if os.path.lexists(target):
         return  # it is older than the checkpoint, and the task may have changed it
-    if not os.path.realpath(target).startswith(os.path.join(os.path.realpath(paths.of(folder)), "")):
-        return  # the task has replaced one of its folders by a link
+    if not _is_inside(target, folder):
+        return
     os.stat(source)
     if not os.path.isdir(os.path.dirname(target)):
         os.makedirs(os.path.dirname(target))
@@ -278,6 +354,19 @@ def place(source, folder, name, linked=True):
     shutil.copyfile(source, target)
 
 
+def unplace(folder, name):
+    """Undo `place`. Raises EnvironmentError."""
+    target = paths.below(folder, name)
+    if _is_inside(target, folder):
+        remove(target)
+
+
+def _is_inside(target, folder):
+    """Return False if the task has replaced one of the folders above a file by a link."""
+    parent = os.path.join(os.path.realpath(os.path.dirname(target)), "")
+    return parent.startswith(os.path.join(os.path.realpath(paths.of(folder)), ""))
+
+
 def remove_links(slot):
     """Remove all but plain files and folders from the top of a client's slot. Raises EnvironmentError.
 
@@ -286,8 +375,13 @@ def remove_links(slot):
     ever. So call it before anything is opened, whenever a task may have run. While one runs, files are opened
     with `durable.open_plain`.
     """
-    for name in os.listdir(paths.whole(slot.folder)):
-        path = os.path.join(paths.whole(slot.folder), name)
+    remove_links_in(slot.folder)
+
+
+def remove_links_in(folder):
+    """Do what `remove_links` does, in any folder that a task has as its slot."""
+    for name in os.listdir(paths.whole(folder)):
+        path = os.path.join(paths.whole(folder), name)
         try:
             mode = os.lstat(path).st_mode
         except OSError:  # the client has just taken it

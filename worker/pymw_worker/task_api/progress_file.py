@@ -44,6 +44,12 @@ def _tell_supervisor(fraction):
         _write(os.path.join(slot, names.PROGRESS), fraction)
 
 
+def begin_job():
+    """From now on, report progress for the next job of a kept process."""
+    _part[:] = 0, 1
+    _last_write[0] = None
+
+
 def begin_part(number, parts):
     """From now on, report progress for one of several equal parts of the task; the first is 0."""
     _part[:] = number, parts

@@ -13,6 +13,7 @@ from pymw_worker.task_process import in_wasi, leaving, lookups
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
+_functions = {}  # the one that this process has loaded, by the digest of its bundle
 
 
 def load(bundle_path, arguments_path, folder, preloaded=()):
@@ -44,9 +45,27 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     main = sys.modules["__main__"] = Main(lambda: path)
     loader = Loader(main.__dict__)
     _loaders[:] = [loader]
-    function = load_function(code, loader, main.__dict__)
+    function = _functions[code.digest] = load_function(code, loader, main.__dict__)
     args, kwargs = load_call(task_arguments.pickle)
     return function, args, kwargs
+
+
+def load_next(bundle_path, arguments_path, folder):
+    """In a kept process: do what `load` does for a later job, whose function is loaded already."""
+    task_arguments = arguments.read(arguments_path)
+    if task_arguments.bundle not in _functions:
+        raise Unloadable("the arguments were made for another code bundle")
+    write_main(folder, "pymw_worker.task_process.function", bundle_path, arguments_path)
+    try:
+        current = os.getcwd()
+    except OSError:  # an earlier call has removed it
+        current = folder
+    os.chdir(folder)  # the arguments look for the job's data files there, wherever an initializer has gone
+    try:
+        args, kwargs = load_call(task_arguments.pickle)
+    finally:
+        os.chdir(current)
+    return _functions[task_arguments.bundle], args, kwargs
 
 
 def load_call(pickled_arguments):

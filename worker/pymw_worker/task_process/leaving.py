@@ -3,15 +3,37 @@
 import os
 import sys
 
+_C_LIBRARIES = ("ucrtbase", "msvcrt") if os.name == "nt" else (None,)
+
 
 def end(status):
     """End this process at once, without waiting for threads that the function has left."""
+    flush_streams()
+    os._exit(status)
+
+
+def flush_streams():
+    """Write what Python's stdout and stderr have buffered."""
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()
         except:  # the function may have replaced the stream with any object
             pass
-    os._exit(status)
+
+
+def c_libraries():
+    """Return the C libraries that compiled code may use; none if this Python cannot call them."""
+    libraries = []
+    for name in _C_LIBRARIES:
+        try:
+            import ctypes
+
+            library = ctypes.PyDLL(name)
+            if hasattr(library, "fflush"):
+                libraries.append(library)
+        except Exception:
+            pass
+    return libraries
 
 
 def end_fork(error):

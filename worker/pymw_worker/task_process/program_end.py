@@ -16,6 +16,7 @@ import time
 import types
 
 from pymw_worker import outputs
+from pymw_worker.task_process import leaving
 
 _MAX_DEPTH = 10  # references from an object to its file: a text, through gzip, takes seven
 _MAX_PARTS = 1000  # of one object; one with more holds data
@@ -28,7 +29,6 @@ _WAITING = (
     ("concurrent.futures.thread", "_python_exit"),
     ("concurrent.futures.process", "_python_exit"),
 )
-_C_LIBRARIES = ("ucrtbase", "msvcrt") if os.name == "nt" else (None,)
 _CODE = (type, types.ModuleType, types.FunctionType, types.FrameType)  # these lead to everything
 
 _expected = []  # has an entry if `finish` will follow the call
@@ -131,7 +131,7 @@ def _close_files(folder, is_also_finalized):
     due.sort(key=lambda entry: (entry[1], -entry[0]))
     for _, _, obj in due:
         _run_handler(obj.close if _is_stream(type(obj)) else obj.__del__)
-    for library in _c_libraries():
+    for library in leaving.c_libraries():
         library.fflush(None)
 
 
@@ -182,27 +182,12 @@ def _writes_to(obj, files):
         return False
 
 
-def _c_libraries():
-    """Return the C libraries that compiled code may use; none if this Python cannot call them."""
-    libraries = []
-    for name in _C_LIBRARIES:
-        try:
-            import ctypes
-
-            library = ctypes.PyDLL(name)
-            if hasattr(library, "fflush"):
-                libraries.append(library)
-        except Exception:
-            pass
-    return libraries
-
-
 def _run_handlers_of_c():
     """Let a copy of this process call C's `exit`, which also closes the files of Fortran, C++ and HDF5.
 
     This process could not pack its files after that: OpenSSL, which computes digests, has a handler too.
     """
-    libraries = _c_libraries()
+    libraries = leaving.c_libraries()
     if not (libraries and hasattr(os, "fork")):
         return
     import signal

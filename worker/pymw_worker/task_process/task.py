@@ -67,24 +67,47 @@ def enter(paths):
         confinement.limit_processors(int(os.environ[names.PROCESSORS_VARIABLE]))
 
 
-def run(preloaded, card=None):
-    """Run the task after `enter`, and return the exit status for this process.
+def run(preloaded, card=None, after_job=None):
+    """Run the task after `enter`, and those of later jobs if the process is kept; return its exit status.
 
     Args:
         preloaded: as in `main`.
         card: from graphics.find.
+        after_job: a function to call when a job's outcome is written.
     """
     bundle_path, arguments_path, slot = sys.argv[1:4]
     refusal = self_check.run(slot)
     _open_streams()
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
+    if refusal:
+        return _write_outcome(slot, _unloadable, refusal)
+    kept = None
+    if names.KEEP_VARIABLE in os.environ:
+        from pymw_worker.task_process import keeping
+
+        kept = keeping.begin(slot)
+
+    def load_first(*paths):
+        return _load_first(paths, slot, preloaded, card)
+
+    folder, load = os.getcwd(), load_first
+    while True:
+        status = _write_outcome(slot, _run, load, bundle_path, arguments_path, slot, folder)
+        if after_job is not None:
+            after_job()
+        job = status == 0 and kept is not None and kept.next_job()
+        if not job:
+            return status
+        from pymw_worker.task_process import function
+
+        bundle_path, arguments_path, load = job.bundle, job.arguments, function.load_next
+
+
+def _write_outcome(slot, produce, *values):
+    """Write the outcome whose keyword arguments produce(*values) returns; return the exit status."""
     try:
-        if refusal:
-            result = _unloadable(refusal)
-        else:
-            result = _run(bundle_path, arguments_path, slot, preloaded, card)
-        outcome.write(os.path.join(slot, names.OUTCOME), **result)
+        outcome.write(os.path.join(slot, names.OUTCOME), **produce(*values))
     except EnvironmentError:
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
@@ -92,19 +115,30 @@ def run(preloaded, card=None):
     return 0
 
 
-def _run(bundle_path, arguments_path, slot, preloaded, card):
-    """Run the task with the card from graphics.find; return keyword arguments for outcome.write."""
-    from pymw_worker.task_api import reports
+def _load_first(paths, slot, preloaded, card):
+    """Take the card from graphics.find; return what function.load does with these paths."""
     from pymw_worker.task_process import function
 
-    folder = os.getcwd()
-    try:
-        if card is not None:
-            from pymw_worker.task_process import graphics
+    if card is not None:
+        from pymw_worker.task_process import graphics
 
-            graphics.take(card, slot)
-        del sys.argv[1:]  # the program's modules may parse it when they are imported
-        called, args, kwargs = function.load(bundle_path, arguments_path, folder, preloaded)
+        graphics.take(card, slot)
+    del sys.argv[1:]  # the program's modules may parse it when they are imported
+    loaded = function.load(*(paths + (preloaded,)))
+    sys.argv[:] = [sys.modules["__main__"].__file__]
+    return loaded
+
+
+def _run(load, bundle_path, arguments_path, slot, folder):
+    """Run one job's task; return keyword arguments for outcome.write.
+
+    Args:
+        load: a function like function.load_next.
+    """
+    from pymw_worker.task_api import reports
+
+    try:
+        called, args, kwargs = load(bundle_path, arguments_path, folder)
         agreement = arguments.agreement(arguments_path)
         patterns, most = arguments.outputs(arguments_path)
         reports.begin(arguments.live(arguments_path) and slot)
@@ -116,7 +150,6 @@ def _run(bundle_path, arguments_path, slot, preloaded, card):
         error = sys.exc_info()[1]
         _keep_traceback(slot)
         return _unloadable(error)
-    sys.argv[:] = [sys.modules["__main__"].__file__]
     if not patterns:
         return dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
     from pymw_worker import outputs

@@ -164,12 +164,14 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
         watch = _ImportWatch()
         watch.begin()
-        status = task.run(preloaded)
-        if not watch.has_seen_changes() and not _has_redirected_files():
-            _list_modules(imported)
-        elif set(LIBRARIES) & set(preloaded):
-            _give_back(paths[2])
-        leaving.end(status)
+
+        def after_job():
+            if not watch.has_seen_changes() and not _has_redirected_files():
+                _list_modules(imported)
+            elif set(LIBRARIES) & set(preloaded):
+                _give_back(paths[2])
+
+        leaving.end(task.run(preloaded, after_job=after_job))
     except:
         sys.excepthook(*sys.exc_info())
     finally:

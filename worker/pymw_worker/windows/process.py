@@ -54,6 +54,16 @@ class _ExtendedLimits(ctypes.Structure):
     ]
 
 
+class _MemoryCounters(ctypes.Structure):
+    _fields_ = [
+        ("cb", DWORD),
+        ("PageFaultCount", DWORD),
+        ("WorkingSetsAndQuotas", ctypes.c_size_t * 6),
+        ("PagefileUsage", ctypes.c_size_t),
+        ("PeakPagefileUsage", ctypes.c_size_t),
+    ]
+
+
 _create_job = declare(_kernel32, "CreateJobObjectW", HANDLE, HANDLE, ctypes.c_wchar_p)
 _set_job = declare(_kernel32, "SetInformationJobObject", BOOL, HANDLE, ctypes.c_int, ctypes.c_void_p, DWORD)
 _query_job = declare(
@@ -90,6 +100,7 @@ class Tree(object):
         """Start the process; with `listens`, `tell` can be used. Raises EnvironmentError."""
         self.status = None
         self._suspended = []
+        self._aside = set()  # the ids of its processes, while it is set aside
         self._cpu_of = {}
         # The launcher, if there is one, and this process: they are in the launcher's job.
         self._bystanders = set(_processes(None))
@@ -173,6 +184,34 @@ class Tree(object):
             members = self._members()
         self.poll()
 
+    def set_aside(self):
+        """Suspend the tree until `take_back` or `discard`. Meanwhile other trees may run."""
+        self.suspend()
+        self._aside = self._members()
+
+    def size(self):
+        """Return the number of processes in a tree that is set aside, and the bytes of their memory."""
+        return len(self._aside), sum([_memory(handle) for handle in self._suspended])
+
+    def take_back(self):
+        """Resume a tree that was set aside; return False instead if one of its processes has died."""
+        self._ignore_others()
+        if self.poll() is not None or self._members() != self._aside:
+            return False
+        self.resume()
+        return True
+
+    def discard(self):
+        """Kill a tree that is set aside, and leave other trees alone."""
+        self._ignore_others()
+        self.kill(0)
+        self.resume()  # closes the handles
+
+    def _ignore_others(self):
+        """Where jobs cannot be nested, the processes of other trees are in the same one."""
+        self._bystanders = set(_processes(None)) - self._aside
+        self._bystanders.add(os.getpid())
+
     def _members(self):
         """Return the ids of all living processes of the tree."""
         members = set(_processes(self._job)) - self._bystanders
@@ -220,6 +259,14 @@ def _peak_memory(job):
     return int(limits.PeakJobMemoryUsed)
 
 
+def _memory(process):
+    """Return the bytes of memory that one process has for itself; 0 if the system does not tell."""
+    query = declare(ctypes.windll.psapi, "GetProcessMemoryInfo", BOOL, HANDLE, ctypes.c_void_p, DWORD)
+    counters = _MemoryCounters()
+    query(process, ctypes.byref(counters), ctypes.sizeof(counters))
+    return int(counters.PagefileUsage)
+
+
 def _cpu_time(process):
     """Return the CPU seconds of one process."""
     created, ended, kernel, user = [ctypes.c_ulonglong() for _ in range(4)]
@@ -232,13 +279,13 @@ class Capture(object):
     """The last bytes from a pipe.
 
     Attributes:
-        closed: whether all processes that could write to the pipe have closed it.
+        closed: whether all processes that could write to the pipe have closed it, or the Tail is complete.
     """
 
-    def __init__(self, pipe, kept=KEPT):
+    def __init__(self, pipe, kept=KEPT, tail=None):
         self.closed = False
         self._pipe = pipe
-        self._tail = Tail(kept)
+        self._tail = tail or Tail(kept)
         self._change = threading.Lock()
         self._thread = functions.start_thread(self._read)
 
@@ -265,12 +312,12 @@ class Capture(object):
 
     def _read(self):
         try:
-            while True:
+            while not self._tail.is_complete:
                 piece = os.read(self._pipe.fileno(), PIECE)
                 if not piece:
+                    self._pipe.close()
                     break
                 self._keep(piece)
-            self._pipe.close()
         except (EnvironmentError, ValueError):
             pass
         self.closed = True

@@ -1,0 +1,143 @@
+"""Decides which processes a worker keeps between its jobs, and which of them gets the next job.
+
+A worker runs one job at a time. Each kept process has a KeptFolder, and serves one bundle of one program.
+"""
+
+import os
+import sys
+
+from pymw_worker import names
+from pymw_worker.formats import arguments
+from pymw_worker.supervisor import workspace
+from pymw_worker.supervisor.kept_folder import KeptFolder
+from pymw_worker.task_process import keeping
+
+MOST_KEPT = 2  # processes: a program may alternate between two functions
+_SHARE_OF_DISK = 8  # what is kept beside a job may take this part of the disk bound
+_NO_LIMIT = 1e30
+
+
+class Keeper(object):
+    """The kept processes of one worker.
+
+    Args:
+        slot: the Slot in which their folders are.
+        disk: the bytes that this slot may have; 0 for no limit.
+
+    Attributes:
+        memory: the bytes that a job's process and the paused ones may have together.
+        room: the bytes of files that may be in the slot for the sake of kept processes.
+        make_starter: a function that returns the starter of a KeptFolder's processes; None to use the job's.
+    """
+
+    def __init__(self, slot, memory=0, disk=0):
+        self.slot = slot
+        self.memory = memory or _NO_LIMIT
+        self.room = (disk or _NO_LIMIT) / _SHARE_OF_DISK
+        self.make_starter = None
+        self._folders = []  # the most recently used last
+        self._ended_cpu = 0.0
+
+    def program_of(self, options, arguments_path):
+        """Return the program that lets a job run in a kept process; "" if the job needs a new one.
+
+        A paused process would hold its graphics card. Output files are whole only when a process has ended.
+        """
+        if sys.version_info < keeping.OLDEST or options.runtime:
+            return ""
+        if arguments.gpu(arguments_path) or arguments.ask_for_files(arguments_path):
+            return ""
+        return arguments.keep(arguments_path)
+
+    def tidy(self, needed):
+        """Before any job starts: remove what unfinished jobs have left. Raises EnvironmentError.
+
+        Args:
+            needed: the name of the folder that has this job's checkpoint, or "".
+        """
+        for folder in self._folders[:]:
+            if folder.has_job:
+                self._forget(folder)
+        self._sweep(needed)
+
+    def take(self, program, bundle, name=""):
+        """Return the KeptFolder for a job, with a process if one has its bundle. Raises EnvironmentError.
+
+        Args:
+            bundle: its digest.
+            name: of the folder in which the job has saved a checkpoint, if it has.
+        """
+        folder = KeptFolder(self.slot, name, program) if name else self._choose(program, bundle)
+        self._folders = [other for other in self._folders if other is not folder] + [folder]
+        folder.has_job = True
+        folder.bundle = bundle
+        folder.make()
+        if folder.starter is None and self.make_starter is not None:
+            folder.starter = self.make_starter(folder)
+        return folder
+
+    def make_room(self, memory):
+        """End paused processes, the oldest first, until the rest fits beside a job with this many bytes."""
+        paused = [folder for folder in self._folders if folder.process is not None and not folder.has_job]
+        while paused:
+            has_memory = memory + sum([folder.process.idle_memory for folder in paused]) <= self.memory
+            if has_memory and sum([folder.disk for folder in paused]) <= self.room:
+                return
+            self.vacate(paused.pop(0))
+
+    def vacate(self, folder):
+        """End a folder's process and remove its files, as far as that is possible now."""
+        try:
+            folder.empty()
+        except EnvironmentError:  # `tidy` tries again
+            self._forget(folder)
+
+    def cpu(self):
+        """Return the processor seconds of the starters' own processes. Those of jobs are not included."""
+        return self._ended_cpu + sum([folder.starter.cpu() for folder in self._folders if folder.starter])
+
+    def close(self):
+        """End all processes, and remove their files. Those of an unfinished job stay for its next start."""
+        finished = [folder for folder in self._folders if not folder.has_job]
+        for folder in self._folders[:]:
+            self._forget(folder)
+        for folder in [] if self.slot.is_lost() else finished:
+            _remove_quietly(folder.path)
+            _remove_quietly(folder.inputs)
+
+    def _choose(self, program, bundle):
+        vacant = [folder for folder in self._folders if folder.process is None]
+        for folder in self._folders:
+            if folder not in vacant and (folder.program, folder.bundle) == (program, bundle):
+                return folder
+        if vacant or len(self._folders) >= MOST_KEPT:
+            oldest = (vacant or self._folders)[0]
+            self.vacate(oldest)
+            # Its starter may have a warm process, whose sandbox is bound to the folder.
+            if oldest.program == program and oldest in self._folders:
+                return oldest
+            self._forget(oldest)
+            self._sweep("")
+        return KeptFolder(self.slot, workspace.new_secret() + names.KEPT_FOLDER, program)
+
+    def _forget(self, folder):
+        if folder in self._folders:
+            self._folders.remove(folder)
+            folder.close()
+            self._ended_cpu += folder.starter.cpu() if folder.starter else 0.0
+
+    def _sweep(self, needed):
+        """Remove the folders that no process and no job has."""
+        used = [os.path.splitext(name)[0] for name in [needed] + [folder.name for folder in self._folders]]
+        for name in os.listdir(self.slot.folder):
+            stem, extension = os.path.splitext(name)
+            is_ours = extension in (names.KEPT_FOLDER, names.KEPT_INPUTS) and workspace.is_secret(stem)
+            if is_ours and stem not in used:
+                _remove_quietly(self.slot.path(name))
+
+
+def _remove_quietly(path):
+    try:
+        workspace.remove(path)
+    except EnvironmentError:
+        pass  # a virus scanner has a file open; the next sweep, or the client, removes it

@@ -1,0 +1,125 @@
+"""Runs a task in a process that an earlier job has left, or in a new one that is kept for later jobs."""
+
+import os
+
+from pymw_worker import names
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle as bundles
+from pymw_worker.formats import outcome
+from pymw_worker.formats.arguments import ask_for_network
+from pymw_worker.supervisor import kept_process, workspace
+from pymw_worker.supervisor.kept_folder import Mismatch
+from pymw_worker.supervisor.python_process import PythonProcess
+from pymw_worker.task_process.keeping import NextJob
+
+# Fortran's own buffers cannot be flushed from outside, and would spill into a later job's log.
+_UNBUFFERED_FORTRAN = {"GFORTRAN_UNBUFFERED_PRECONNECTED": "y"}
+
+
+class KeptRunner(PythonProcess):
+    """A PythonProcess whose task runs in a KeptFolder, instead of the job's own slot.
+
+    Args:
+        keeper: the worker's Keeper.
+        program: from keeper.program_of.
+        others: as for PythonProcess.
+    """
+
+    def __init__(self, keeper, program, *others):
+        PythonProcess.__init__(self, *others)
+        self._keeper = keeper
+        self._program = program
+        self._folder = None
+
+    def prepare(self):
+        """Move the job into its KeptFolder, unless layers must be unpacked first. Raises EnvironmentError."""
+        self._folder = None
+        self._layers.prepare()
+        if self._layers.is_unpacking:
+            return
+        digest = _digest_of(self._slot.resolve(self._options.bundle))
+        self._folder = self._keeper.take(self._program, digest, self._files.state.kept)
+        self._keeper.make_room(self._folder.process.idle_memory if self._folder.process else 0)
+        self._files.enter(self._folder.name)
+
+    def captures(self, tree):
+        return tree.captures() if self._folder else PythonProcess.captures(self, tree)
+
+    def _start_task(self, launch, bundle, arguments):
+        folder = self._folder
+        launch.variables.update(_UNBUFFERED_FORTRAN)
+        surroundings = _surroundings(launch, arguments)
+        if folder.process is not None:
+            if surroundings == folder.surroundings and self._continue(bundle, arguments):
+                return folder.process
+            folder.empty()
+        inputs = self._bring(bundle, arguments)
+        token = launch.variables[names.KEEP_VARIABLE] = kept_process.new_token()
+        if folder.starter is not None and launch.may_fork:
+            launch.start = folder.starter.start
+        readable = [os.path.realpath(path) for path in inputs[2:] + [folder.inputs]]
+        tree = launch.begin(inputs[0], inputs[1], self._files, readable)
+        folder.process = kept_process.KeptProcess(tree, token, folder.path)
+        folder.surroundings = surroundings
+        return folder.process
+
+    def _continue(self, bundle, arguments):
+        """Give the job to the paused process; return False if it needs a new one."""
+        try:
+            inputs = self._bring(bundle, arguments)
+            checkpoint = os.path.basename(self._files.checkpoint)
+            return self._folder.process.begin(NextJob(inputs[0], inputs[1], checkpoint))
+        except (Mismatch, EnvironmentError):  # on Windows, the process may hold an earlier job's file
+            return False
+
+    def _bring(self, bundle, arguments):
+        """Put the job's files in place; return the process's paths of bundle, arguments and data files."""
+        sources = [self._slot.resolve(source) for _, source in self._options.data]
+        inputs = self._folder.bring([bundle, arguments] + sources, self._keeper.room)
+        self._folder.place_data(list(zip([name for name, _ in self._options.data], inputs[2:])))
+        self._folder.copy_settings(self._slot)
+        return inputs
+
+    def pause(self):
+        """Pause the process after its task has ended; return False if it must be killed instead."""
+        folder = self._folder
+        if folder is None or not folder.process.pause(folder.measure):
+            return False
+        try:
+            workspace.remove_links_in(folder.path)
+            status = outcome.read(self._files.path(names.OUTCOME)).status
+        except (EnvironmentError, FormatError):
+            return False
+        # After any other outcome, the function may be half loaded, or the memory exhausted.
+        if status not in (outcome.VALUE, outcome.EXCEPTION) or not folder.is_whole():
+            return False
+        self._keeper.make_room(folder.process.idle_memory)
+        return True
+
+    def kill(self, tree, grace):
+        tree.kill(grace)
+        if self._folder is not None:
+            self._folder.process = None
+
+    def release(self):
+        """Free the KeptFolder for the next job, when this one's files have left it."""
+        if self._folder is not None:
+            self._folder.has_job = False
+            if self._folder.process is None:
+                self._keeper.vacate(self._folder)
+            self._folder = None
+
+
+def _digest_of(bundle):
+    try:
+        return bundles.read(bundle).digest
+    except FormatError:
+        return None  # the task's process reports it, and ends
+
+
+def _surroundings(launch, arguments):
+    """Return a value that is equal for the jobs whose new processes would be alike, with the same sandbox."""
+    variables = dict(launch.variables)
+    del variables[names.CHECKPOINT_VARIABLE]
+    layers = [(path, os.stat(path).st_ino) for path in launch.layers]  # one may have been unpacked again
+    return variables, launch.python, layers, ask_for_network(arguments)

@@ -1,0 +1,140 @@
+"""Lets a task's process wait for a further job of its bundle. supervisor/kept_process.py is the other side.
+
+After a job, the process writes a mark to stdout and stderr, which ends the job's log. The supervisor then
+pauses it, and either kills it later, or resumes it with the file names.NEXT_JOB in its slot. So no further
+pipe is needed, and it does not matter how the process was started.
+
+A process that is not fit for another job writes no mark, and ends like any other.
+"""
+
+import os
+import pickle
+import signal
+import sys
+
+# Taken now, because a task may replace them.
+from os import dup, fstat, write
+from time import sleep
+
+from pymw_worker import checkpoint, names
+from pymw_worker.system import durable
+from pymw_worker.task_api import progress_file
+from pymw_worker.task_process import leaving
+
+OLDEST = (3, 6)  # the oldest Python whose processes are kept
+
+_POLL_PERIOD = 0.002  # seconds; the process polls only until the supervisor has paused it
+_MOST_POLLS = 30000  # they are counted, because the clock goes on during the pause
+_LEAK = 8  # threads or descriptors more than after the first job
+_MOST_DESCRIPTORS = 128  # half of the lowest usual limit
+
+
+class NextJob(object):
+    """A further job for a kept process.
+
+    Args:
+        bundle, arguments: paths of its input files.
+        checkpoint: the name of its checkpoint's file.
+    """
+
+    def __init__(self, bundle, arguments, checkpoint):
+        self.bundle = bundle
+        self.arguments = arguments
+        self.checkpoint = checkpoint
+
+    def write(self, slot):
+        """In the supervisor: leave it in the process's slot. Raises EnvironmentError."""
+        path = os.path.join(slot, names.NEXT_JOB)
+        fields = self.bundle, self.arguments, self.checkpoint
+        durable.write_in_place(path + durable.TEMPORARY, pickle.dumps(fields, 2))
+        os.rename(path + durable.TEMPORARY, path)
+
+
+def end_mark(token):
+    """Return the bytes that end a job's output. A task that prints its variables shows only the token."""
+    return ("\0pymw end %s." % token).encode("ascii")
+
+
+def begin(slot):
+    """Return a Keeping for a process that has names.KEEP_VARIABLE, before its task; None if it is too old."""
+    token = os.environ.pop(names.KEEP_VARIABLE)
+    if sys.version_info < OLDEST:
+        return None
+    return Keeping(slot, end_mark(token))
+
+
+class Keeping(object):
+    """What a kept process does between its jobs."""
+
+    def __init__(self, slot, mark):
+        self._slot = slot
+        self._mark = mark
+        self._pipes = [dup(1), dup(2)]  # the task may redirect or close the originals
+        self._identities = self._identities_now()
+        self._first_counts = None
+
+    def next_job(self):
+        """End the present job, whose outcome is written; return the NextJob, or None to end the process."""
+        try:
+            if not self._is_fit():
+                return None
+            leaving.flush_streams()
+            _flush_streams_of_c()
+            peak = "%d" % _peak_memory()
+            durable.write_in_place(os.path.join(self._slot, names.PEAK_MEMORY), peak.encode("ascii"))
+            for pipe in self._pipes:
+                write(pipe, self._mark)
+            job = self._await_job()
+            if job is not None:
+                checkpoint.begin_job(job.checkpoint)
+                progress_file.begin_job()
+            return job
+        except Exception:  # the task has broken something, which must not cost it its outcome
+            return None
+
+    def _is_fit(self):
+        """Return whether a later job would find the process as a later call of this job would."""
+        if self._identities_now() != self._identities or _has_timer():
+            return False
+        descriptors = dup(self._pipes[0])  # the lowest free number
+        os.close(descriptors)
+        threading = sys.modules.get("threading")
+        counts = descriptors, threading.active_count() if threading else 1  # novm
+        self._first_counts = self._first_counts or counts
+        has_leak = max([now - first for now, first in zip(counts, self._first_counts)]) > _LEAK
+        return not has_leak and descriptors <= _MOST_DESCRIPTORS
+
+    def _identities_now(self):
+        return [(status.st_mode, status.st_dev, status.st_ino) for status in map(fstat, self._pipes)]
+
+    def _await_job(self):
+        path = os.path.join(self._slot, names.NEXT_JOB)
+        for _ in range(_MOST_POLLS):
+            sleep(_POLL_PERIOD)
+            if os.access(path, os.F_OK):
+                fields = pickle.loads(durable.read_bytes(path))
+                os.remove(path)
+                return NextJob(*fields)
+        return None
+
+
+def _has_timer():
+    """Return whether an alarm is pending: it would expire during the pause, and hit the next job."""
+    return hasattr(signal, "getitimer") and signal.getitimer(signal.ITIMER_REAL)[0] > 0  # novm
+
+
+def _flush_streams_of_c():
+    """Write what compiled code has printed, or it would appear in a later job's log."""
+    for library in leaving.c_libraries():
+        library.fflush(None)
+
+
+def _peak_memory():
+    """Return the most bytes that this process or a child has had; 0 where the supervisor knows that."""
+    try:
+        import resource
+    except ImportError:  # Windows
+        return 0
+    unit = 1 if sys.platform == "darwin" else 1024  # see getrusage(2)
+    usages = map(resource.getrusage, (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
+    return unit * max([usage.ru_maxrss for usage in usages])

@@ -11,7 +11,7 @@ import logging
 import os
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from concurrent.futures import CancelledError
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -63,6 +63,7 @@ class Future(concurrent.futures.Future[T]):
         worker: The worker that has the task, as the interface names it.
         end: How the task ended; an empty Ending before.
         carried: For each parcel of the call, the SHA-256 of its files by their names.
+        skipped: With `files=True`, the entries of listed folders that the call does nothing with.
         originals: In a run, the pymw.files.originals.Originals of the files that the task reads in place.
         writes: With files=True, the places in which the call says that it writes; otherwise None.
     """
@@ -86,6 +87,7 @@ class Future(concurrent.futures.Future[T]):
         "owner",
         "record",
         "repairs",
+        "skipped",
         "started",
         "submitted",
         "work",
@@ -118,6 +120,7 @@ class Future(concurrent.futures.Future[T]):
         self.carried: tuple[Mapping[str, str], ...] = ()
         self.originals: tuple[Any, ...] = ()
         self.writes: Any = None
+        self.skipped: Container[str] = ()
         self._reports: Reports | None = None
 
     # The base class finds these instead of its attributes.

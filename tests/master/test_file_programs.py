@@ -18,10 +18,13 @@ pytestmark = pytest.mark.slow
 EXISTING = ["top.txt", "data/one.txt", "data/two.txt", "logs/run.log", "results/last.txt"]
 NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]
 DECOYS = ["patients.txt", "label_list.txt", "private/notes.txt", "top.sav", "decoy.log"]
+DECOYS += ["mixed/patients.csv", "mixed/private/1.npy"]
+MIXED = ["mixed/1.npy", "mixed/2.npy"]
 # Only programs with these may differ: tasks remove no files, and no reading of the code finds a hidden path.
 NOT_REPEATED = ["fromhex", "os.replace", "os.remove", "unlink", "raise"]
-# A task lacks a file that its argument names, and a shell writes into a folder that the task lacks.
-HARD_SEEDS = [49, 106]
+# A task lacks a file that its argument names, and a shell writes into a folder that the task lacks. These
+# were found among the first statements, and keep to them.
+HARD_SEEDS = {49: 18, 106: 18}
 # {a} and {b} are expressions for paths, {folder} is one for a folder, and {word} is unique.
 STATEMENTS = [
     "seen.append(Path({a}).read_text())",
@@ -42,6 +45,9 @@ STATEMENTS = [
     "Path({a}).unlink(missing_ok=True)",
     "os.system('echo ' + {word} + ' >> ' + {a})",
     "seen.append({{'private': 1, 'patients.txt': 2}}['private'] and f'label_{{len(seen)}}')",
+    "if len(argument) > 99: seen.append(Path('patients.txt').read_text())",
+    "seen.append(Path(f'mixed/{{len(seen) % 2 + 1}}.npy').read_text())",
+    "seen += sorted(Path('mixed', x).read_text() for x in os.listdir('mixed') if x.endswith('.npy'))",
 ]
 
 
@@ -49,6 +55,7 @@ def generated(seed):
     """Return the source of a function, and its argument."""
     chance = random.Random(seed)
     name = f"task{seed}"
+    statements = STATEMENTS[: HARD_SEEDS.get(seed)]
     argument = chance.choice(EXISTING + NEW)
 
     def expression(paths):
@@ -63,7 +70,7 @@ def generated(seed):
         a, b = (chance.choice(["argument", *3 * [expression(2 * EXISTING + NEW)]]) for _ in range(2))
         folder, word = expression(["data", "logs", "results"]), repr(f"{name}_{number}")
         # The first statements take turns, so that the few seeds of `make test` run each of them.
-        statement = chance.choice(STATEMENTS) if number else STATEMENTS[seed % len(STATEMENTS)]
+        statement = chance.choice(statements) if number else statements[seed % len(statements)]
         lines.append(statement.format(a=a, b=b, folder=folder, word=word))
     lines.append("raise ValueError(seen)" if chance.random() < 0.2 else "return seen")
     body = "".join(f"    {line}\n" for line in lines)
@@ -103,7 +110,7 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
     names = {"__name__": "__main__"}
     (tmp_path / "source.py").write_text(source)
     exec(compile(source, str(tmp_path / "source.py"), "exec"), names)
-    for name in EXISTING + DECOYS:
+    for name in EXISTING + DECOYS + MIXED:
         (tmp_path / "direct" / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "direct" / name).write_text(f"{name} of {seed}\n")
     shutil.copytree(tmp_path / "direct", tmp_path / "generic")
@@ -132,7 +139,7 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
         # What a task writes may follow from a named difference in what it has read.
         is_explained = name in said or is_kept_aside or not is_equal or "in vain" in said
         assert expected.get(name) == actual.get(name) or is_explained, f"{name}\n{story}"
-    assert not set(DECOYS) & sent, story
+    assert not set(DECOYS) & sent and "mixed" not in said, story
     if raised is None and not any(word in source for word in NOT_REPEATED):
         assert is_equal and actual == expected, story
     everything = "".join([*actual.values(), *tree(kept).values()])

@@ -74,6 +74,18 @@ def test_an_argument_names_the_place_and_the_calls_share_their_bundle(master, ho
     assert futures[0].bundle.digest == futures[1].bundle.digest
 
 
+def test_a_file_that_no_argument_chooses_travels_once_even_behind_a_condition(master):
+    def look_up(number):
+        if number < 0:
+            return None
+        return Path("data/a.txt").read_text()
+
+    many = master.for_many_calls()
+    tasks = [many._create(look_up, (number,), {}, many._options) for number in (1, -1, 2)]
+    assert ["data/a.txt" in inputs_of(task) for task in tasks] == [True, False, True]
+    assert tasks[0].bundle.digest == tasks[2].bundle.digest and tasks[0].carried == ()
+
+
 def test_a_file_that_the_function_only_says_it_reads_is_never_replaced(master, caplog):
     master.submit(meddle, "data/a.txt").result(SOON)
     assert Path("results/seen.txt").read_text() == Path("data/a.txt").read_text() == "old"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pymw
 import pytest
-from pymw.files import guesses, public_list
+from pymw.files import guesses, public_list, used_paths
 from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search
 
@@ -100,7 +100,7 @@ def test_generic_lists_every_file_announces_additions_and_holds_secrets_back(cap
     reasons = dict(line.split(": ", 1) for line in lines)
     assert reasons.keys() == {*letters, "inputs/cases.csv", "patients.csv"}
     assert reasons["h.txt"] == "a guess: it matches *.txt"
-    assert reasons["patients.csv"] == "the program has its path"
+    assert reasons["patients.csv"] == f"a guess: {used_paths.WITHOUT_SOURCE}"
 
 
 @pytest.mark.parametrize("method", ["map", "starmap"])
@@ -114,6 +114,17 @@ def test_a_map_announces_all_of_its_files_at_once_but_no_labels(method, capsys):
     with pymw.Master("generic", max_workers=1, files=True) as master:
         values = master.map(read, jobs) if method == "map" else master.starmap(read, list(zip(jobs)))
         assert list(values) == ["a.txt", "b.txt"]
+    assert re.findall("files: (.*);", capsys.readouterr().err) == ["a.txt, b.txt"]
+
+
+def test_a_map_announces_no_file_that_a_condition_rules_out(capsys):
+    create("a.txt b.txt patients.csv")
+
+    def read(path):
+        return Path(path).read_text() if path.endswith(".txt") else None
+
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        assert list(master.map(read, ["a.txt", "patients.csv", "b.txt"])) == ["a.txt", None, "b.txt"]
     assert re.findall("files: (.*);", capsys.readouterr().err) == ["a.txt, b.txt"]
 
 

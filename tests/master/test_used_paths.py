@@ -1,15 +1,21 @@
 """With files=True, a string counts only where the code uses it as a path."""
 
+import functools
+import itertools
 import os
+import random
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from pymw.files import used_paths
 from pymw.files.search import Search
 from pymw.files.uses import reading
 
+from tests.support.soak import rounds
+
 FILES = "patients.csv patient_list.xlsx run_1.npy run_2.npy run_notes.doc results/old.txt tables/a.csv"
-FILES += " tables/a.json tables/b.csv"
+FILES += " tables/a.json tables/b.csv data/1.csv data/2.csv data/all.csv data/a.npy data/private/3.csv"
 RUN, RUNS = ["run_1.npy"], ["run_1.npy", "run_2.npy"]
 TABLES = ["tables/a.csv", "tables/b.csv"]
 PROGRAM = """
@@ -20,6 +26,7 @@ import numpy as np
 import pandas as pd
 
 HERE = Path.cwd()
+DEBUG = False
 BY_NUMBER = {{1: "run_1.npy", 2: "run_2.npy"}}
 
 @dataclasses.dataclass
@@ -36,6 +43,9 @@ class Store:
 @functools.lru_cache
 def load(name, folder="tables"):
     return open(os.path.join(folder, name + ".csv")).read()
+
+def read(path):
+    open(path)
 
 @contextlib.contextmanager
 def inside(folder):
@@ -71,14 +81,27 @@ def folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
 
 
-def uses_of(body):
+def function_of(body):
     source = Path("source.py").absolute()
     source.write_text(PROGRAM.format(body))
     names = {"__name__": "__main__"}
     exec(compile(source.read_text(), str(source), "exec"), names)
-    uses = reading.of_call(names["task"], ARGUMENTS, {}, reading.Uses())
+    return names["task"]
+
+
+def uses_of(body):
+    uses = reading.of_call(function_of(body), ARGUMENTS, {}, reading.FunctionUses())
     assert uses.is_complete
-    return uses.found
+    return uses.own
+
+
+def with_doubts(uses):
+    """Return the names of the files that are sent as certain, and those of the guesses."""
+    search = Search()
+    named = used_paths.inputs(uses, search, are_of_function=False)
+    every = {name for each in named for name in search.files_of(each)}
+    certain = {name for each in named if not each.is_guess for name in search.files_of(each)}
+    return sorted(certain), sorted(every - certain)
 
 
 def sent(body, search=None):
@@ -100,12 +123,12 @@ def sent(body, search=None):
         ("return list(HERE.glob('*.csv'))", ["patients.csv"]),
         ("return os.listdir('results'), os.listdir(), glob.glob('*')", ["results/old.txt"]),
         ("return np.load(f'run_{n}.npy'), np.load('run_%d.npy' % n), np.load('run_{}.npy'.format(n))", RUN),
-        ("return np.load(f'run_{n + 1:d}.npy')", RUNS),
+        ("return np.load(f'run_{n + 1:d}.npy')", ["run_2.npy"]),
         ("for i in range(3): np.load('run_' + str(i) + '.npy')", RUNS),
         ("i = 1\n    while i < 3: open(f'run_{i}.npy'); i += 1", RUNS),
         ("return open(BY_NUMBER[n])", RUN),
         ("return open(random.choice(list(BY_NUMBER.values())))", RUNS),
-        ("name = 'run_1.npy'\n    if n: name = 'run_2.npy'\n    open(name)", RUNS),
+        ("name = 'run_1.npy'\n    if np.odd(): name = 'run_2.npy'\n    open(name)", RUNS),
         ("names = []; names.append('run_1.npy'); return [open(each) for each in names]", RUN),
         ("return path.with_suffix('.json').read_text()", ["tables/a.json"]),
         ("return open(f'tables/{np.name()}.csv')", TABLES),
@@ -121,7 +144,7 @@ def sent(body, search=None):
         ("with inside('results'): open('patients.csv')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
         ("with Inside('results'): open('patients.csv')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
         ("p = Path('run_1.npy').resolve(); os.chdir(np.temporary()); open(p); open('patients.csv')", RUN),
-        ("if n: os.chdir('results')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
+        ("if np.odd(): os.chdir('results')\n    open('run_1.npy')", ["results/old.txt", *RUN]),
         ("return [open(row['run']) for _, row in FRAME.iterrows()]", RUNS),
         ("return [open(row.run) for row in FRAME.itertuples()], list(map(open, FRAME.run))", RUNS),
         ("return open(FIRST.run)", RUN),
@@ -145,6 +168,146 @@ def sent(body, search=None):
 )
 def test_what_is_sent(body, expected):
     assert sent(body) == expected
+
+
+DATA = "data/1.csv data/2.csv data/a.npy data/all.csv data/private/3.csv"
+EACH = "for name in os.listdir('data'):\n        "
+
+
+@pytest.mark.parametrize(
+    ("body", "certain", "guessed"),
+    [
+        ("open(f'data/{n + 1}.csv')", "data/2.csv", ""),
+        (
+            "open('data/%d.csv' % (n * 4 // 2)); open(f'data/{len(folder) - 5}.csv')",
+            "data/1.csv data/2.csv",
+            "",
+        ),
+        ("for i in range(n): open(f'data/{i + 1}.csv')", "data/1.csv", ""),
+        ("for i in [k + 1 for k in (n, 2)]: open(f'data/{i}.csv')", "data/2.csv", ""),
+        ("open(f'data/{np.number() + 1}.csv')", "", "data/1.csv data/2.csv"),
+        ("open('data/' + str(random.randint(1, 9)).zfill(1) + '.csv')", "", "data/1.csv data/2.csv"),
+        ("for i in range(10**9): open(f'data/{i}.csv')", "", "data/1.csv data/2.csv"),
+        ("for i, _ in enumerate(np.rows()): open(f'data/{i}.csv')", "", "data/1.csv data/2.csv"),
+        ("open(f'data/{np.name()}.csv')", "", "data/1.csv data/2.csv data/all.csv"),
+        ("open(os.path.join('data', np.name()))", "", "data/1.csv data/2.csv data/a.npy data/all.csv"),
+        ("open(HERE / np.name()); glob.glob(str(HERE / '*'))", "", ""),
+        (EACH + "if name.endswith('.npy'): np.load(os.path.join('data', name))", "", "data/a.npy"),
+        (
+            EACH + "if name[-4:] != '.npy': print(name); continue\n        np.load('data/' + name)",
+            "",
+            "data/a.npy",
+        ),
+        (
+            EACH + "p = Path('data', name)\n        if p.is_file() and p.suffix in ['.npy']: open(p)",
+            "",
+            "data/a.npy",
+        ),
+        (
+            EACH + "if name.endswith('.npy'): open('data/' + name)\n        n += 1",
+            "",
+            DATA.rpartition(" ")[0],
+        ),
+        ("return [p for p in sorted(Path('data').iterdir()) if p.match('*.npy')]", "", "data/a.npy"),
+        ("return [open(e.path) for e in os.scandir('data') if e.name.startswith('1')]", "", "data/1.csv"),
+        ("return [open(p) for p in glob.glob('data/*.csv') if 'all' in p]", "", "data/all.csv"),
+        (
+            "for top, _, names in os.walk('data'): [open(f'{top}/{x}') for x in names if 'npy' in x]",
+            "",
+            "data/a.npy",
+        ),
+        ("names = os.listdir('data'); [x for x in names if 'npy' in x]; return len(names)", "", DATA),
+        ("return [open(x) for x in os.listdir() if x.endswith('.csv')]", "", ""),
+        ("if DEBUG: open('patients.csv')", "", ""),
+        ("DEBUG and open('patients.csv'); open('run_1.npy' if n > 0 else 'patients.csv')", "run_1.npy", ""),
+        ("if not row.get('debug'): return\n    open('patients.csv')", "", ""),
+        (
+            "match folder:\n        case 'x': open('patients.csv')\n        case _: open(path)",
+            "tables/a.csv",
+            "",
+        ),
+        ("if np.odd(): open('patients.csv')\n    open('run_1.npy')", "run_1.npy", "patients.csv"),
+        ("if np.odd(): return\n    open('patients.csv')", "", "patients.csv"),
+        ("if np.odd(): raise ValueError\n    open('run_1.npy')", "run_1.npy", ""),
+        ("if sys.platform == 'other': open('run_1.npy')", "", "run_1.npy"),
+        (
+            "try: return open('run_1.npy')\n    except OSError: open('patients.csv')",
+            "run_1.npy",
+            "patients.csv",
+        ),
+        ("with contextlib.suppress(OSError): return np.f()\n    open('run_1.npy')", "", "run_1.npy"),
+        ("open(random.choice(['run_1.npy', 'run_2.npy']))", "", "run_1.npy run_2.npy"),
+        (
+            "names = ['run_1.npy', 'run_2.npy']; random.shuffle(names); open(names[0])",
+            "",
+            "run_1.npy run_2.npy",
+        ),
+        (
+            "for _ in np.f():\n        if row['name'] == 'x': open(path)\n        row['name'] = 'x'",
+            "",
+            "tables/a.csv",
+        ),
+        ("def down(k): return down(k - 1) if k else open(path)\n    down(9)", "", "tables/a.csv"),
+    ],
+)
+def test_doubt_sends_less_and_only_as_a_guess(body, certain, guessed):
+    assert with_doubts(uses_of(body)) == (certain.split(), guessed.split())
+
+
+def generated(seed):
+    """Return the body of a function in which only `coin()` cannot be computed."""
+    chance = random.Random(seed)
+
+    def number():
+        return chance.choice(["n", "n + 1", "k", "k % 3", "2", "len(folder) - 4", 'row.get("size", 1)'])
+
+    def condition():
+        plain = chance.choice([f"{number()} > 1", "DEBUG", "name.endswith('.npy')", "name in ('1.csv', 'x')"])
+        plain = chance.choice([plain, plain, "coin()"])
+        return chance.choice([plain, plain, f"not ({plain})", f"{plain} and k != 1", f"{plain} or k == 1"])
+
+    def block(depth, is_in_loop):
+        lines = []
+        for _ in range(chance.randint(1, 3)):
+            heads = [f"if {condition()}:"] * 3 + [f"for k in range({number()}):"]
+            heads += ["for name in ('a.npy', '1.csv'):", "for name in sorted(os.listdir('data')):"]
+            if depth < 3 and chance.random() < 0.5:
+                head = chance.choice(heads)
+                lines += [head, *block(depth + 1, is_in_loop or head.startswith("for"))]
+                if head.startswith("if") and chance.random() < 0.4:
+                    lines += ["else:", *block(depth + 1, is_in_loop)]
+                continue
+            simple = [f"read(f'data/{{{number()}}}.csv')", "read('data/' + name)", f"k = {number()}"] * 2
+            simple += [f"read('run_1.npy' if {condition()} else 'patients.csv')", "name = 'all.csv'"]
+            exits = ["return"] * (depth > 1) + ["break", "continue"] * is_in_loop
+            lines.append(chance.choice(simple + exits))
+        return [f"    {line}" for line in lines]
+
+    return "\n".join(["k, name = 0, '2.csv'", *block(0, False), *block(0, False)])
+
+
+def test_a_task_gets_all_that_it_opens_and_opens_all_that_is_certain():
+    for seed in range(rounds(150, 20_000)):
+        body = generated(seed)
+        task = function_of(body)
+        certain, guessed = with_doubts(reading.of_call(task, ARGUMENTS, {}, reading.FunctionUses()).own)
+        for flips in ([False], [True], [True, False], [False, False, True]):
+            opened = []
+            names = {"open": opened.append, "coin": functools.partial(next, itertools.cycle(flips))}
+            with mock.patch.dict(task.__globals__, names):
+                task(*ARGUMENTS)
+            opened = set(filter(os.path.isfile, opened))
+            assert set(certain) <= opened <= {*certain, *guessed}, f"{seed}\n    {body}"
+
+
+def test_an_object_that_breaks_the_reading_is_named_in_a_warning(caplog):
+    class Proxy:
+        @property
+        def __class__(self):
+            raise RuntimeError("not connected")
+
+    uses = used_paths.Reader().of_call(function_of("open(path)"), [0, Proxy()], {}, reading.FunctionUses())
+    assert not uses.is_complete and "through task (RuntimeError: not connected)" in caplog.text
 
 
 def test_files_that_outputs_matches_are_sent_if_the_code_reads_them():

@@ -11,8 +11,9 @@ call's job, and names a place in `areas` for its output. Six rules hold:
 1. A string counts only where the code uses it as a path. Keys, subscripts, labels and comparisons don't. A
    pattern is matched whole, and only in the folder to which it is applied. Settings are read with their
    format's parser. Whether a folder is PyMW's own is never guessed from a name.
-2. The user sees everything before it leaves: a list has each file with its reason. A file that no path names
-   exactly is a *guess*, and at a terminal PyMW asks before new guesses leave. `.pymwignore` keeps files here.
+   Doubt sends less, and whatever depends on a condition that was not evaluated is a guess.
+2. The user sees everything before it leaves: a list has each file with its reason. A file that tasks may not
+   need is a *guess*, and at a terminal PyMW asks before new guesses leave. `.pymwignore` keeps files here.
 3. There is one gate for every byte, whatever its size and however it was named. PyMW's own keys never pass
    it. Other secrets pass only if `files=` names that very file.
 4. What a task was told is checked against this computer, and a difference is a warning. A volunteer learns
@@ -24,7 +25,7 @@ call's job, and names a place in `areas` for its output. Six rules hold:
 
 Sending; start reading at named_files.py, which does these steps for each task with `files=True`:
 
-uses/             rule 1: reads the source, to learn which paths a call reads and writes
+uses/             rule 1: reads the source, to learn which paths a call reads and writes; frozen
 used_paths.py     rules 1 and 5: turns these into inputs and the places of outputs
 search.py         rule 1: the files that a task's paths name
 companions.py     rules 1 and 4: the files that libraries read together with these

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import re
 import sys
 from pathlib import Path
 
@@ -29,6 +30,20 @@ def program_folders() -> dict[Path, str]:
             folders.setdefault(folder, folder.relative_to(current).as_posix() if is_inside else SCRIPT_FOLDER)
     # In a program that runs in /, "/etc/hosts" would count as one of its files.
     return {folder: name for folder, name in folders.items() if folder != folder.parent}
+
+
+def is_below_program(path: Path) -> bool:
+    """Return whether a path is inside one of the `program_folders`, and is neither one nor above one."""
+    absolute = Path(os.path.abspath(path))  # noqa: PTH100  links stay as they are
+    folders = program_folders()
+    if any(folder.is_relative_to(absolute) for folder in folders):
+        return False
+    return any(map(absolute.is_relative_to, folders))
+
+
+def fixed_folder(pattern: Path) -> Path:
+    """Return the last folder of a pattern that has no wildcards."""
+    return next((parent for parent in pattern.parents if not re.search(r"[*?[]", str(parent))), pattern)
 
 
 def _is_installed(script: Path) -> bool:

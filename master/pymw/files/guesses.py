@@ -67,7 +67,7 @@ def _show(guesses: Mapping[str, Outgoing]) -> None:
         whole = public_list.ListFile()
         whole.add(lines)
         lines[_SHOWN:] = [f"  and {len(lines) - _SHOWN:,} more; {whole.whereabouts}"]
-    public_list.say("pymw: no path names these files exactly, but tasks may need them:", *lines)
+    public_list.say("pymw: tasks may need these files, but PyMW cannot be sure:", *lines)
 
 
 def _answer() -> str:

@@ -1,8 +1,8 @@
 """Gives each task with `files=True` the files that it names.
 
-The function's files go into the code bundle, and those of the call into
-parcels. Neither counts for the function's key in a run, only for the call's: so a run repeats only the calls
-whose files have changed, and has the same keys on every interface.
+The files that a call's arguments choose go into parcels, and its others into the code bundle. Neither counts
+for the function's key in a run, only for the call's: so a run repeats only the calls whose files have
+changed, and has the same keys on every interface.
 
 A task goes through three steps: `_find` turns named paths into files, `NamedFiles._read` passes them through
 the gate and reads them, and `add_to` gives the readings to the task.
@@ -19,7 +19,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
@@ -37,7 +37,8 @@ from pymw.files.parcels import Parcel
 from pymw.files.publishing import Outgoing
 from pymw.files.returning import implied_outputs
 from pymw.files.search import NamedPath, Search, endings_among
-from pymw.files.uses import reading as uses
+from pymw.files.uses.reading import CallUses, FunctionUses
+from pymw.files.uses.record import Use
 from pymw.files.uses.values import UNKNOWN
 from pymw.future import Future
 from pymw.programs.bundles import older_workers
@@ -113,6 +114,20 @@ class _Reading:
     originals: Originals | None = None
 
 
+class _Shared(NamedTuple):
+    """The files that go into a call's code bundle, without those that it has already.
+
+    Attributes:
+        files: By their names in the task.
+        reading: Their state.
+        names: Those of all files that the bundle then has.
+    """
+
+    files: dict[str, Path]
+    reading: _Reading
+    names: frozenset[str]
+
+
 @dataclass
 class _Function:
     """What is known of one code bundle.
@@ -123,11 +138,10 @@ class _Function:
         strings: The strings of its code and variables.
         endings: Those that may complete an argument.
         modules: The program's modules that they name.
-        uses: What it does with paths in all of its calls.
-        files: The files that they name, by their names in the task.
-        reading: Their state; None before they are read.
+        uses: What it does with paths, whatever its arguments are.
+        shared: The files that its latest calls have in common with others, by the uses that name them.
         with_modules: The bundle with more modules, by their names.
-        bundles: The bundle with these files, by the large arguments and files that calls add.
+        bundles: The bundle with such files, by their keys and those of the calls' large files.
     """
 
     digest: str
@@ -135,9 +149,8 @@ class _Function:
     strings: set[str]
     endings: set[str]
     modules: frozenset[str]
-    uses: uses.Uses
-    files: dict[str, Path] = field(default_factory=dict)
-    reading: _Reading | None = None
+    uses: FunctionUses
+    shared: dict[tuple[frozenset[Use], bool], _Shared] = field(default_factory=dict)
     with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
     bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
 
@@ -165,11 +178,12 @@ class NamedFiles:
         self._lock = threading.RLock()
         self._warnings = WarnOnce()
         self._consent = Consent()
+        self._reader = used_paths.Reader()
         self._parcel_memory = parcels.Memory()
         self._functions: WeakKeyDictionary[UserFunction, _Function] = WeakKeyDictionary()
         self._waiting_parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # by key
         self._recent_readings: deque[_Reading] = deque(maxlen=4 * parcels.MAX_SEPARATE)
-        self._folders_of_map: dict[NamedPath, _Reading] | None = None
+        self._folders_of_map: dict[tuple[NamedPath, frozenset[str]], _Reading] | None = None
 
     def for_many_calls(self) -> NamedFiles:
         """Return the same for a map, which reads folders and the function's files only once."""
@@ -188,8 +202,7 @@ class NamedFiles:
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written, is_output=is_output)
-        paths = used_paths.among_arguments(function, calls, search)
-        self._publish(_find(search, search.of_call(paths, (), set())))
+        self._publish(_find(search, self._reader.among_arguments(function, calls, search)))
 
     def add_to(
         self,
@@ -209,38 +222,35 @@ class NamedFiles:
         plain = code.without_arguments or code
         arguments = [*args, *kwargs.values()]
         texts = set(strings.in_values(arguments))
-        numbers = [argument for argument in arguments if type(argument) is int]
         with self._lock:
-            function = self._function(task.work, plain, search, in_place)
-            used = uses.of_call(task.work.function, args, kwargs, function.uses)
-            search = search.with_old_outputs() if used.is_complete else search
-            named = used_paths.inputs(used.found, search, are_of_function=False)
-            if not used.is_complete:
-                named = _joined(named, search.of_call(texts, numbers, function.endings))
-                if function.uses.is_complete:
-                    named = _joined(named, search.of_function(function.strings))
-            of_call = [self._read_argument(each, search, function, in_place) for each in named]
-            assert function.reading is not None
-            keys = [reading.key for reading in (function.reading, *of_call) if reading.key]
-            in_files = [reading.modules for reading in (function.reading, *of_call)]
-            modules = function.modules.union(named_modules.find(texts, (), plain.mentions), *in_files)
+            function = self._function(task.work, plain)
+            uses = self._reader.of_call(task.work.function, args, kwargs, function.uses)
+            search = search.with_old_outputs() if uses.is_complete else search
+            shared = self._shared(function, uses, search, in_place)
+            named = _own_paths(uses, function, arguments, texts, search)
+            of_call = [self._read_argument(each, search, shared.names, in_place) for each in named]
+            readings = [shared.reading, *of_call]
+            keys = [reading.key for reading in readings if reading.key]
+            modules = function.modules | named_modules.find(texts, (), plain.mentions)
+            modules = modules.union(*(reading.modules for reading in readings))
             _require_values(modules.difference(task.options.modules), plain)
             if modules := modules - code.modules:
                 keys.append(_with_modules(plain, modules, function).key)
                 code = _with_modules(code, modules, function)
             if in_place:
-                task.originals = tuple(
-                    each.originals for each in (function.reading, *of_call) if each.originals
-                )
+                task.originals = tuple(reading.originals for reading in readings if reading.originals)
             else:
-                task.bundle = self._bundle(code, function, of_call)
+                task.bundle = self._bundle(code, function, shared, of_call)
                 self._add_parcels(task, self._parcels_of(of_call))
-                written = used_paths.outputs(used.found | function.uses.found, search)
-                room = self._interface.room_for_outputs(task.options)
-                task.writes = implied_outputs.expected(
-                    task, written.certain, written.possible, written.folders, room
-                )
+                self._expect_outputs(task, uses, search)
         return fingerprint.of_parts(keys) if keys else b""
+
+    def _expect_outputs(self, task: Task, uses: CallUses, search: Search) -> None:
+        every_use = uses.shared | uses.own
+        written = used_paths.outputs(every_use, search)
+        room = self._interface.room_for_outputs(task.options)
+        task.writes = implied_outputs.expected(task, written.certain, written.possible, written.folders, room)
+        task.skipped = used_paths.skipped(every_use, search)
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:
         """Return the arguments of a command, with a FileName for each string that names a file to send."""
@@ -267,45 +277,50 @@ class NamedFiles:
         with self._lock:
             self._add_parcels(task, [self._waiting_parcels.setdefault(each.key, each) for each in own])
 
-    def _function(self, work: UserFunction, code: CodeBundle, search: Search, in_place: bool) -> _Function:
-        """Return the function with its files as they are now."""
+    def _function(self, work: UserFunction, code: CodeBundle) -> _Function:
         function = self._functions.get(work)
         if function is None or function.digest != code.digest:
             texts = strings.of_function(code)
             present = set(bundle.read(code.data).inputs())
             modules = named_modules.find(texts, (), code.mentions)
-            used = uses.of_function(work.function, code)
-            function = _Function(code.digest, present, texts, endings_among(texts), modules, used)
+            uses = self._reader.of_function(work.function, code)
+            function = _Function(code.digest, present, texts, endings_among(texts), modules, uses)
             self._functions[work] = function
-        elif self._folders_of_map is not None and function.reading is not None:
-            return function
-        search = search.with_old_outputs() if function.uses.is_complete else search
-        named = used_paths.inputs(function.uses.found, search, are_of_function=True)
-        if not function.uses.is_complete:
-            named = _joined(named, search.of_function(function.strings))
-        files = _find(search, named, in_place)
-        reading = self._read(files, function.reading, only_key=True, is_sent=not in_place)
-        if reading is not function.reading:
-            sent = self._to_send(files, warns=False)
-            function.files = {name: path for name, path in sent.items() if name not in function.present}
-            if function.reading is None or reading.key != function.reading.key:
-                function.bundles = {}
-            function.reading = reading
         return function
 
+    def _shared(self, function: _Function, uses: CallUses, search: Search, in_place: bool) -> _Shared:
+        """Return the files that a call's arguments have not chosen. A map reads them only once."""
+        key = used_paths.of_inputs(uses.shared), uses.is_complete
+        last = function.shared.get(key)
+        if last is not None and self._folders_of_map is not None:
+            return last
+        named = used_paths.inputs(uses.shared, search, are_of_function=True)
+        if not uses.is_complete:
+            named = _with_guesses(named, search.of_function(function.strings))
+        files = _find(search, named, in_place)
+        reading = self._read(files, last.reading if last else None, only_key=True, is_sent=not in_place)
+        if last is not None and reading is last.reading:
+            return last
+        if len(function.shared) > parcels.MAX_SEPARATE:
+            function.shared = {}
+        sent = self._to_send(files, warns=False)
+        absent = {name: path for name, path in sent.items() if name not in function.present}
+        function.shared[key] = _Shared(absent, reading, frozenset([*absent, *function.present]))
+        return function.shared[key]
+
     def _read_argument(
-        self, named: NamedPath, search: Search, function: _Function, in_place: bool
+        self, named: NamedPath, search: Search, present: frozenset[str], in_place: bool
     ) -> _Reading:
-        """Return the files that one argument names, except those that the function has."""
+        """Return the files that one argument names, except those that are present in the bundle."""
         of_map = self._folders_of_map
-        if of_map is not None and named in of_map:
-            return of_map[named]
+        if of_map is not None and (named, present) in of_map:
+            return of_map[named, present]
         files = _find(search, [named], in_place)
-        for name in [name for name in files.paths if name in function.files or name in function.present]:
+        for name in [name for name in files.paths if name in present]:
             del files.paths[name]
         reading = self._read(files, None, only_key=in_place, is_sent=not in_place)
         if of_map is not None and named.is_folder:
-            of_map[named] = reading
+            of_map[named, present] = reading
         return reading
 
     def _read(self, files: _Found, last: _Reading | None, only_key: bool, is_sent: bool) -> _Reading:
@@ -379,12 +394,14 @@ class NamedFiles:
         # A folder of links would give a warning for each.
         self._warnings.warn(terminal.visible(message), topic=link.parent)
 
-    def _bundle(self, code: CodeBundle, function: _Function, of_call: list[_Reading]) -> CodeBundle:
+    def _bundle(
+        self, code: CodeBundle, function: _Function, shared: _Shared, of_call: list[_Reading]
+    ) -> CodeBundle:
         """Return the code bundle with the function's files, and with the call's large ones."""
         with_large = [reading for reading in of_call if reading.large]
-        key = code.digest, *(reading.key for reading in with_large)
+        key = code.digest, shared.reading.key, shared.names, *(reading.key for reading in with_large)
         if key not in function.bundles:
-            files = dict(function.files)
+            files = dict(shared.files)
             for reading in with_large:
                 files.update(reading.large)
             if len(function.bundles) > parcels.MAX_SEPARATE:
@@ -423,9 +440,21 @@ def calls_of_map(iterables: Sequence[Any], star: bool) -> Iterator[tuple[Any, ..
     return zip(*columns, strict=False)
 
 
-def _joined(known: list[NamedPath], others: list[NamedPath]) -> list[NamedPath]:
-    """Return the paths of both lists, each once."""
-    return sorted({named.name: named for named in (*others, *known)}.values())
+def _own_paths(
+    uses: CallUses, function: _Function, arguments: list[Any], texts: set[str], search: Search
+) -> list[NamedPath]:
+    """Return the paths that only this call needs, given the strings in its arguments."""
+    named = used_paths.inputs(uses.own, search, are_of_function=False)
+    if uses.is_complete:
+        return named
+    numbers = [argument for argument in arguments if type(argument) is int]
+    return _with_guesses(named, search.of_call(texts, numbers, function.endings))
+
+
+def _with_guesses(known: list[NamedPath], by_strings: list[NamedPath]) -> list[NamedPath]:
+    """Return the known paths, and as guesses those that the strings of unread code name."""
+    guesses = [named if named.is_guess else named.guessed(used_paths.WITHOUT_SOURCE) for named in by_strings]
+    return sorted({named.name: named for named in (*guesses, *known)}.values())
 
 
 def _search_for(options: Options, is_output: Callable[[str], bool]) -> Search:

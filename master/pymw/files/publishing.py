@@ -155,7 +155,7 @@ class Outgoing(NamedTuple):
     Attributes:
         path: Its path here.
         reason: Why, as a clause for the user.
-        is_guess: Whether no path of the program names it exactly.
+        is_guess: Whether tasks may not need it.
     """
 
     path: Path

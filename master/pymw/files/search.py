@@ -28,11 +28,13 @@ from typing import NamedTuple
 from pymw_worker import outputs
 
 from pymw.files import companions, settings
-from pymw.files.file_names import last_link, program_folders
+from pymw.files.file_names import fixed_folder, last_link, program_folders
 from pymw.files.strings import looks_like_path
+from pymw.files.uses.values import ANY, DIGITS
 
 _LONGEST = 1024  # characters of a path
 _FIELD = re.compile(r"\{[^{}]*\}|%(?:\(\w+\))?[-+0#]*\d*(?:\.\d+)?[dsfgi]")  # of str.format and %
+_NUMBER = r" *-?\d+(?:\.\d+)?"
 _BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
 _ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
 # Tools keep these beside the program's data. They change often, and no task reads them.
@@ -51,7 +53,7 @@ class NamedPath(NamedTuple):
         is_behind_link: Whether it is behind a link that leads out of the program's folder, and that no path
             of the program spells out.
         reason: Why it is sent, as a clause for the user.
-        is_guess: Whether no path of the program names it exactly, and no known format needs it.
+        is_guess: Whether the task may not need it.
         is_part: Whether it comes as a known part of another file.
         warning: What the user must be told if it is sent.
     """
@@ -68,6 +70,20 @@ class NamedPath(NamedTuple):
     def guessed(self, reason: str) -> NamedPath:
         """Return the same path as a guess."""
         return self._replace(reason=reason, is_guess=True)
+
+
+class Wanted(NamedTuple):
+    """A path or a pattern that some code reads.
+
+    Attributes:
+        path: It may have wildcards, and the unknown parts of uses/values.py.
+        guess: Why the code may not need it, as a clause for the user; "" if it does.
+        found_by: The pattern of the listing that it comes from; "" if the program spells it out.
+    """
+
+    path: str
+    guess: str = ""
+    found_by: str = ""
 
 
 class Search:
@@ -118,17 +134,36 @@ class Search:
                     named_paths.add(named.guessed("its name is an argument with an ending from the code"))
         return self._with_companions(named_paths, are_of_function=False)
 
-    def of_paths(self, paths: Iterable[str], are_of_function: bool) -> list[NamedPath]:
-        """Return what some paths and patterns name that the code is known to read."""
+    def of_paths(self, paths: Iterable[Wanted], are_of_function: bool) -> list[NamedPath]:
+        """Return what some paths and patterns name that the code reads."""
         named_paths: set[NamedPath] = set()
-        for path in filter(_may_be_path, paths):
-            if named := self._existing(path):
-                named_paths.add(named)
-            elif re.search(r"[*?[]", path):
-                named_paths.update(self._as_folder(list(self._matching(path))))
+        entries: dict[str, set[NamedPath]] = {}  # by the patterns of their listings
+        for wanted in paths:
+            if not _may_be_path(wanted.path):
+                continue
+            if wanted.found_by:
+                entries.setdefault(wanted.found_by, set()).update(self._listed_as(wanted))
             else:
-                named_paths.update(self._with_stem(path))
+                named_paths.update(self._spelled_as(wanted))
+        for matches in entries.values():
+            named_paths.update(self._as_folder(sorted(matches)))
         return self._with_companions(named_paths, are_of_function)
+
+    def _spelled_as(self, wanted: Wanted) -> list[NamedPath]:
+        if named := self._existing(wanted.path):
+            return [named.guessed(wanted.guess) if wanted.guess else named]
+        if re.search(f"[*?[{ANY}{DIGITS}]", wanted.path):
+            return self._as_folder(list(self._matching(wanted.path.replace(os.sep, "/"))))
+        return self._with_stem(wanted.path)
+
+    def _listed_as(self, wanted: Wanted) -> list[NamedPath]:
+        """Return what a path from a listing names. The program has spelled out only the listed folder."""
+        spelled = fixed_folder(Path(os.path.abspath(wanted.found_by)))  # noqa: PTH100  links stay as they are
+        if named := self._existing(wanted.path, spelled):
+            matches = [named] if self._is_input(named) else []
+        else:
+            matches = [each for each in self._spelled_as(wanted) if not self._leads_out(each.path, spelled)]
+        return [match.guessed(f"it matches {wanted.found_by}") for match in matches]
 
     def with_old_outputs(self) -> Search:
         """Return a search that also finds the files which `outputs` matches, for code that reads them."""
@@ -217,8 +252,8 @@ class Search:
         return [other.guessed(f"its name begins like {path.name}") for other in others]
 
     def _files_among(self, paths: Iterable[Path], spelled: Path) -> list[NamedPath]:
-        found = [self._existing(str(path), spelled) for path in paths]
-        return [named for named in found if named and not named.is_folder]
+        existing = [self._existing(str(path), spelled) for path in paths]
+        return [named for named in existing if named and not named.is_folder]
 
     def folders_in_settings(self, file: NamedPath) -> list[NamedPath]:
         """Return the folders that a file of settings names. They are never sent."""
@@ -242,10 +277,10 @@ class Search:
         return [named.guessed(f"{file.name} has its name") for named in files]
 
     def _in_settings(self, file: NamedPath, words: Iterable[str]) -> list[NamedPath]:
-        found = []
+        existing = []
         for word in words:
-            found += [self._existing(word), self._existing(str(file.path.parent / word))]
-        return [named for named in found if named]
+            existing += [self._existing(word), self._existing(str(file.path.parent / word))]
+        return [named for named in existing if named]
 
     def _with_stem(self, string: str) -> list[NamedPath]:
         """Return the files whose names are a path with some ending."""
@@ -302,23 +337,26 @@ class Search:
 
     def _matching(self, string: str) -> Iterator[NamedPath]:
         """Yield what a pattern, a format or the beginning of a name matches."""
-        pattern = _pattern(string)
+        pattern = _pattern(re.sub(f"[{ANY}{DIGITS}]+", "*", string))
         if not pattern:
             return
         for folder in self._folders:
-            whole = Path(os.path.normpath(folder / pattern))
-            inside = next((each for each in self._folders if each in whole.parents), None)
-            if inside is None:
-                continue
-            try:
-                paths = list(inside.glob(str(whole.relative_to(inside))))
-            except (OSError, ValueError):  # such as a regular expression
-                continue
-            spelled = next(parent for parent in whole.parents if not re.search(r"[*?[]", str(parent)))
-            for path in paths:
-                named = self._existing(str(path), spelled)
-                if named and self._is_input(named):
+            exact = Path(os.path.normpath(folder / string))
+            for named in self._glob(Path(os.path.normpath(folder / pattern))):
+                if self._is_input(named) and _fits_unknown_parts(named, exact):
                     yield named.guessed(f"it matches {pattern}")
+
+    def _glob(self, pattern: Path) -> list[NamedPath]:
+        """Return the matches of an absolute pattern in the program's folder."""
+        inside = next((folder for folder in self._folders if folder in pattern.parents), None)
+        if inside is None or not _is_specific(str(pattern.relative_to(inside))):
+            return []
+        try:
+            paths = list(inside.glob(str(pattern.relative_to(inside))))
+        except (OSError, ValueError):  # such as a regular expression
+            return []
+        matches = [self._existing(str(path), fixed_folder(pattern)) for path in paths]
+        return [named for named in matches if named]
 
     def _is_input(self, named: NamedPath) -> bool:
         """Return whether a pattern means this match: as in a shell, it matches no hidden files."""
@@ -360,9 +398,33 @@ def _pattern(string: str) -> str:
     if pattern.startswith("*") and not string.startswith("*"):  # the call decides: "{}.csv" is an ending
         return ""
     if re.search(r"[*?]|\[.+\].*\.\w+\Z", pattern):
-        is_specific = re.search(r"[^\W_]", pattern)  # "*" and "*.*" would publish everything
-        return re.sub(r"(?<=[^/])\*\*+|\*\*+(?=[^/])", "*", pattern) if is_specific else ""
+        return re.sub(r"(?<=[^/])\*\*+|\*\*+(?=[^/])", "*", pattern)
     return f"{pattern}*" if _BEGINNING.fullmatch(pattern) else ""
+
+
+def _is_specific(pattern: str) -> bool:
+    """Return whether a pattern is more than "*" or "*.*", which would publish everything."""
+    return bool(re.search(r"[^\W_]", pattern))
+
+
+def _fits_unknown_parts(named: NamedPath, exact: Path) -> bool:
+    """Return whether a match of a path has digits for its unknown numbers, and is no folder by chance."""
+    if named.is_folder and not exact.name.strip(ANY):
+        return False
+    for part, wanted in zip(reversed(named.path.parts), reversed(exact.parts), strict=False):
+        if wanted == "**":
+            break
+        if DIGITS in wanted and not re.fullmatch(_expression_for(wanted), part):
+            return False
+    return True
+
+
+def _expression_for(name: str) -> str:
+    """Return the regular expression for one part of a path."""
+    pieces = re.split(rf"([*?{ANY}]+|{DIGITS}|\[[^]]+\])", name)
+    wildcards = [_NUMBER if piece == DIGITS else ".*" for piece in pieces[1::2]]
+    literals = map(re.escape, pieces[::2])
+    return "".join(literal + wildcard for literal, wildcard in zip(literals, [*wildcards, ""], strict=True))
 
 
 def _is_of_tools(folder: Path) -> bool:

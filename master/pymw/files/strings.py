@@ -34,6 +34,7 @@ from pymw.programs.settings import handles
 _WITHOUT_STRINGS = frozenset([type(None), bool, int, float, complex, bytes, bytearray, range])
 # Modules whose classes only hold the program's values.
 _OF_HOLDERS = frozenset(["argparse", "joblib", "pymw", "types"])
+_ARRAYS = (("numpy", "ndarray"), ("pandas", "Series"), ("pandas", "Index"))
 # Code with these names starts programs, so each word of a string may be a path: "./sim -i input.dat".
 _STARTS_PROGRAMS = frozenset(["subprocess", "system", "popen", "Popen", "check_call", "check_output"])
 
@@ -187,6 +188,28 @@ def has_key(value: Any, key: Any) -> bool:
     return (isinstance(value, dict) or (is_table(value) and isinstance(key, str))) and key in value
 
 
+def item_of(value: Any, key: Any) -> Any:
+    """Return the item or the column that `has_key` has found."""
+    return value[key]
+
+
+def elements_of_array(value: Any, most: int) -> list[Any] | None:
+    """Return the elements of an array with one dimension, a Series or an Index; None for other values."""
+    is_array = any(_is_of(value, *kind) for kind in _ARRAYS)
+    return value.tolist() if is_array and value.ndim == 1 and len(value) <= most else None
+
+
+def is_function(value: Any) -> bool:
+    """Return whether a value is a function or a method in Python."""
+    return isinstance(value, FunctionType | MethodType)
+
+
+def holds_values(value: Any) -> bool:
+    """Return whether an object is of the program's classes, or of a class that only holds its values."""
+    module = type(value).__module__
+    return is_own(module) or top_of(module) in _OF_HOLDERS or dataclasses.is_dataclass(value)
+
+
 def has_column(value: Any, name: str) -> bool:
     """Return whether an attribute of this name is a column of a table, or a field of one of its rows."""
     return not isinstance(value, dict) and not hasattr(type(value), name) and has_key(value, name)
@@ -194,9 +217,8 @@ def has_column(value: Any, name: str) -> bool:
 
 def is_collection(value: Any) -> bool:
     """Return whether a loop over a value can be repeated, and runs none of the program's code."""
-    is_array = _is_of(value, "numpy", "ndarray") or _is_of(value, "pandas", "Series")
     is_plain = isinstance(value, list | tuple | set | frozenset | deque | dict | range)
-    return is_plain or is_array or _is_of(value, "pandas", "Index")
+    return is_plain or any(_is_of(value, *kind) for kind in _ARRAYS)
 
 
 def _is_of(value: Any, module: str, class_name: str) -> bool:
@@ -205,8 +227,7 @@ def _is_of(value: Any, module: str, class_name: str) -> bool:
 
 def _attributes(value: Any) -> list[Any]:
     """Return the attributes of an instance of the program's classes, or of a class that only holds values."""
-    module = type(value).__module__
-    if not (is_own(module) or top_of(module) in _OF_HOLDERS or dataclasses.is_dataclass(value)):
+    if not holds_values(value):
         return []
     attributes = list(getattr(value, "__dict__", {}).values())
     for cls in type(value).__mro__:

@@ -4,17 +4,31 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
+from pymw_packager.warn_once import WarnOnce
+
+from pymw import terminal
 from pymw.files import strings
-from pymw.files.search import NamedPath, Search
+from pymw.files.search import NamedPath, Search, Wanted
 from pymw.files.uses import reading
-from pymw.files.uses.library import Kind
-from pymw.files.uses.reading import Use
-from pymw.files.uses.values import ANY
+from pymw.files.uses.reading import CallUses, FunctionUses
+from pymw.files.uses.record import INPUTS, Doubt, Kind, Use
+from pymw.files.uses.values import ANY, DIGITS, perhaps
+from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.user_function import shown_name
+
+WITHOUT_SOURCE = "PyMW cannot read all of the code, and a string has its name"
 
 _HAS_ENDING = re.compile(r"[^\s:]*[^\s:/]\.[a-z]\w{0,7}")
+_UNKNOWN_PARTS = re.compile(f"[{ANY}{DIGITS}]+")
+_GUESSES = {
+    Doubt.NONE: "",
+    Doubt.CONDITION: "the task reads it under a condition that PyMW cannot evaluate",
+    Doubt.CHOICE: "it is one of several paths that the task may read",
+}
+_LISTED = "the task lists that directory, or works in it"
 
 
 class Written(NamedTuple):
@@ -31,74 +45,140 @@ class Written(NamedTuple):
     folders: frozenset[str] = frozenset()
 
 
+class Reader:
+    """Reads the functions of one master.
+
+    The program's objects can break a reading in ways that no rule foresees, as a proxy does whose class
+    raises an exception. That must not stop the program, so it is a warning, and the code counts as unread.
+    """
+
+    def __init__(self) -> None:
+        self._warnings = WarnOnce()
+
+    def of_function(self, function: Callable[..., Any], code: CodeBundle) -> FunctionUses:
+        """Return what is known of a function before its arguments are."""
+        try:
+            return reading.of_function(function, code)
+        except Exception as error:
+            self._warn(function, error)
+            return FunctionUses(is_complete=False)
+
+    def of_call(
+        self,
+        function: Callable[..., Any],
+        args: Iterable[Any],
+        kwargs: Mapping[str, Any],
+        general: FunctionUses,
+    ) -> CallUses:
+        """Return the uses of one call."""
+        try:
+            return reading.of_call(function, args, kwargs, general)
+        except Exception as error:
+            self._warn(function, error)
+            return CallUses(frozenset(), frozenset(), is_complete=False)
+
+    def _warn(self, function: Callable[..., Any], error: Exception) -> None:
+        name = shown_name(function)
+        message = (
+            f"PyMW cannot follow the paths through {name} ({type(error).__name__}: {error}), so it guesses "
+            "that each of its strings is one, and brings no files back. Please report this"
+        )
+        self._warnings.warn(terminal.in_a_line(message), topic=name)
+
+    def among_arguments(
+        self, function: Callable[..., Any], calls: Iterable[tuple[Any, ...]], search: Search
+    ) -> list[NamedPath]:
+        """Return the inputs whose paths are in the arguments of many calls, to announce them early."""
+        paths: set[Wanted] = set()
+        # To read the function takes a millisecond. If one call reads all of its strings whatever they are, so
+        # do those like it.
+        are_all_read: dict[tuple[object, ...], bool] = {}
+        for args in calls:
+            texts = set(strings.in_values(args))
+            shape = len(texts), *map(type, args)
+            if are_all_read.get(shape):
+                paths.update(map(Wanted, texts))
+            elif any(map(search.of_argument, texts)):
+                uses = self.of_call(function, args, {}, FunctionUses())
+                of_call = _wanted_among(texts, uses, search)
+                paths |= of_call
+                if shape not in are_all_read:
+                    are_all_read[shape] = of_call == set(map(Wanted, texts)) and not self._chooses(
+                        function, args, uses
+                    )
+        return search.of_paths(paths, are_of_function=False)
+
+    def _chooses(self, function: Callable[..., Any], args: tuple[Any, ...], uses: CallUses) -> bool:
+        """Return whether the arguments of a call have decided one of its conditions."""
+        in_doubt = self.of_call(function, map(perhaps, args), {}, FunctionUses())
+        return not in_doubt.undecided <= uses.undecided
+
+
+def _wanted_among(texts: set[str], uses: CallUses, search: Search) -> set[Wanted]:
+    if not uses.is_complete:
+        return {Wanted(text, WITHOUT_SOURCE) for text in texts if search.of_argument(text)}
+    return {wanted for wanted in _wanted(uses.own, search) if wanted.path in texts}
+
+
 def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[NamedPath]:
     """Return the files and folders that some code reads."""
-    patterns = {_input_pattern(path) for path in _read(uses, search)} - {""}
-    return search.of_paths(patterns, are_of_function)
+    return search.of_paths(_wanted(uses, search), are_of_function)
 
 
-def among_arguments(
-    function: Callable[..., Any], calls: Iterable[tuple[Any, ...]], search: Search
-) -> set[str]:
-    """Return the strings in the arguments of many calls that are paths of inputs, to announce them early."""
-    paths: set[str] = set()
-    # To read the function takes a millisecond. If one call has nothing but paths, so have those like it.
-    shapes_of_paths = set()
-    for args in calls:
-        texts = set(strings.in_values(args))
-        shape = len(texts), *map(type, args)
-        if shape in shapes_of_paths:
-            paths |= texts
-        elif any(map(search.of_argument, texts)):
-            used = reading.of_call(function, args, {}, reading.Uses())
-            of_call = texts & _read(used.found, search) if used.is_complete else texts
-            paths |= of_call
-            if of_call == texts:
-                shapes_of_paths.add(shape)
-    return paths
+def of_inputs(uses: Iterable[Use]) -> frozenset[Use]:
+    """Return those uses that may send a file."""
+    return frozenset(use for use in uses if use.kind in INPUTS and use.doubt is not Doubt.NEVER)
 
 
-def _read(uses: Iterable[Use], search: Search) -> set[str]:
+def _wanted(uses: Iterable[Use], search: Search) -> set[Wanted]:
     """Return the paths that some code reads."""
     paths = set()
-    for path, kind in uses:
-        is_read = kind is Kind.READ or (kind is Kind.TEST and not _is_folder(path))
-        # If a library's folder of results counted, a run would repeat every task after the first start.
-        may_be_read = kind is Kind.HAND and (_is_file(path) or not search.holds_outputs(path))
-        if is_read or may_be_read:
-            paths.add(path)
+    for use in of_inputs(uses):
+        # A path whose beginning is unknown may be anywhere.
+        if os.path.normpath(use.path).startswith(ANY) or not _is_input(use, search):
+            continue
+        guess = _LISTED if use.kind is Kind.LIST else _GUESSES[use.doubt]
+        paths.add(Wanted(use.path, guess, use.found_by))
     return paths
 
 
-def _input_pattern(path: str) -> str:
-    """Return a path with wildcards for its unknown parts; "" if it may be anywhere."""
-    path = path.replace(os.sep, "/")
-    if os.path.normpath(path).startswith(ANY):
-        return ""
-    if path.endswith(f"/{ANY}") and path.count(ANY) == 1:
-        return path.removesuffix(ANY)
-    # An unknown name may have folders of its own.
-    return re.sub(f"[{ANY}]+", "*", re.sub(f"/{ANY}(?=[^/]*\\Z)", f"/**/{ANY}", path))
+def _is_input(use: Use, search: Search) -> bool:
+    if use.kind is Kind.TEST:
+        return not _is_folder(use.path)
+    if use.kind is Kind.HAND:
+        # If a library's folder of results counted, a run would repeat every task after the first start.
+        return _is_file(use.path) or not search.holds_outputs(use.path)
+    return True
+
+
+def skipped(uses: Iterable[Use], search: Search) -> frozenset[str]:
+    """Return the names of the entries that some code would list, and do nothing with."""
+    names = (search.name_for(use.path) for use in uses if use.kind is Kind.SKIP)
+    return frozenset(filter(None, names))
 
 
 def outputs(uses: Iterable[Use], search: Search) -> Written:
     """Return the places in which some code writes."""
     certain, possible, folders = set[str](), set[str](), set[str]()
-    for path, kind in uses:
+    for path, kind in {(use.path, use.kind) for use in uses if use.kind is not Kind.SKIP}:
         name = search.name_for(path)
         if name is None or name.startswith(f"{ANY}/"):
             continue
-        pattern = re.sub(f"[{ANY}]+", "*", name.replace("[", "[[]"))
+        pattern = _UNKNOWN_PARTS.sub("*", name.replace("[", "[[]"))
         if kind is Kind.WRITE:
             # "*.png" also matches files that the task has nothing to do with.
             (possible if pattern.startswith("*") else certain).add(pattern)
         elif kind in (Kind.FOLDER, Kind.TEST) and _is_folder(path):
             folders.add(name)
         elif kind in (Kind.HAND, Kind.MAY_WRITE) and _HAS_ENDING.fullmatch(name) and pattern[0] != "*":
-            is_new = pattern == name and not _is_file(path) and _is_folder(os.path.dirname(path) or ".")  # noqa: PTH120
+            is_new = pattern == name and _could_be_created(path)
             if is_new or kind is Kind.MAY_WRITE:
                 possible.add(pattern)
     return Written(frozenset(certain), frozenset(possible), frozenset(folders))
+
+
+def _could_be_created(path: str) -> bool:
+    return not _is_file(path) and _is_folder(os.path.dirname(path) or ".")  # noqa: PTH120
 
 
 _is_file = os.path.isfile  # unlike Path's methods, these accept any string

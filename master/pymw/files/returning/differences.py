@@ -125,6 +125,7 @@ class Differences:
                 continue
             inputs = inputs_of(task)
             had = {str(path) for name in inputs for path in (name, *PurePosixPath(name).parents)}
+            names = [name for name in names if name in had or name not in task.skipped]
             # What other tasks write meanwhile is a matter of chance in any pool.
             names = [name for name in names if name in had or not self._is_output(path_of(name, Path.cwd()))]
             if len(names) > count:

@@ -1,11 +1,13 @@
 """The one gate for files that leave: PyMW's keys never pass, and other secrets only if they are listed."""
 
 import io
+import random
 import shutil
 import tarfile
 from pathlib import Path
 
 import pytest
+from pathspec import GitIgnoreSpec
 from pymw.boinc.protocol import code_signing
 from pymw.errors import ArgumentError
 from pymw.files import data_files, publishing
@@ -152,3 +154,104 @@ def test_pymwignore_keeps_files_even_if_they_are_listed(encoding):
     Path("harmless").symlink_to("a.SAV")
     assert [reason(name, is_listed=True) for name in [*kept, "harmless", *sent]] == [IGNORED] * 5 + [""] * 3
     assert private_files.reason_by_place("package/b.sav", Path("../elsewhere/package/b.sav")) == IGNORED
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "./data/patients.csv",
+        "data/patients.csv  # private",
+        "data/patients.csv#private",
+        "  data//patients.csv\t",
+        "{here}/data/patients.csv",
+        "{here}/data/pat*",
+        "~/data/patients.csv",
+        "$HOME/data/patients.csv",
+        "file://{here}/data/patients.csv",
+        "../{name}/data/patients.csv",
+        "{name}/data/patients.csv",
+        '"C:\\Users\\me\\old study\\data\\patients.csv"',
+        ".\\data\\patients.csv",
+        "- 'data/patients.csv',",
+        "notes.doc, patients.csv",
+        "notes.doc patients.csv (not for the others)",
+        "patients.{{csv,sav}}",
+    ],
+)
+def test_a_line_of_pymwignore_keeps_what_its_writer_has_meant(line, tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("data/patients.csv", "data/public.csv", "data/my data.csv", "data/data.csv"):
+        write(name, "1")
+    write(".pymwignore", "my data.csv\n$RECYCLE.BIN/\n~$*\n" + line.format(here=tmp_path, name=tmp_path.name))
+    assert published(["data/"]) == ["data/data.csv", "data/public.csv"]
+
+
+@pytest.mark.parametrize("name", [".pymwignore.txt", "pymwignore", "data/.pymwignore"])
+def test_pymwignore_counts_as_editors_save_it(name):
+    kept = ["data/scan[1].csv", "data/cafe\u0301.csv"]
+    write(name, b"data/scan[1].csv\n" + b"data/caf\xc3\xa9.csv\n" + "b.csv\r\n".encode("utf-16-le"))
+    assert [reason(str(write(each, "1"))) for each in [*kept, "data/b.csv", "data/a.csv"]] == [
+        IGNORED
+    ] * 3 + [""]
+
+
+def test_pymwignore_beside_the_program_keeps_files_above_it(monkeypatch):
+    for name in ("data/a.csv", "data/b.csv", "data/c.csv"):
+        write(name, "1")
+    write("src/.pymwignore", "../data/a.csv\ndata/b.csv")
+    monkeypatch.chdir("src")
+    assert published(["../data"]) == ["data/c.csv"]
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [("*.sav\n$NO_SUCH_STUDY/a.csv", "line 2 of"), ("{\\rtf1\\ansi a.csv}", "save it as plain text")],
+)
+def test_nothing_leaves_if_pymwignore_is_unclear(content, message, caplog):
+    write(".pymwignore", content)
+    write("data/public.csv", "1")
+    assert published(["data/"]) == [] and message in caplog.text and "files=" not in caplog.text
+
+
+def test_a_line_of_pymwignore_keeps_all_that_git_would():
+    chance = random.Random(14)
+    names = ["a.csv", "a b.csv", "d/a.csv", "d/b[1]", "d/e/#a", "e/{a,b}"]
+    pieces = [
+        "a",
+        "b",
+        "d",
+        "e",
+        ".csv",
+        "/",
+        "/",
+        "*",
+        "**",
+        " ",
+        "#",
+        "[1]",
+        ",",
+        "{",
+        "}",
+        "..",
+        "~",
+        '"',
+    ]
+    for name in names:
+        write(name, "1")
+    for _ in range(500):
+        line = "".join(chance.choices(pieces, k=chance.randint(1, 5)))
+        write(".pymwignore", line)
+        kept = {name for name in names if reason(name)}
+        assert kept >= set(GitIgnoreSpec.from_lines([line]).match_files(names)), line
+
+
+def test_a_directory_keeps_its_accounts_and_its_scripts_with_passwords():
+    write("tools/.s3cfg", "[default]\naccess_key = made\n")
+    write("tools/rclone.conf", "[lab]\ntype = s3\n")
+    write("tools/storage.ini", "[lab]\nsecret_access_key = madeup\n")
+    write("tools/secrets.py", "LOGIN = 'madeup'")
+    write("tools/settings.py", "PASSWORD = 'madeup'")
+    write("tools/login.py", "password = arguments.password\nconnect(password=password)")
+    assert published(["tools"]) == ["tools/login.py"]
+    assert data_files.reason_to_keep("tools/settings.py", Path("tools/settings.py")) == SECRET
+    assert published(["tools/settings.py"]) == ["settings.py"]

@@ -28,7 +28,7 @@ from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 from pymw_packager import hashing, private_files
-from pymw_packager.private_files import own_keys
+from pymw_packager.private_files import own_keys, secret_rules
 from pymw_worker.formats import bundle
 
 from pymw.errors import ArgumentError, FunctionError
@@ -341,4 +341,8 @@ def reason_to_keep(name: str, path: Path, is_listed: bool = False) -> str:
 @functools.lru_cache(maxsize=1 << 15)
 def _reason_by_content(name: str, path: Path, is_listed: bool, stamp: object) -> str:
     with path.open("rb") as stream:
-        return private_files.reason_by_content(name, stream, is_listed)
+        reason = private_files.reason_by_content(name, stream, is_listed)
+        if reason or is_listed or not name.endswith(".py"):
+            return reason
+        stream.seek(0)
+        return private_files.reason_to_keep_script(name, stream.read(secret_rules.HEAD))

@@ -144,7 +144,7 @@ def _keep_at_home(paths: list[Path]) -> None:
         except (OSError, ValueError) as error:
             message = f"{ignore_file} cannot be written ({error}), so this task is not sent"
             raise ArgumentError(terminal.visible(message)) from error
-    if missed := [path for path in paths if not ignore_files.is_ignored(path.name, path)]:
+    if missed := [path for path in paths if not ignore_files.reason(path.name, path)]:
         raise ArgumentError(
             terminal.visible(f"no line of {ignore_files.NAME} matches {missed[0]}: rename it")
         )

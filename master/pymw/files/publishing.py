@@ -46,19 +46,7 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     """
     box = container.read(code.data, bundle.KIND)
     refuse_own_keys(box.read("function"), f"the variables of {code.entry}")
-    listed = {Path(path).resolve() for _, path in options.listed_files}
-    paths = {member: _path_of(member, options) for member in box.members if _is_users(member)}
-    unlisted = [member for member, path in paths.items() if not _is_among(path, listed)]
-    reasons = dict.fromkeys(_unused_tables(unlisted, box, code), private_files.UNUSED_TABLE)
-    for member, path in paths.items():
-        name = _name_of(member)
-        if reason := private_files.reason_to_keep_bytes(
-            name, box.read(member), path, _is_among(path, listed)
-        ):
-            reasons[member] = reason
-    for file in code.large:
-        if reason := _reason_to_keep(file, _is_among(file.path, listed)):
-            reasons[bundle.FILES + file.name] = reason
+    reasons = _reasons_to_keep(box, code, options)
     _warn_of_partial_formats(code, options, warnings)
     if not reasons:
         return code
@@ -72,10 +60,32 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     return replace(code, data=data, digest=bundle.read(data).digest, large=large)
 
 
+def _reasons_to_keep(box: container.Container, code: CodeBundle, options: Options) -> dict[str, str]:
+    """Return why the gate keeps each member or large file here, for those that it does."""
+    listed = {Path(path).resolve() for _, path in options.listed_files}
+    paths = {member: _path_of(member, options) for member in box.members if _is_users(member)}
+    unlisted = [member for member, path in paths.items() if not _is_among(path, listed)]
+    reasons = dict.fromkeys(_unused_tables(unlisted, box, code), private_files.UNUSED_TABLE)
+    for member, path in paths.items():
+        if reason := _reason_to_keep_member(member, box.read(member), path, _is_among(path, listed)):
+            reasons[member] = reason
+    for file in code.large:
+        if reason := _reason_to_keep(file, _is_among(file.path, listed)):
+            reasons[bundle.FILES + file.name] = reason
+    return reasons
+
+
+def _reason_to_keep_member(member: str, content: bytes, path: Path | None, is_listed: bool) -> str:
+    reason = private_files.reason_to_keep_bytes(_name_of(member), content, path, is_listed)
+    if reason or is_listed or not member.startswith(bundle.FILES):
+        return reason
+    return private_files.reason_to_keep_script(_name_of(member), content)
+
+
 def _reason_to_keep(file: data_files.LargeFile, is_listed: bool) -> str:
     """Ask the gate about the bytes that would be sent: a spooled file may have changed since."""
     if file.copy:
-        return private_files.reason_to_keep_bytes(file.name, file.copy.read(), file.path, is_listed)
+        return _reason_to_keep_member(bundle.FILES + file.name, file.copy.read(), file.path, is_listed)
     return data_files.reason_to_keep(file.name, file.path, is_listed)
 
 

@@ -20,7 +20,7 @@ from pymw_packager.downloads import without_passwords
 from pymw_packager.private_files import ignore_files, own_keys, secret_rules
 
 OWN_KEY = "it has one of PyMW's keys"
-IGNORED = f"{ignore_files.NAME} names it"
+IGNORED = ignore_files.IGNORED
 SECRET = "it may hold a secret"
 UNUSED_TABLE = "it is a table that the code does not name"
 
@@ -56,8 +56,8 @@ def reason_by_place(name: str, path: Path | None, is_listed: bool = False) -> st
     """Return the part of that answer that does not depend on the file's contents."""
     if path is not None and own_keys.is_key_file(path):
         return OWN_KEY
-    if ignore_files.is_ignored(name, path):
-        return IGNORED
+    if reason := ignore_files.reason(name, path):
+        return reason
     if is_listed:
         return ""
     # A link may have a harmless name, and so may a folder in the task.
@@ -76,6 +76,11 @@ def reason_by_content(name: str, stream: IO[bytes], is_listed: bool = False) -> 
         piece = piece[-own_keys.LONGEST :] + more
         is_secret = is_secret or (not is_listed and secret_rules.by_later_content(name, head, piece))
     return OWN_KEY
+
+
+def reason_to_keep_script(name: str, head: bytes) -> str:
+    """Return why a Python file must stay that would travel as data, and not because tasks import it."""
+    return SECRET if secret_rules.is_secret_script(name, head) else ""
 
 
 def is_secret(name: str, head: bytes) -> bool:
@@ -125,6 +130,6 @@ def warning(reasons: Mapping[str, str]) -> str:
     if len(reasons) > _SHOWN:
         shown.append(f"{len(reasons) - _SHOWN} more files")
     message = f"volunteers don't get {', '.join(shown)}"
-    if set(reasons.values()) <= {OWN_KEY, IGNORED}:
+    if {SECRET, UNUSED_TABLE}.isdisjoint(reasons.values()):
         return message
     return f"{message}. If the task needs such a file, name it in files="

@@ -7,6 +7,7 @@ prefixes of tokens are those that their issuers document for scanners.
 import codecs
 import re
 from pathlib import PurePosixPath
+from typing import NamedTuple
 
 HEAD = 1 << 20  # bytes of a file that are searched at once
 
@@ -14,7 +15,8 @@ _NAME = re.compile(
     r"""
       \.env(\..*)? | .*\.env | \.envrc | [._]netrc | \.pypirc | \.npmrc | \.pgpass | \.htpasswd
     | pip\.(conf|ini) | \.Renviron | kaggle\.json | \.(cds|ecmwf)apirc | \.git-credentials | \.my\.cnf
-    | \.\w+_history | \.Rhistory
+    | \.\w+_history | \.Rhistory | \.s3cfg | \.?rclone\.conf | \.boto | \.passwd-s3fs | \.dockercfg
+    | \.databrickscfg | \.vault-token | kubeconfig | \.pg_service\.conf | \.synapseConfig
     | id_(rsa|dsa|ecdsa|ed25519)(_sk)? | .*\.(p12|pfx|jks|keystore|kdbx|ppk)
     | (.*[._-])?
       (credentials?|secrets?|passwords?|api[_-]?keys?|service[_-]account|(access|api|auth)[_-]token)
@@ -23,7 +25,7 @@ _NAME = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
-_FOLDERS = frozenset([".git", ".hg", ".svn", ".ssh", ".aws", ".gnupg"])
+_FOLDERS = frozenset([".git", ".hg", ".svn", ".ssh", ".aws", ".gnupg", ".azure", ".docker", ".kube"])
 _COMPILED = (".pyc", ".so", ".pyd", ".dll", ".dylib")
 _SOURCE = (".py", ".pyi")
 _PROSE = (".md", ".rst", ".html", ".tex")  # their passwords are examples
@@ -62,7 +64,12 @@ _SETTING = re.compile(
     ([ ]\w)?""",
     re.MULTILINE | re.VERBOSE,
 )
-_OF_PASSWORD = re.compile(rb"(?:password|passwd|passphrase|(?:\b|_)pwd|_pass)$", re.IGNORECASE)
+# These names leave no doubt in a file of settings, so their values need not look random.
+_OF_PASSWORD = re.compile(
+    rb"(?:password|passwd|passphrase|(?:\b|_)pwd|_pass"
+    rb"|secret[_-]?(?:access[_-]?)?key|(?:client|api|app)[_-]secret)$",
+    re.IGNORECASE,
+)
 _OF_TOKEN = re.compile(
     rb"(?:token|secret|(?:api|access|secret|private|auth|account|owner|license)[_-]?key|_pat"
     rb"|authorization|authenticator)$",
@@ -94,6 +101,15 @@ _MAX_ACCOUNT = 500  # bytes of a file that has nothing but an account
 _MAX_SETTINGS = 1 << 16  # bytes; the lines of a longer file are data
 
 
+class _Setting(NamedTuple):
+    """The groups of _SETTING."""
+
+    key: bytes
+    quote: bytes
+    value: bytes
+    next_word: bytes
+
+
 def by_name(name: str) -> bool:
     """Return whether a path with slashes is that of a secret."""
     path = PurePosixPath(name)
@@ -119,6 +135,14 @@ def by_content(name: str, head: bytes) -> bool:
     if _BARE_KEY.fullmatch(text.strip()):
         return not _OF_CHECKSUM.search(PurePosixPath(name).name)
     return _has_secret_setting(text)
+
+
+def is_secret_script(name: str, head: bytes) -> bool:
+    """Return whether a Python file is named as secrets are, or assigns a password in a string."""
+    path = PurePosixPath(name)
+    if path.suffix not in _SOURCE:
+        return False
+    return by_name(f"{path.stem}.conf") or _has_secret_setting(head[:_MAX_SETTINGS], is_source=True)
 
 
 def by_later_content(name: str, head: bytes, piece: bytes) -> bool:
@@ -164,24 +188,28 @@ def _has_sure_setting(text: bytes) -> bool:
     return any(_is_random(value) and not _PLACEHOLDER.search(value) for value in values)
 
 
-def _has_secret_setting(text: bytes) -> bool:
+def _has_secret_setting(text: bytes, is_source: bool = False) -> bool:
     if any(not _PLACEHOLDER.search(password) for login in _LOGINS for password in login.findall(text)):
         return True
     lower = text.lower()
     if not any(word in lower for word in _WORDS):
         return False
-    settings = _SETTING.findall(text)
+    settings = list(map(_Setting._make, _SETTING.findall(text)))
     is_account = len(text) <= _MAX_ACCOUNT and any(_OF_ACCOUNT.fullmatch(key) for key, *_ in settings)
-    for key, quote, value, next_word in settings:
-        if _PLACEHOLDER.search(value):
-            continue
-        # A vocabulary has `"password": 2046`, and a book may have a line "password: he said".
-        is_plain = not quote and (next_word or value.rstrip(b"}").isdigit())
-        if _OF_PASSWORD.search(key) and not is_plain:
-            return True
-        if (_OF_TOKEN.search(key) or (is_account and key.lower() == b"key")) and _is_random(value):
-            return True
-    return False
+    # In source code, a value without quotes is an expression.
+    return any(_is_secret(setting, is_account) for setting in settings if setting.quote or not is_source)
+
+
+def _is_secret(setting: _Setting, is_account: bool) -> bool:
+    key, quote, value, next_word = setting
+    if _PLACEHOLDER.search(value):
+        return False
+    # A vocabulary has `"password": 2046`, and a book may have a line "password: he said".
+    is_plain = not quote and (next_word or value.rstrip(b"}").isdigit())
+    if _OF_PASSWORD.search(key) and not is_plain:
+        return True
+    is_of_token = _OF_TOKEN.search(key) or (is_account and key.lower() == b"key")
+    return bool(is_of_token) and _is_random(value)
 
 
 def _is_random(value: bytes) -> bool:

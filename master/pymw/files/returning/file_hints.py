@@ -251,7 +251,7 @@ def _holds_secret(path: Path) -> bool:
     if path.is_file():
         with suppress(OSError), path.open("rb") as file:
             head = file.read(secret_rules.HEAD)
-    return private_files.is_secret(path.as_posix(), head)
+    return private_files.is_secret(path.as_posix(), head) or secret_rules.is_secret_script(path.name, head)
 
 
 def is_among(path: Path, others: Iterable[Path]) -> bool:

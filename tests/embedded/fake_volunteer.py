@@ -7,17 +7,22 @@ from dataclasses import dataclass, field
 
 import httpx
 from pymw.boinc.protocol import code_signing
+from pymw_worker.stay import messages
 
 PLATFORM = "x86_64-pc-linux-gnu"
 
 
 @dataclass
 class Task:
-    """A task that a client has, with the physical names and certificates of its outputs."""
+    """A task that a client has, with the physical names and certificates of its outputs.
+
+    spares: the physical name, certificate and size of each spare output, by its logical name.
+    """
 
     name: str
     workunit: str
     outputs: dict[str, tuple[str, int]] = field(default_factory=dict)
+    spares: dict[str, tuple[str, str, int]] = field(default_factory=dict)
 
 
 @dataclass
@@ -52,8 +57,14 @@ class Reply:
         tasks = []
         for text in self.blocks("result"):
             reply = Reply(text)
-            outputs = {name: files[name] for name in reply.values("file_name")}
-            tasks.append(Task(reply.value("name"), reply.value("wu_name"), outputs))
+            task = Task(reply.value("name"), reply.value("wu_name"))
+            for name, logical in zip(reply.values("file_name"), reply.values("open_name"), strict=True):
+                if logical in messages.SPARES:
+                    task.spares[logical] = (name, *files[name])
+                else:
+                    task.outputs[name] = files[name]
+            if task.workunit:  # otherwise it is a new deadline for a task that the client has
+                tasks.append(task)
         return tasks
 
 

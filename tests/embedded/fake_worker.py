@@ -16,15 +16,17 @@ class FakeWorker:
     Attributes:
         name: of its client's job.
         job: the name of the result that it holds; "" for none.
+        is_lasting: False for a browser, or a worker of PyMW 1.3.
     """
 
     def __init__(self, client: FakeVolunteer, name: str, secret: str) -> None:
         self.client, self.name, self.secret = client, name, secret
-        self.job = name
+        self.job, self.is_lasting = name, True
 
     def message(self, state: str = "", value: bytes | None = None, **fields: object) -> bytes:
         """The bytes of an ask about its job."""
         ask = Ask(self.secret, self.job, state)
+        ask.is_lasting = self.is_lasting
         ask.left, ask.elapsed, ask.cpu = 100.0, 0.5, 0.4
         if value is not None:
             ask.outputs = {names.RESULT: value, names.LOG: b"log"}
@@ -40,13 +42,26 @@ class FakeWorker:
         response = self.post(state, value, **fields)
         assert response.status_code == 200, response.text
         answer = messages.read_answer(response.content)
-        if state not in (messages.RUNNING, messages.SUSPENDED):
+        if state in ("", messages.DONE, messages.DROPPED):
             self.job = answer.job.name if answer.job else ""
         return answer
 
     def finish(self, value: bytes = b"value", **fields: object) -> Answer:
         """Deliver the value of its job, and ask for the next."""
         return self.ask(messages.DONE, value, **fields)
+
+    def leave_to_client(self, value: bytes = b"value", **fields: object) -> None:
+        """End with the value of its guest in the spares, which the client uploads, and reports next time."""
+        spares = self.client.tasks[self.name].spares
+        contents = {
+            messages.SPARE: self.message(messages.DONE, left=0, **fields),
+            messages.SPARE_OF[names.RESULT]: value,
+            messages.SPARE_OF[names.LOG]: b"log",
+        }
+        for logical, data in contents.items():
+            file, certificate, max_nbytes = spares[logical]
+            assert self.client.upload(file, data, certificate, max_nbytes) == "0"
+        self.client.finish(self.name)
 
 
 def start_workers(client: FakeVolunteer) -> list[FakeWorker]:

@@ -16,7 +16,7 @@ from pymw_server.embedded.records import database, functions, submission, waitin
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.validation import deadlines
+from pymw_server.embedded.validation import deadlines, transitions
 from pymw_server.embedded.web import display, timeline
 from pymw_worker import names
 
@@ -223,7 +223,7 @@ def test_a_moved_task_may_return_and_uses_up_no_attempt(site):
 def test_a_moved_result_cannot_confirm_its_own_computer(site):
     site.submit("wu", target_nresults=2, min_quorum=2)
     client = site.join()
-    site.scheduler.take_back(site.db, 1, site.now)
+    transitions.take_back(site.db, 1, site.now)
     client.finish("wu_0", upload=False)
     report = client.done.pop()
     client.ask()

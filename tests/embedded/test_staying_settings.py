@@ -4,8 +4,10 @@
 
 import http.client
 import itertools
+import pickle
 import re
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -15,6 +17,8 @@ from urllib.parse import urlsplit
 import pytest
 from pymw_server.embedded.project import Success
 from pymw_server.embedded.volunteer import Volunteer
+from pymw_worker import names
+from pymw_worker.formats import outcome as outcomes
 
 from tests.embedded import work
 from tests.embedded.conftest import Lab, opened
@@ -29,17 +33,26 @@ SECONDS = 240.0  # for a step, on a busy machine
 _numbers = itertools.count()
 
 
-def wait_as_guest():
-    """Return at once in a client's slot; in a stay, note the process and wait to be released."""
+def wait_as_guest(saves=False):
+    """Return at once in a client's slot; in a stay, note the process and wait to be released.
+
+    It returns how often it has started, as far as its checkpoint says.
+    """
     import os
     import time
 
+    from pymw_worker import checkpoint
+
+    starts = checkpoint.load(0) + 1
     if "pymw_stay" in os.getcwd():
+        if saves:
+            checkpoint.save(starts)
         with open("../pid.new", "w") as file:
             file.write(str(os.getpid()))
         os.replace("../pid.new", "../pid")  # noqa: PTH105
         while not os.path.exists("../enough"):
             time.sleep(0.1)
+    return starts
 
 
 def sleep(seconds):
@@ -48,10 +61,10 @@ def sleep(seconds):
     time.sleep(seconds)
 
 
-def submit(lab: Lab, function: Callable[..., None], *args: object) -> str:
+def submit(lab: Lab, function: Callable[..., object], *args: object, **about: object) -> str:
     """Submit a short job, and return its name."""
     name = f"job_{next(_numbers)}"
-    lab.project.submit([work.workunit(lab.project, name, function, *args, rsc_fpops_est=3e9)])
+    lab.project.submit([work.workunit(lab.project, name, function, *args, rsc_fpops_est=3e9, **about)])
     return name
 
 
@@ -91,20 +104,26 @@ def set_proxies(client: Volunteer, http_port: int = 0, socks_port: int = 0) -> N
     tell(client, "--set_proxy_settings", http_host, http_port, "", "", socks_host, socks_port, "", "", "")
 
 
+def deadlines(client: Volunteer) -> list[float]:
+    state = (client.folder / "client_state.xml").read_text()
+    return [float(deadline) for deadline in re.findall("<report_deadline>([0-9.]+)<", state)]
+
+
 class Guest:
     """A job that runs in a stay of the lab's client, until it is released. Creating it waits for that."""
 
-    def __init__(self, lab: Lab) -> None:
-        self._lab = lab
+    def __init__(self, lab: Lab, *args: object, **about: object) -> None:
+        self._lab, self._submit = lab, lambda: submit(lab, wait_as_guest, *args, **about)
         self._folder, self._pid = wait_for(self._look, "a guest", SECONDS, lab.tell)
         ((self.name, _),) = results(lab, "result.state = 4 AND stay != ''")
         # It stays open, because the client empties the slot as soon as the stay has ended.
         self._stderr = (self._folder.parents[1] / "stderr.txt").open()
         self._said = ""
+        self._settings = (self._folder.parents[1] / "init_data.xml").read_bytes()
 
     def _look(self) -> tuple[Path, int] | None:
         if not unfinished(self._lab):
-            submit(self._lab, wait_as_guest)
+            self._submit()
         for path in self._lab.clients[0].folder.glob("slots/*/pymw_stay/job/pid"):
             with suppress(FileNotFoundError):
                 if alive(pid := int(path.read_text())):
@@ -120,11 +139,31 @@ class Guest:
             return Path(f"/proc/{self._pid}/stat").read_text().rpartition(") ")[2][0] not in "TZX"
         return False
 
-    def finish(self) -> None:
-        """Release it, and check that its stay delivers its value."""
+    def await_restart(self) -> None:
+        """Wait until it runs in another process."""
+        earlier = self._pid
+        wait_for(lambda: not alive(earlier), "the guest to end", SECONDS, self._lab.tell)
+        _, self._pid = wait_for(self._look, "the guest to resume", SECONDS, self._lab.tell)
+
+    def release(self) -> None:
         (self._folder / "enough").touch()
+
+    def release_after_new_settings(self) -> None:
+        """Release it when the client has written changed settings into the slot."""
+        path = self._folder.parents[1] / "init_data.xml"
+        wait_for(lambda: path.read_bytes() != self._settings, "the new settings", SECONDS)
+        self.release()
+
+    def value(self) -> int:
+        """Wait for its value, and check that this is its first and only result."""
         outcome = work.outcome(self._lab.project, self.name, SECONDS, self._lab.tell).outcome
         assert isinstance(outcome, Success) and self.name in delivered_by_stays(self._lab)
+        assert len(results(self._lab, f"workunit.name = '{self.name}'")) == 1
+        return pickle.loads(outcomes.read(outcome.files[names.RESULT].read_bytes()).value_bytes)
+
+    def finish(self) -> int:
+        self.release()
+        return self.value()
 
     def end_of_stay(self) -> str:
         """Wait until its stay has ended, and return the worker's reason."""
@@ -198,6 +237,27 @@ def http_proxy(port: int) -> Iterator[tuple[int, list[str]]]:
             proxy.shutdown()
 
 
+def test_a_guest_continues_from_its_checkpoint_after_a_suspension_and_restarts(
+    lab: Lab, client: Volunteer
+) -> None:
+    with closing(Guest(lab, True, delay_bound=3600)) as guest:
+        # A client writes this file when it hears of a checkpoint.
+        wait_for(lambda: list(client.folder.glob("slots/*/boinc_task_state.xml")), "the checkpoint", SECONDS)
+        wait_for(
+            lambda: min(deadlines(client)) > time.time() + 36_000, "a distant deadline", SECONDS, lab.tell
+        )
+        tell(client, "--set_run_mode", "never")
+        wait_for(lambda: not guest.is_alive(), "the client to end the job", SECONDS, lab.tell)
+        tell(client, "--set_run_mode", "auto")
+        guest.await_restart()
+        lab.server.kill()
+        client.stop()
+        lab.server.start()
+        client.start()
+        guest.await_restart()
+        assert guest.finish() == 3
+
+
 def test_a_stay_survives_throttling(client: Volunteer, guest: Guest) -> None:
     prefer(client, cpu_usage_limit=50)
     for _ in range(3):
@@ -206,22 +266,18 @@ def test_a_stay_survives_throttling(client: Volunteer, guest: Guest) -> None:
     guest.finish()
 
 
-def test_a_stay_ends_when_the_network_is_suspended(client: Volunteer, guest: Guest) -> None:
-    tell(client, "--set_network_mode", "never")
-    assert guest.end_of_stay() == "the network is suspended"
-
-
-def test_a_stay_stops_and_then_ends_when_computing_is_suspended(client: Volunteer, guest: Guest) -> None:
+def test_without_a_network_a_guest_goes_on_and_the_client_delivers_its_value(
+    client: Volunteer, guest: Guest
+) -> None:
     tell(client, "--set_run_mode", "never")
+    tell(client, "--set_network_mode", "never")
     wait_for(lambda: not guest.computes(), "the guest to stop", SECONDS)
-
-    def has_ended() -> bool:
-        assert not guest.computes()
-        return not guest.is_alive()
-
-    wait_for(has_ended, "the guest to end", SECONDS)
-    # A client leaves a task in memory only until its first checkpoint.
-    assert guest.end_of_stay() in ("computing is suspended", "the client has ended the job (quit)")
+    tell(client, "--set_run_mode", "auto")
+    wait_for(guest.computes, "the guest to continue", SECONDS)
+    guest.release()
+    assert guest.end_of_stay() == "the network is suspended"
+    tell(client, "--set_network_mode", "auto")
+    assert guest.value() == 1
 
 
 def test_after_no_new_tasks_a_stay_finishes_its_guest_and_takes_no_other(
@@ -242,10 +298,12 @@ def test_a_stay_uses_an_http_proxy_and_ends_behind_another(lab: Lab, client: Vol
     with http_proxy(lab.server.port) as (port, urls):
         try:
             set_proxies(client, http_port=port)
+            guest.release_after_new_settings()
             assert guest.end_of_stay() == "the client's proxy has changed"
             with closing(Guest(lab)) as second:
                 assert client.url + "stay" in urls
                 set_proxies(client, socks_port=port)
+                second.release_after_new_settings()
                 assert second.end_of_stay() == "the client uses a proxy that is not for HTTP"
         finally:
             set_proxies(client)
@@ -255,10 +313,15 @@ def test_a_stay_uses_an_http_proxy_and_ends_behind_another(lab: Lab, client: Vol
 
 def test_no_job_stays_if_transfers_are_limited(lab: Lab, client: Volunteer, guest: Guest) -> None:
     prefer(client, max_bytes_sec_up=1_000_000)
+    guest.release_after_new_settings()
     assert guest.end_of_stay() == "the volunteer has limited transfers"
-    assert isinstance(work.outcome(lab.project, guest.name, SECONDS, lab.tell).outcome, Success)
-    ((_, stderr),) = results(lab, f"result.id = canonical AND stay = '' AND workunit.name = '{guest.name}'")
-    assert "stayed for 0 more: the volunteer has limited transfers" in stderr
+    assert guest.value() == 1
+    name = submit(lab, wait_as_guest)
+    assert isinstance(work.outcome(lab.project, name, SECONDS, lab.tell).outcome, Success)
+    with lab.project._reading() as db:
+        assert (
+            db.execute("SELECT stay_problem FROM host").fetchone()[0] == "the volunteer has limited transfers"
+        )
 
 
 def seconds_of_jobs(client: Volunteer, lab: Lab) -> list[float]:

@@ -14,10 +14,10 @@ from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.boinc.protocol.task_messages import TaskMessages, text
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
-from pymw_server.embedded.stays import exchange, long_polls
+from pymw_server.embedded.stays import client_queue, exchange, long_polls
 from pymw_worker import names
 from pymw_worker.stay import messages
-from pymw_worker.stay.messages import CANCEL, DONE, DROPPED, JOB, LEAVE, NOTHING, RUNNING
+from pymw_worker.stay.messages import CANCEL, DONE, DROPPED, JOB, LEAVE, NOTHING, RUNNING, STARTED
 
 from tests.embedded import books
 from tests.embedded.conftest import served
@@ -39,6 +39,7 @@ def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """Simulated workers send no beats, and a busy machine may hold a test up."""
     monkeypatch.setattr(messages, "SILENCE", 600.0)
     monkeypatch.setattr(messages, "HOLD", 600.0)
+    monkeypatch.setattr(client_queue, "SETTLING", 600.0)
 
 
 @pytest.fixture
@@ -46,9 +47,10 @@ def stay(new_client: NewClient, submit: Submit) -> Stay:
     """Returns a worker of a new computer that has delivered its own value, and waits for a job."""
     numbers = iter(range(1000))
 
-    def one(**about: object) -> FakeWorker:
+    def one(is_lasting: bool = True, **about: object) -> FakeWorker:
         submit(f"own{next(numbers)}", **about)
         (worker,) = start_workers(new_client())
+        worker.is_lasting = is_lasting
         assert worker.finish().next == NOTHING
         return worker
 
@@ -247,15 +249,22 @@ def test_files_arrive_in_the_order_in_which_the_client_starts_their_jobs(
     assert listed == sorted(files, key=lambda name: md5_of(f"{name}_0")) != list(files)
 
 
+@pytest.mark.parametrize("is_lasting", [True, False])
 def test_nothing_waits_in_the_client_s_queue_behind_a_stay(
-    project: Project, new_client: NewClient, submit: Submit
+    project: Project, new_client: NewClient, submit: Submit, is_lasting: bool
 ) -> None:
     for number in range(30):
         submit(f"job{number}")
     client = new_client(ncpus=2)
     first, *queued = sorted(start_workers(client), key=lambda worker: md5_of(worker.name))
     assert len(queued) > 3
-    assert first.finish().next == JOB
+    first.is_lasting = is_lasting
+    assert first.finish().next == (NOTHING if is_lasting else JOB)
+    if is_lasting:
+        assert client.ask().names("result_abort") == [], "it is not known yet which one has started"
+        queued.reverse()
+        queued[0].ask(STARTED)
+        assert first.ask().next == JOB
     reply = client.ask()
     assert (len(reply.names("result_abort")), reply.tasks()) == (len(queued) - 1, [])
     assert queued[0].name not in reply.names("result_abort"), "the client has started it"
@@ -295,10 +304,10 @@ def test_a_stay_waits_until_the_client_has_run_its_jobs_with_effects(
     assert second.finish().job.name == "guest_0"
 
 
-def test_the_guest_of_a_silent_worker_goes_to_others_and_does_not_count_as_failed(
+def test_the_guest_of_a_silent_browser_goes_to_others_and_does_not_count_as_failed(
     project: Project, stay: Stay, submit: Submit, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    worker = stay()
+    worker = stay(is_lasting=False)
     submit("guest", max_total_results=1)
     worker.ask()
     monkeypatch.setattr(messages, "SILENCE", 0.0)
@@ -310,11 +319,15 @@ def test_the_guest_of_a_silent_worker_goes_to_others_and_does_not_count_as_faile
     assert value_of(project, "guest") == b"value"
 
 
-def test_a_guest_that_is_lost_again_and_again_goes_through_the_client(stay: Stay, submit: Submit) -> None:
+def test_a_guest_that_is_given_back_again_and_again_goes_through_the_client(
+    stay: Stay, submit: Submit
+) -> None:
     worker = stay()
     submit("guest")
-    steps = [messages.read_answer(worker.post().content).next for _ in range(exchange._MAX_RETURNS + 1)]
-    assert steps == [JOB] * exchange._MAX_RETURNS + [LEAVE]
+    assert [worker.post().content for _ in range(5)].count(worker.post().content) == 5, "the answer was lost"
+    worker.ask()
+    steps = [worker.ask(DROPPED).next for _ in range(exchange._MAX_RETURNS)]
+    assert steps == [JOB] * (exchange._MAX_RETURNS - 1) + [LEAVE]
     assert [task.workunit for task in worker.client.ask().tasks()] == ["guest"]
 
 
@@ -325,7 +338,7 @@ def server(project: Project) -> Iterator[httpx.Client]:
         yield http
 
 
-def test_a_new_server_takes_the_guests_back(project: Project, packages: Packages, submit: Submit) -> None:
+def test_a_stay_goes_on_with_a_new_server(project: Project, packages: Packages, submit: Submit) -> None:
     project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
     submit("own")
     with server(project) as http:
@@ -333,9 +346,10 @@ def test_a_new_server_takes_the_guests_back(project: Project, packages: Packages
         submit("guest")
         assert worker.finish().next == JOB
     with server(project) as worker.client.http:
-        wait_for(lambda: project.counts().results_unsent, "the guest to be taken back")
-        assert worker.post(DONE, b"value").status_code == 403
-    assert value_of(project, "own") == b"value"
+        submit("next")
+        assert worker.ask(RUNNING).next == NOTHING
+        assert worker.finish(b"kept").job.name == "next_0", "although its client has not asked again"
+    assert value_of(project, "guest") == b"kept"
 
 
 def test_the_owner_can_turn_stays_off(project: Project, new_client: NewClient, submit: Submit) -> None:

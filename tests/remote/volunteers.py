@@ -88,7 +88,8 @@ class Client(FakeVolunteer):
                     (self._project / name).write_bytes(answer.raise_for_status().content)
         workunits = {Reply(text).value("name"): text for text in reply.blocks("workunit")}
         for text in reply.blocks("result"):
-            self._jobs[Reply(text).value("name")] = workunits[Reply(text).value("wu_name")] + text
+            if workunit := Reply(text).value("wu_name"):  # otherwise it is only a new deadline
+                self._jobs[Reply(text).value("name")] = workunits[workunit] + text
 
     def _begin(self, name: str) -> None:
         job = self._jobs[name]
@@ -133,8 +134,9 @@ class Client(FakeVolunteer):
 
     def _deliver(self, status: int, stderr: str) -> None:
         """Upload the outputs of the job that has ended, and keep its report for the next request."""
-        outputs, files = self.tasks.pop(self.running).outputs, {}
-        for name, (certificate, max_nbytes) in outputs.items():
+        task, files = self.tasks.pop(self.running), {}
+        outputs = [(name, *limits) for name, limits in task.outputs.items()]
+        for name, certificate, max_nbytes in [*outputs, *task.spares.values()]:
             if status == 0 and (self._project / name).exists():
                 files[name] = (self._project / name).read_bytes()
                 self.upload(name, files[name], certificate, max_nbytes)

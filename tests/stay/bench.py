@@ -66,14 +66,22 @@ def http_reply(body):
     return b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
 
 
+def _outputs(task):
+    return {
+        name: Output(f"{task}_{name}", 9_000_000, "00.") for name in (names.RESULT, names.LOG, names.FILES)
+    }
+
+
 class ScriptedProject:
     """Gives a worker the jobs that a test offers, and records what the worker says.
 
     raw: bytes that it sends once, in the place of the next reply. to_beats: its answer to them.
+    signs: the asks that only announce a start or a transfer; they are not among `asks`.
     """
 
     def __init__(self, certificate=None):
         self.asks, self.paths, self.uploads, self.raw = [], [], [], []
+        self.signs = []
         self.to_beats = messages.NOTHING
         self._offers = queue.Queue()
         self._numbers = itertools.count(1)
@@ -93,6 +101,9 @@ class ScriptedProject:
             self.uploads.append(body)
             return http_reply(b"<data_server_reply>\n<status>0</status>\n</data_server_reply>\n")
         ask = messages.read_ask(body)
+        if ask.state in (messages.STARTED, messages.BUSY):
+            self.signs.append(ask)
+            return http_reply(Answer(messages.NOTHING, outputs=_outputs("own")).pack())
         self.asks.append(ask)
         if self.raw:
             return self.raw.pop(0)
@@ -113,12 +124,8 @@ class ScriptedProject:
         digest = bundle.read(code).digest
         call = arguments.pack(digest, task, pickle.dumps((args, {}), 2), **facts)
         inputs = {names.BUNDLE: digest, names.ARGUMENTS: task}
-        outputs = {
-            name: Output(f"{task}_{name}", 9_000_000, "00.")
-            for name in (names.RESULT, names.LOG, names.FILES)
-        }
         files = {digest: sign(code), task: sign(call)}
-        return messages.Job(f"{task}_0", f"--python 2.5- --task {task}", inputs, outputs, files)
+        return messages.Job(f"{task}_0", f"--python 2.5- --task {task}", inputs, _outputs(task), files)
 
     def offer(self, job):
         self._offers.put(Answer(messages.JOB, job))
@@ -147,7 +154,7 @@ class Carrier(Job):
         self.heartbeat, self.reports = "<heartbeat/>", []
         name = re.sub(r"[^\w.-]", "_", self.url.partition("://")[2][:-1])
         self.project = self.project.rename(self.project.with_name(name))
-        for logical in (names.BUNDLE, names.ARGUMENTS, names.RESULT, names.LOG):
+        for logical in (names.BUNDLE, names.ARGUMENTS, names.RESULT, names.LOG, *messages.SPARES):
             self.client.link(logical, str(self.path(logical)))
         self.client.link(messages.invitation(SECRET), str(self.path(names.BUNDLE)))
         account = f"<account>\n    <master_url>{self.url}</master_url>\n</account>\n"
@@ -225,6 +232,13 @@ class Carrier(Job):
         assert not (self.slot / "pymw_stay").exists()
         assert "bug in the worker" not in self.stderr()
         return self.stderr().splitlines()[-1]
+
+    def spare(self):
+        """Return the ask that the worker has left to the client, with the outputs that it names."""
+        ask = messages.read_ask(self.path(messages.SPARE).read_bytes())
+        paths = {name: self.path(spare) for name, spare in messages.SPARE_OF.items()}
+        ask.outputs = {name: path.read_bytes() for name, path in paths.items() if path.exists()}
+        return ask
 
     def close(self):
         super().close()

@@ -35,14 +35,14 @@ def test_a_blocked_connection_leaves_the_result_to_the_client(carriers):
             (b"HTTP/1.1 403 X\r\nContent-Length: 0\r\n\r\n", "403"),
             (b"\xff\x00 no HTTP\r\n", "cannot be reached"),
             (b"HTTP/1.1 200 X\r\nContent-Length: 99\r\n\r\nPYMW", "cut short"),
-            (b"HTTP/1.1 200 X\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\nPYMW", "0 more"),
+            (b"HTTP/1.1 200 X\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\nPYMW", "will not stay"),
         ),
     ],
 )
 def test_a_reply_that_is_not_an_answer_ends_the_stay(carrier, project, reply, reason):
     project.raw.append(reply)
     assert reason in carrier.begin().finish()
-    assert project.paths == ["/lab/stay"]
+    assert (set(project.paths), len(project.asks)) == ({"/lab/stay"}, 1)
 
 
 def test_an_ask_is_repeated_if_the_project_is_busy_or_the_connection_breaks(carrier, project):

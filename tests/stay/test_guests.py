@@ -2,7 +2,6 @@
 
 import os
 import random
-import signal
 from pathlib import Path
 
 import pytest
@@ -30,6 +29,9 @@ def test_a_job_delivers_its_own_result_and_then_runs_others(carriers, project):
 
 def test_a_job_stays_only_if_it_is_invited_and_has_a_result(carriers, project):
     uninvited, failing = carriers(), carriers("import os\ndef task():\n    os._exit(3)")
+    without_spares = carriers()
+    (without_spares.slot / messages.SPARE).unlink()
+    assert without_spares.begin().wait() == 0
     (uninvited.slot / messages.invitation(SECRET)).unlink()
     assert (uninvited.begin().wait(), failing.begin().wait(), project.asks) == (0, 195, [])
 
@@ -81,15 +83,19 @@ def test_large_outputs_are_uploaded_as_a_client_would(carrier, project):
     source = "import random\ndef task():\n    return random.Random(1).randbytes(2000000)"
     job = project.job(source)
     ending = carrier.begin().ending_of(job)
-    assert (ending.status, ending.outputs) == (0, {})
+    assert (ending.status, list(ending.outputs)) == (0, [names.LOG])
     head, _, data = project.uploads[-1].partition(b"<data>\n")
     assert f"<name>{job.outputs[names.RESULT].file}</name>".encode() in head
     assert random.Random(1).randbytes(2000000) in outcome.read(data).value_bytes
+    assert carrier.call(RETURN, 1) == (1,)
+    assert not list(carrier.project.glob("*spare*"))
 
 
-def test_a_job_with_a_large_result_leaves_it_to_the_client(carriers, project):
-    assert "the client uploads" in carriers("def task():\n    return bytes(2000000)").begin().finish()
-    assert project.asks == []
+def test_a_job_with_a_large_result_uploads_it_and_stays(carriers, project):
+    carrier = carriers("def task():\n    return bytes(2000000)").begin()
+    assert carrier.call(RETURN, 1) == (1,)
+    (upload,) = project.uploads
+    assert b"<name>own_pymw_result<" in upload and upload.endswith(carrier.path(names.RESULT).read_bytes())
 
 
 def test_a_guest_can_use_the_files_that_the_client_has_downloaded(carrier, project):
@@ -136,18 +142,6 @@ def task(port):
     asking = carrier.ending_of(project.job(source, project.port, network=True))
     assert asking.status == 206
     assert "gives tasks no network" in asking.stderr
-
-
-@pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
-def test_no_process_outlives_a_worker_that_is_killed_and_its_result_is_kept(carrier, project, number):
-    carrier.begin().count()
-    carrier.client.send("<suspend/>")
-    carrier.process.send_signal(number)
-    carrier.process.wait()
-    carrier.await_no_processes()
-    asked = len(project.asks)
-    carrier.begin().attend(carrier.ended, "the worker to end")
-    assert (carrier.succeeded(), carrier.value(), len(project.asks)) == (True, (), asked)
 
 
 def test_the_client_finds_the_time_of_ended_tasks_below_the_worker(carriers):

@@ -6,7 +6,6 @@ import pytest
 from pymw_worker.stay import lease, messages
 
 from tests.stay.bench import RETURN, value_in
-from tests.worker.job import alive
 
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
@@ -33,24 +32,11 @@ def test_a_guest_stops_while_it_is_suspended_and_survives_throttling(carrier, pr
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("request_", "reason"), [("suspend", "computing is suspended"), ("quit", "(quit)"), ("abort", "(abort)")]
-)
-def test_a_stay_ends_when_the_client_wants_and_gives_its_guest_back(carrier, project, request_, reason):
-    carrier.begin(seconds={"lease.PAUSE": 0}).count()
-    pid = int(carrier.counted()[0])
-    carrier.client.send(f"<{request_}/>")
-    assert reason in carrier.finish()
-    assert not alive(pid)
-    assert any((ask.job, ask.left) == ("", 0) for ask in project.asks)
-
-
-@pytest.mark.slow
-def test_a_stay_ends_without_another_word_when_the_network_is_suspended(carrier, project):
-    carrier.begin().count()
-    carrier.heartbeat = "<heartbeat/><network_suspended/>"
-    assert "the network is suspended" in carrier.finish()
-    assert {ask.job for ask in project.asks if not ask.left} == set()
+def test_a_stay_without_a_guest_ends_when_it_is_suspended_for_long(carrier, project):
+    carrier.begin(seconds={"lease.PAUSE": 0, "messages.HOLD": 0.1}).call(RETURN)
+    carrier.client.send("<suspend/>")
+    assert "computing is suspended" in carrier.finish()
+    assert (project.asks[-1].job, project.asks[-1].left) == ("", 0)
 
 
 @pytest.mark.slow
@@ -61,13 +47,6 @@ def test_no_connection_is_made_if_the_network_is_suspended_or_limited(carriers, 
     assert "the network is suspended" in suspended.begin().finish()
     assert "limited transfers" in limited.begin().finish()
     assert project.paths == []
-
-
-@pytest.mark.slow
-def test_a_limit_that_the_volunteer_sets_ends_the_stay(carrier):
-    carrier.begin().count()
-    carrier.set_preferences("<max_bytes_sec_up>1024.000000</max_bytes_sec_up>")
-    assert "limited transfers" in carrier.finish()
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
 from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
+from pymw_worker.stay import messages
 from pymw_worker.supervisor import environment, options, supervise, tidying, workspace
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.system.clock import Clock
@@ -127,11 +128,11 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
 
 
 def _stay(slot, client, clock, task_options, interruption, python):
-    """Return the function that lets the job stay when its task has ended; None if it must not."""
+    """Return a function that returns the job's Stay; None if the job must not stay."""
     try:
         invitation = invitations.find(slot, task_options)
     except EnvironmentError:  # if the task needs that file too, the supervisor tells the project
-        say("the job will not stay: %s" % message_of(sys.exc_info()[1]))
+        say(messages.NO_STAY + message_of(sys.exc_info()[1]))
         return None
     if invitation is None:
         return None
@@ -140,12 +141,14 @@ def _stay(slot, client, clock, task_options, interruption, python):
 
         children.keep_zombies()
 
-    def stay(outputs, cpu, elapsed):
-        from pymw_worker.stay.staying import Stay  # only now: the task may be a fork of this process
+    made = []
 
-        return Stay(invitation, slot, client, clock, task_options, interruption, python).run(
-            outputs, cpu, elapsed
-        )
+    def stay():
+        if not made:
+            from pymw_worker.stay.staying import Stay  # only now: the task may be a fork of this process
+
+            made.append(Stay(invitation, slot, client, clock, task_options, interruption, python))
+        return made[0]
 
     return stay
 

@@ -18,6 +18,7 @@ from pymw_worker import names, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container
+from pymw_worker.system import durable
 from pymw_worker.task_api import reports
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
@@ -209,6 +210,7 @@ def _write_members(path, facts, members, buffers=()):
     pieces = dict([(name, [data]) for name, data in members.items()])
     if buffers:
         pieces[_BUFFERS] = buffers
+    durable.resume_sync()  # a guest's files are not synced until now
     container.write_pieces(path, KIND, facts, pieces)
 
 

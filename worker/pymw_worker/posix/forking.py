@@ -22,7 +22,7 @@ _FOR_SANDBOX = (
 class Forker(object):
     """An environment.Starter whose tasks are forks. One guard serves all of them.
 
-    Use it only while this process has a single thread: a fork inherits the locks of other threads.
+    A fork would inherit the locks of other threads, so a task gets a new process while there are any.
     """
 
     def __init__(self, interruption, loaded, starter=None):
@@ -39,11 +39,12 @@ class Forker(object):
         self._guard = Guard()
         self._starter = starter
         self._interruption = interruption
-        self._preloaded = [name for name in sys.modules if name not in loaded]
+        self._loaded = loaded
 
     def start(self, paths, folder, environment, python=None):
         """Start the process of a task and return its Tree, as environment.Starter does."""
-        if python:
+        threading = sys.modules.get("threading")
+        if python or (self._starter and threading and len(threading.enumerate()) > 1):
             return self._starter.start(paths, folder, environment, python)
         pipes = descriptors.pipes(4)
         try:
@@ -83,7 +84,7 @@ class Forker(object):
                 os._exit(_CRASHED)
             os.close(report)  # tells the worker that the start has succeeded
             sys.argv[:] = ["-c"] + paths
-            task.main(self._preloaded)
+            task.main([name for name in sys.modules if name not in self._loaded])
         except:
             sys.excepthook(*sys.exc_info())
         finally:

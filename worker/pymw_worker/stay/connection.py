@@ -7,16 +7,15 @@ import os
 import socket
 import sys
 import threading
-import time
 
 from pymw_worker.stay import messages, proxies
 from pymw_worker.supervisor import environment
-from pymw_worker.system.clock import Deadline
 from pymw_worker.text import message_of
 
+SLOWEST = 5000.0  # bytes a second; a project refuses a slower ask
+_BUFFERED = 4 << 20  # bytes that a system may still be sending when it has taken the last of them
 _CONNECT_TIMEOUT = 3.0  # seconds; a firewall that drops packets delays the job's result by this much
 _BUSY = (429, 502, 503, 504)  # HTTP statuses
-_PAUSE = 0.25  # seconds between attempts
 _USER_AGENT = "BOINC application (PyMW)"  # services such as Cloudflare challenge a request without one
 
 
@@ -24,7 +23,7 @@ class Broken(Exception):
     """The project cannot be reached, or has refused a request. The message says why."""
 
 
-class _Passing(Broken):
+class Unreachable(Broken):
     """The same, but another attempt may succeed."""
 
 
@@ -33,6 +32,9 @@ class Connection(object):
 
     Args:
         settings: the volunteer's VolunteerSettings, with the project's URL.
+
+    Attributes:
+        is_receiving: whether the body of a reply is arriving.
     """
 
     def __init__(self, settings):
@@ -43,7 +45,7 @@ class Connection(object):
         self._errors = (EnvironmentError, client.HTTPException)
         self._prefix = project.path
         self._has_looked_for_proxy = proxy is not None
-        self._is_closed = False
+        self._is_closed = self.is_receiving = False
         try:
             host, port = proxy or (project.host, project.port)
             if project.scheme == "https":
@@ -60,16 +62,15 @@ class Connection(object):
             raise Broken("the project's URL cannot be used: %s" % message_of(sys.exc_info()[1]))
         self._http.timeout = _CONNECT_TIMEOUT
 
-    def post(self, route, pieces, size, patience):
+    def post(self, route, pieces, size):
         """Begin a request, and return its Exchange.
 
         Args:
             route: below the project's URL.
             pieces: a function that returns the body as an iterable of bytes.
             size: of the body.
-            patience: seconds in which a request that has failed is repeated.
         """
-        return Exchange(lambda: self._insist(route, pieces, size, patience))
+        return Exchange(lambda: self._attempt(route, pieces, size))
 
     def close(self):
         """End the connection, and a request that is under way."""
@@ -80,17 +81,19 @@ class Connection(object):
         except (TypeError, EnvironmentError):  # it is not connected
             pass
 
-    def _insist(self, route, pieces, size, patience):
-        deadline, pause = Deadline(patience), 0.0  # at first no pause: a server closes idle connections
+    def _attempt(self, route, pieces, size):
+        """Make a request; a second time if the connection was an old one, because servers close idle ones."""
         while True:
+            was_open = self._http.sock is not None
             try:
-                return self._request(route, pieces(), size)
-            except _Passing:
-                self._http.close()
-                if deadline.has_passed():
+                try:
+                    return self._request(route, pieces(), size)
+                finally:
+                    self.is_receiving = False
+            except Exception:
+                self._http.close()  # the rest of a reply may still be in it
+                if not (was_open and isinstance(sys.exc_info()[1], Unreachable)):
                     raise
-            time.sleep(pause)
-            pause = _PAUSE
 
     def _connect(self):
         """Open the connection. Raises Broken, and the errors of http.client."""
@@ -105,7 +108,6 @@ class Connection(object):
             if not _is_private(address):
                 self._http.close()
                 raise Broken("tasks cannot read the client's files, and the project does not use HTTPS")
-        self._http.sock.settimeout(messages.HOLD + messages.SILENCE)
 
     def _request(self, route, body, size):
         headers = {
@@ -118,18 +120,20 @@ class Connection(object):
                 self._connect()
             if self._is_closed:
                 raise Broken("the connection was closed")
+            self._http.sock.settimeout(messages.HOLD + messages.SILENCE + min(size, _BUFFERED) / SLOWEST)
             self._http.request("POST", self._prefix + route, body, headers)
             response = self._http.getresponse()
             if response.status != 200:
-                kind = _Passing if response.status in _BUSY else Broken
+                kind = Unreachable if response.status in _BUSY else Broken
                 raise kind("the project has answered with the HTTP status %d" % response.status)
+            self.is_receiving = True
             data = response.read(messages.MOST_BYTES + 1)
         except self._errors:
-            raise _Passing("the project cannot be reached: %s" % message_of(sys.exc_info()[1]))
+            raise Unreachable("the project cannot be reached: %s" % message_of(sys.exc_info()[1]))
         if len(data) > messages.MOST_BYTES:
             raise Broken("the project's answer is too long")
         if response.length:
-            raise _Passing("the project's answer was cut short")
+            raise Unreachable("the project's answer was cut short")
         return data
 
 
@@ -165,21 +169,28 @@ class Exchange(object):
         self._reply = self._error = None
         self._thread = threading.Thread(target=self._run, args=(request,))
         self._thread.daemon = True
-        self._thread.start()
+        try:
+            self._thread.start()
+        except RuntimeError:  # the computer allows no more threads now
+            self._thread, self._error = None, Unreachable(message_of(sys.exc_info()[1]))
 
     def is_over(self, seconds=0.0):
         """Return whether it has ended, after waiting at most this long for that."""
+        if self._thread is None:
+            return True
         self._thread.join(seconds)
         return not self._thread.is_alive()
 
     def reply(self):
         """Return the body of the reply, when the exchange is over. Raises Broken."""
         if self._reply is None:
-            raise Broken(self._error)
+            raise self._error
         return self._reply
 
     def _run(self, request):
         try:
             self._reply = request()
+        except Broken:
+            self._error = sys.exc_info()[1]
         except Exception:  # http.client also raises ValueError and others for hostile replies
-            self._error = message_of(sys.exc_info()[1])
+            self._error = Broken(message_of(sys.exc_info()[1]))

@@ -2,6 +2,9 @@
 
 pymw_stay/inputs/   the files that the project has sent for the current program; guests can only read them
 pymw_stay/job/      a guest's own slot: its sandbox allows nothing else, and it is emptied for each guest
+pymw_stay/guest     which job that is, for a later run of the worker
+
+That run trusts them no more than the project: the server, or the job's own task, may have put them there.
 """
 
 import copy
@@ -12,7 +15,9 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.boinc import init_data
-from pymw_worker.boinc.slot import Slot
+from pymw_worker.boinc.slot import FINISH_FILE, Slot
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import container, digests
 from pymw_worker.stay import messages
 from pymw_worker.supervisor import options, workspace
 from pymw_worker.supervisor.options import NotUnderstood
@@ -20,6 +25,7 @@ from pymw_worker.system import durable
 from pymw_worker.text import message_of
 
 FOLDER = "pymw_stay"
+_RECORD = "guest"  # the name of that file, and its kind of container
 _MOST_FILES = 50  # that are kept
 # The only options that a guest's command line can set. The others are the launcher's, or the volunteer's.
 _OF_GUEST = ("task", "run", "data", "max_result", "memory")
@@ -48,6 +54,10 @@ class GuestSlot(Slot):
     def resolve(self, name):
         return self._inputs.get(name) or self.path(name)
 
+    def forget_finish(self):
+        """Remove an earlier run's finish file: its outputs were not synced. Raises EnvironmentError."""
+        workspace.remove(self.path(FINISH_FILE))
+
 
 class GuestRoom(object):
     """The place of one guest at a time.
@@ -67,8 +77,10 @@ class GuestRoom(object):
         self._folder = slot.path(FOLDER)
         self._job = os.path.join(self._folder, "job")
         self.inputs = os.path.join(self._folder, "inputs")
+        self._record = os.path.join(self._folder, _RECORD)
         self.program = None
         self._kept = []  # pairs of name and size, the most recently used last
+        self._digests = {}  # of the files in `inputs`, by name; also of those that are no longer kept
 
     def kept(self):
         """Return the names of the input files that the project need not send again."""
@@ -101,12 +113,59 @@ class GuestRoom(object):
         if program != self.program:
             self._clear_for(job)
             self.program = program
+        self.vacate()
+        self._remove_forgotten()
         inputs = dict([(name, self._input(job, name)) for name in job.inputs])
         self._empty_job()
         durable.write_in_place(os.path.join(self._job, init_data.NAME), self._invitation.init_data)
         if names.SPLIT in job.inputs:  # the task itself looks for this file
             durable.write_in_place(os.path.join(self._job, names.SPLIT), "".encode("ascii"))
+        durable.write_in_place(self._record, self._packed(job))
         return GuestSlot(self._job, self._slot, inputs)
+
+    def sync(self, job):
+        """Put on the disk what a later run needs to continue the guest, as far as that is possible."""
+        durable.resume_sync()
+        files = [os.path.join(self.inputs, name) for name in job.inputs.values() if name in self._digests]
+        files += [os.path.join(self._job, name) for name in (init_data.NAME, names.STATE, names.OUTCOME)]
+        for path in files + [self._record, self.inputs, self._job, self._folder, self._slot.folder]:
+            try:
+                durable.sync(path)
+            except EnvironmentError:
+                pass  # it is absent or a sealed note; and a disk that cannot sync must not end the guest
+
+    def unfinished(self):
+        """Return the messages.Job that an earlier run has left, or None. Raises EnvironmentError."""
+        if not os.path.isdir(self._folder):
+            return None
+        for folder in (self._folder, self.inputs, self._job):
+            if not os.path.isdir(folder):
+                return None
+            workspace.remove_links(Slot(folder))
+        durable.check_readable(self._record)
+        try:
+            box = container.read(self._record, _RECORD, messages.MOST_BYTES)
+            job = messages.read_answer(box.read("answer")).job
+        except FormatError:
+            return None
+        if job is None or not os.path.isfile(os.path.join(self._job, init_data.NAME)):
+            return None
+        for name in set(job.inputs.values()) - set(self._invitation.inputs):
+            path = os.path.join(self.inputs, name)
+            if not os.path.isfile(path):
+                return None
+            self._digests[name] = digests.sha256_of(durable.read_plain(path, messages.MOST_BYTES))
+            self._kept.append((name, os.path.getsize(path)))
+        # After a power failure, files that were not synced may have any contents.
+        return job if box.facts.get("inputs") == self._digest_of(job) else None
+
+    def readmit(self, job):
+        """Return the GuestSlot of the `unfinished` job. Raises Unfit, EnvironmentError."""
+        return GuestSlot(self._job, self._slot, dict([(name, self._input(job, name)) for name in job.inputs]))
+
+    def vacate(self):
+        """Record that no later run must continue the last guest. Raises EnvironmentError."""
+        workspace.remove(self._record)
 
     def outputs(self, job):
         """Return the paths of the output files that the guest has left, by logical name."""
@@ -114,7 +173,10 @@ class GuestRoom(object):
         return dict([(name, path) for name, path in paths if _is_plain_file(path)])
 
     def tidy(self, job):
-        """Remove the guest's arguments, and old inputs if there are too many. Raises EnvironmentError."""
+        """Stop keeping the guest's arguments, and old inputs if there are too many.
+
+        The files stay until the next guest comes, because this one's result may not have arrived yet.
+        """
         self._forget([job.inputs.get(names.ARGUMENTS)])
         room = messages.MOST_KEPT - messages.MOST_FILES
         while len(self._kept) > _MOST_FILES or sum([size for _, size in self._kept]) > room:
@@ -153,15 +215,30 @@ class GuestRoom(object):
         path = os.path.join(self.inputs, name)
         if name in job.files:
             durable.write_in_place(path, job.files[name])
+            self._digests[name] = digests.sha256_of(job.files[name])
         elif name not in self.kept():
             raise Unfit("the project has not sent the file %s" % name)
         self._kept = [entry for entry in self._kept if entry[0] != name] + [(name, os.path.getsize(path))]
         return path
 
     def _forget(self, files):
-        for name in set(files) & set(self.kept()):
-            workspace.remove(os.path.join(self.inputs, name))
         self._kept = [entry for entry in self._kept if entry[0] not in files]
+
+    def _remove_forgotten(self):
+        for name in set(self._digests) - set(self.kept()):
+            workspace.remove(os.path.join(self.inputs, name))
+            del self._digests[name]
+
+    def _packed(self, job):
+        """Return the record of a job whose files are in place."""
+        without_files = messages.Job(job.name, job.command_line, job.inputs, job.outputs, {})
+        answer = messages.Answer(messages.JOB, without_files).pack()
+        return container.pack(_RECORD, {"inputs": self._digest_of(job)}, {"answer": answer})
+
+    def _digest_of(self, job):
+        """Return one digest of all files that the project has sent for a job."""
+        sent = sorted(set(job.inputs.values()) - set(self._invitation.inputs))
+        return digests.sha256_of(" ".join([self._digests[name] for name in sent]).encode("ascii"))
 
 
 def _words(command_line):

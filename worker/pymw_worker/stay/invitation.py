@@ -20,14 +20,16 @@ class Invitation(object):
         init_data: the bytes of the client's file, without passwords.
         inputs: the paths of the job's input files, by their names in the project.
         stated_url: the URL that the project states as its own; "" if it states none.
+        spares: the paths of the job's spare outputs, by logical name.
     """
 
-    def __init__(self, secret, project, init_data, inputs, stated_url):
+    def __init__(self, secret, project, init_data, inputs, stated_url, spares):
         self.secret = secret
         self.project = project
         self.init_data = init_data
         self.inputs = inputs
         self.stated_url = stated_url
+        self.spares = spares
 
 
 def find(slot, options):
@@ -41,6 +43,9 @@ def find(slot, options):
         return None
     if arguments.gpu(slot.resolve(options.arguments)):  # a card must not wait
         return None
+    spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
+    if [name for name in spares if spares[name] == slot.path(name)]:  # a server of PyMW 1.3 would lose guests
+        return None
     inputs = {}
     for name in logical_names:
         path = slot.resolve(name)
@@ -48,4 +53,4 @@ def find(slot, options):
             inputs[os.path.basename(path)] = path
     data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
     project = os.path.basename(os.path.dirname(result))
-    return Invitation(secrets[0], project, data, inputs, project_url.stated_in(logical_names))
+    return Invitation(secrets[0], project, data, inputs, project_url.stated_in(logical_names), spares)

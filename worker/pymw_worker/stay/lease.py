@@ -1,18 +1,20 @@
-"""Obeys the client and the volunteer's settings during a stay, and reports the stay's time and progress."""
+"""Takes the client's requests during a stay, and reports the stay's time, progress and checkpoints."""
 
 import time
 
 from pymw_worker.boinc import client as clients
-from pymw_worker.stay.settings import Forbidden
+from pymw_worker.supervisor.supervise import CLOCK_TICK
 from pymw_worker.system.clock import Stopwatch
 
 LENGTH = 300.0  # seconds for which a stay takes new jobs, on average
 WAIT = 20.0  # seconds for which it waits for a job
 WAIT_IF_SHARED = 1.0  # the same, if another project could use the processor
-PAUSE = 25.0  # seconds of suspension that it survives; a client pauses for 20 if other programs are busy
+OUTAGE = 120.0  # seconds for which it waits for a project that cannot be reached
+OUTAGE_IF_SHARED = 10.0
+# Seconds of suspension that it survives without a guest. A client pauses for 20 if other programs are busy.
+PAUSE = 25.0
 
 _REPORT_PERIOD = 1.0  # seconds
-_CHECKPOINT_PERIOD = 60.0  # seconds; the client writes a file for each checkpoint
 _SPREAD = 37  # seconds between the ends of the stays of two computers with consecutive numbers
 
 
@@ -37,28 +39,33 @@ class Lease(object):
     """The client's side of a stay.
 
     Args:
-        settings: the volunteer's VolunteerSettings.
-        interruption: the Interruption of this process.
-        cpu, elapsed: the seconds of the job's own task.
+        settings: the volunteer's VolunteerSettings; None if they rule a stay out.
+        checkpoint_cpu: the job's processor seconds at the last checkpoint that the client knows of.
+        elapsed: the job's seconds so far.
+
+    Attributes:
+        ending: the request with which the client has ended the job, or None.
     """
 
-    def __init__(self, client, clock, settings, interruption, cpu, elapsed):
+    def __init__(self, client, clock, settings, checkpoint_cpu, elapsed):
         self._client = client
         self._clock = clock
         self._settings = settings
-        self._interruption = interruption
         self._stopwatch = Stopwatch(clock, elapsed)
         self._end = clock.now() + length(time.time(), client.computer)
         self._active_at = self._next_report = clock.now()
-        self._checkpoint_cpu, self._checkpoint_at = cpu, clock.now()
+        self._checkpoint_cpu = checkpoint_cpu
+        self.ending = None
+        if settings is None or checkpoint_cpu:
+            self.take_no_more()
 
     def is_suspended(self):
         """Return whether the client has suspended the job, if only to throttle it."""
         return self._client.is_suspended
 
-    def has_network(self):
-        """Return whether the client allows the network; None if it has not said so yet."""
-        return self._client.has_network
+    def is_suspended_for_long(self):
+        """Return whether it has been suspended for longer than a stay waits for a job."""
+        return self._clock.now() - self._active_at > PAUSE + self._settings.preferences.throttled_for
 
     def active_seconds(self):
         """Return the seconds for which the job has run without being suspended."""
@@ -66,44 +73,57 @@ class Lease(object):
 
     def left(self):
         """Return the seconds for which the stay still takes new jobs."""
-        if not self._settings.wants_tasks:
-            return 0.0
-        return max(0.0, self._end - self._clock.now())
+        seconds = self._end - self._clock.now()
+        return seconds if seconds > 0 and self._settings.wants_tasks else 0.0
+
+    def take_no_more(self):
+        """Make the present job the stay's last."""
+        self._end = self._clock.now()
 
     def patience(self):
         """Return the seconds for which the stay may wait for a job."""
-        return WAIT_IF_SHARED if self._settings.has_other_projects else WAIT
+        return WAIT_IF_SHARED if self._is_shared() else WAIT
+
+    def patience_in_outage(self):
+        """Return the seconds for which the stay may wait for its project."""
+        return OUTAGE_IF_SHARED if self._is_shared() else OUTAGE
 
     def obey(self):
-        """Take the client's requests. Call it ten times a second. Raises Over, Forbidden."""
-        requests = self._client.requests()
-        if self._client.has_network is False:
-            raise Forbidden("the network is suspended")
-        for request in requests:
-            if request not in (clients.SUSPEND, clients.RESUME):
-                raise Over("the client has ended the job (%s)" % request)
-        if self._interruption.signal is not None:
-            raise Over("the worker has got the signal %d" % self._interruption.signal)
-        self._settings.refresh()
-        if not self._client.is_suspended:
+        """Take the client's requests. Call it ten times a second."""
+        for request in self._client.requests():
+            if request not in (clients.SUSPEND, clients.RESUME) and self.ending != clients.ABORT:
+                self.ending = request
+        if self._client.is_suspended:
+            self._stopwatch.stop()
+        else:
             self._stopwatch.start()
             self._active_at = self._clock.now()
-            return
-        self._stopwatch.stop()
-        if self._clock.now() - self._active_at > PAUSE + self._settings.preferences.throttled_for:
-            raise Over("computing is suspended")
 
     def is_report_due(self):
         """Return whether it is time to call `report`."""
         return self._clock.now() >= self._next_report
 
-    def report(self, cpu):
-        """Tell the client the job's processor seconds, and how much of the stay is over."""
-        self._next_report = self._clock.now() + _REPORT_PERIOD
-        seconds = self.active_seconds()
-        self._client.report(cpu, self._checkpoint_cpu, seconds / (seconds + self.left() + _REPORT_PERIOD))
+    def report(self, cpu, progress):
+        """Tell the client the job's processor seconds, and how much of the stay is over.
 
-    def note_stored(self, cpu):
-        """Record that the project has stored the results of all these processor seconds."""
-        if self._clock.now() - self._checkpoint_at >= _CHECKPOINT_PERIOD:
-            self._checkpoint_cpu, self._checkpoint_at = cpu, self._clock.now()
+        Args:
+            progress: of the guest. It is that of the job if the guest is the last.
+        """
+        self._next_report = self._clock.now() + _REPORT_PERIOD
+        seconds, left = self.active_seconds(), self.left()
+        if left or not progress:
+            progress = seconds / (seconds + left + _REPORT_PERIOD)
+        self._client.report(max(cpu, self._checkpoint_cpu), self._checkpoint_cpu, progress)
+
+    def note_checkpoint(self, cpu):
+        """Record that a guest has saved a checkpoint, when the job had these processor seconds.
+
+        From now on the client ends the job at any suspension (client/app.cpp), which a later guest without
+        checkpoints would not survive.
+        """
+        self._checkpoint_cpu = max(cpu, self._checkpoint_cpu + CLOCK_TICK)
+        self._next_report = self._clock.now()
+        self.take_no_more()
+
+    def _is_shared(self):
+        return self._settings is None or self._settings.has_other_projects

@@ -5,7 +5,7 @@ Both sides use this module, and neither trusts the other: whatever is read has t
 
 import re
 
-from pymw_worker import text
+from pymw_worker import names, text
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container
 
@@ -13,7 +13,7 @@ ROUTE = "stay"  # below the project's URL
 
 BEAT = 2.0  # seconds between the asks of a worker whose job is running
 HOLD = 5.0  # seconds for which a project may keep an ask waiting
-SILENCE = 8.0  # seconds without contact after which either side gives the stay up
+SILENCE = 8.0  # seconds without an ask after which a worker counts as silent
 
 MOST_BYTES = 8 << 20  # of a message
 MOST_FILES = 7 << 20  # bytes of the input files in an answer
@@ -22,9 +22,17 @@ MOST_KEPT = 32 << 20  # bytes of input files that a worker keeps
 MOST_NAMES = 200  # in each list
 
 # The states of the job that an ask names.
-RUNNING, SUSPENDED, DONE, DROPPED = "running", "suspended", "done", "dropped"
+STARTED, RUNNING, SUSPENDED, DONE, DROPPED = "started", "running", "suspended", "done", "dropped"
+BUSY = "busy"  # the state of a worker whose other connection is busy with a transfer
 # What an answer tells the worker to do next.
 JOB, NOTHING, CANCEL, LEAVE = "job", "nothing", "cancel", "leave"
+
+# The logical names of an invited job's spare outputs: for its stay's last ask, and for a guest's outputs.
+SPARE = "pymw_spare"
+SPARE_OF = {names.RESULT: "pymw_spare_result", names.LOG: "pymw_spare_log", names.FILES: "pymw_spare_files"}
+SPARES = (SPARE, SPARE_OF[names.RESULT], SPARE_OF[names.LOG], SPARE_OF[names.FILES])
+
+NO_STAY = "the job will not stay: "  # in its stderr, before the reason
 
 _ASK, _ANSWER = "ask", "answer"  # kinds of containers
 _INVITATION = "pymw_stay_"
@@ -56,7 +64,8 @@ class Ask(object):
     Attributes:
         secret: of the stay.
         job: name of the result that the worker holds; "" for none.
-        state: of that job. Without one it is "", or SUSPENDED if the worker can take none now.
+        state: of that job. Without one it is "", BUSY, or SUSPENDED if the worker can take none now.
+        is_lasting: whether the worker announces its start, and keeps its guest when it has no contact.
         status: the job's exit status, if it is DONE.
         cpu, elapsed: the job's seconds so far.
         progress: the fraction of the job that is done.
@@ -72,6 +81,7 @@ class Ask(object):
         self.secret = secret
         self.job = job
         self.state = state
+        self.is_lasting = False
         self.status = 0
         self.cpu = self.elapsed = self.progress = self.wait = self.left = 0.0
         self.stderr = ""
@@ -83,6 +93,8 @@ class Ask(object):
         """Return its bytes."""
         facts = {"secret": self.secret, "job": self.job, "state": self.state, "has": " ".join(self.has)}
         facts["status"] = "%d" % self.status
+        if self.is_lasting:
+            facts["lasting"] = "1"
         for name in _NUMBERS:
             facts[name] = "%.6f" % min(max(0.0, getattr(self, name)), _LARGEST)
         members = {"stderr": text.to_bytes(self.stderr), "message": self.message}
@@ -97,9 +109,10 @@ def read_ask(data):
     ask = Ask(_matching(_SECRET, box.facts.get("secret", "")))
     if box.facts.get("job"):
         ask.job = _name(box.facts["job"])
-        ask.state = _one_of((RUNNING, SUSPENDED, DONE, DROPPED), box.facts.get("state"))
+        ask.state = _one_of((STARTED, RUNNING, SUSPENDED, DONE, DROPPED), box.facts.get("state"))
     else:
-        ask.state = _one_of(("", SUSPENDED), box.facts.get("state"))
+        ask.state = _one_of(("", SUSPENDED, BUSY), box.facts.get("state"))
+    ask.is_lasting = box.facts.get("lasting") == "1"
     ask.status = int(float(_matching(_NUMBER, box.facts.get("status", ""))))
     for name in _NUMBERS:
         setattr(ask, name, float(_matching(_NUMBER, box.facts.get(name, ""))))
@@ -146,20 +159,24 @@ class Answer(object):
     Args:
         next: what the worker must do.
         job: the Job, if that is JOB.
+        outputs: after STARTED, an Output for each logical name of the job that has started.
     """
 
-    def __init__(self, next, job=None):
+    def __init__(self, next, job=None, outputs=None):
         self.next = next
         self.job = job
+        self.outputs = outputs or {}
 
     def pack(self):
         """Return its bytes."""
         facts, members, job = {"next": self.next}, {}, self.job
+        if self.outputs:
+            facts["outputs"] = _lines(self.outputs)
         if job is not None:
             facts["job"] = job.name
             facts["command"] = job.command_line
             facts["inputs"] = "\n".join(["%s %s" % pair for pair in sorted(job.inputs.items())])
-            facts["outputs"] = "\n".join([_line(name, job.outputs[name]) for name in sorted(job.outputs)])
+            facts["outputs"] = _lines(job.outputs)
             for name, data in job.files.items():
                 members["files/" + name] = data
         return container.pack(_ANSWER, facts, members)
@@ -169,22 +186,26 @@ def read_answer(data):
     """Return the Answer in these bytes. Raises FormatError."""
     box = _opened(data, _ANSWER)
     answer = Answer(_one_of((JOB, NOTHING, CANCEL, LEAVE), box.facts.get("next")))
-    if answer.next != JOB:
-        return answer
     inputs, outputs = {}, {}
-    for line in _parts(box, "inputs", "\n"):
-        logical_name, _, file = line.partition(" ")
-        inputs[_name(logical_name)] = _name(file)
     for line in _parts(box, "outputs", "\n"):
         logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")
         outputs[_name(logical_name)] = Output(_name(file), int(max_nbytes), certificate)
+    if answer.next != JOB:
+        answer.outputs = outputs
+        return answer
+    for line in _parts(box, "inputs", "\n"):
+        logical_name, _, file = line.partition(" ")
+        inputs[_name(logical_name)] = _name(file)
     name = _name(box.facts.get("job", ""))
     answer.job = Job(name, box.facts.get("command", ""), inputs, outputs, _members_below(box, "files/"))
     return answer
 
 
-def _line(logical_name, output):
-    return "%s %s %d %s" % (logical_name, output.file, output.max_nbytes, output.certificate)
+def _lines(outputs):
+    lines = []
+    for logical_name, output in sorted(outputs.items()):
+        lines.append("%s %s %d %s" % (logical_name, output.file, output.max_nbytes, output.certificate))
+    return "\n".join(lines)
 
 
 def _opened(data, kind):

@@ -1,35 +1,43 @@
 """The stay: delivers the job's own result at once, and then runs the project's next jobs, one at a time.
 
-    client <- Lease -- Stay -- Connection -> project
-                          |
-                        Guest: an ordinary Supervisor in the GuestRoom; its task is a fork of a warm process
+    client <- Lease -- Stay -- Contact -> project
+                        |  +-- Delivery: a result on its way; the Spares keep it for the client
+                      Guest: an ordinary Supervisor in the GuestRoom; its task is a fork of a warm process
 
-Everything that waits calls `_attend` ten times a second. Whatever goes wrong, the stay just ends: the project
-gives an unfinished guest to others, and the client uploads and reports the job's own result as usual.
+Staying changes how a job arrives, and nothing else. So only the client, or the project's word, stops a guest.
+Any other trouble ends the stay between two guests, and the client then uploads and reports what there is.
+Everything that waits calls `_attend` or `_attend_guest` ten times a second.
+
+What must never happen:
+
+* The job ends as finished, and takes a guest's checkpoint or undelivered result with it.
+* The worker signs off while it has such a guest: the project would begin that job again.
+* The client hears of a checkpoint that no task has saved: it would end the guest at each suspension.
 """
 
 import os
 import sys
 import time
 
+from pymw_worker.boinc import client as clients
 from pymw_worker.boinc.slot import SlotLost
 from pymw_worker.errors import FormatError
-from pymw_worker.stay import messages, uploads, warm
-from pymw_worker.stay.connection import Broken, Connection
+from pymw_worker.stay import messages, warm
+from pymw_worker.stay.announcement import Announcement
+from pymw_worker.stay.client_fields import Forbidden
+from pymw_worker.stay.connection import Broken
+from pymw_worker.stay.contact import Contact
+from pymw_worker.stay.delivery import Delivery
 from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.lease import Lease, Over
-from pymw_worker.stay.settings import Forbidden, VolunteerSettings
+from pymw_worker.stay.spares import Spares
 from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of
 
-_HEARTBEAT_TIMEOUT = 5.0  # seconds; a client sends one every second
-_SIGN_OFF_TIMEOUT = 1.0  # seconds
-_ANSWER_TIMEOUT = 60.0  # seconds; the largest messages take a while
-_SLOWEST_UPLOAD = 10000.0  # bytes a second
-
+_KEEP_AFTER = 1.0  # seconds by which the answer to a result may be late, before the result goes to the disk
 
 _ENDINGS = (Over, Forbidden, Broken, FormatError, EnvironmentError)
 
@@ -42,64 +50,116 @@ class Stay(object):
     """
 
     def __init__(self, invitation, slot, client, clock, options, interruption, python):
-        self._invitation = invitation
         self._slot = slot
         self._client = client
         self._clock = clock
-        self._options = options
         self._interruption = interruption
         self._python = python
+        self._contact = Contact(slot.folder, invitation, client, clock)
+        self._announcement = Announcement(self._contact, client.result_name, clock)
         self._room = GuestRoom(slot, invitation, options)
-        self._starter = warm.starter(self._room, client, self._attend_guest)
-        self._settings = self._lease = self._connection = None
-        self._ending = None  # the exception that has ended the stay while a guest was running
-        self._is_open = False  # whether the project knows of the stay, and not yet of its end
-        self._guest = self._guest_began = None
-        self._beat = None  # the Exchange of one that is under way
+        self._spares = Spares(invitation.spares)
+        self._starter = warm.starter(self._room, client, lambda: self._attend_guest() is None)
+        self._lease = None
+        self._is_open = False  # whether the project knows of the stay
+        self._has_signed_off = False
+        self._guest = self._guest_began = None  # until it has ended, or for a later run of the worker
+        self._checkpoints = 0  # of the guest, that the client has heard of
+        self._delivery = self._keep_at = None  # of a result that the project does not have yet
         self._asked_at = 0.0
+        self._sent_message = None  # in the beat that is under way
         self._guests = 0
         self._cpu = 0.0
 
-    def run(self, outputs, cpu, elapsed):
-        """Stay while that is allowed and useful; return the job's processor seconds. Raises SlotLost.
+    def announce(self):
+        """Tell the project that the job has started. Call it ten times a second while its own task runs."""
+        self._announcement.attend()
+
+    def run(self, outputs, state, checkpoint_cpu):
+        """Stay while that is allowed and useful, after the job's own task has ended.
+
+        Returns the job's processor seconds, or None if the job must not finish, because it has a guest.
+        Raises SlotLost; and Postponed, Interrupted or EnvironmentError, with which that guest is kept, too.
 
         Args:
             outputs: the paths of the job's own output files, by logical name.
-            cpu, elapsed: the seconds of its own task.
+            state: the JobState of its own task.
+            checkpoint_cpu: what the client has last heard of that task's checkpoints.
         """
-        self._cpu = cpu - _own_cpu()
+        self._begin(state, checkpoint_cpu)
+        return self._stay(lambda: self._serve(self._own_result(outputs, state)))
+
+    def resume(self, state):
+        """Finish the guest that an earlier run of the worker has left, if any; otherwise it is like `run`."""
+        job = self._room.unfinished()
+        if job is not None and self._spares.hold(job.name):
+            self._spares.take(self._room.outputs(job))
+            job = None
+        if job is None:
+            self._close_room()
+            return max(state.cpu, self._client.previous_cpu)
+        self._begin(state, self._client.previous_cpu)
+        self._lease.take_no_more()
+        self._is_open = True
+        return self._stay(lambda: self._serve(self._run_guest(job, True)))
+
+    def _begin(self, state, checkpoint_cpu):
+        self._cpu = max(state.cpu, self._client.previous_cpu) - _own_cpu()
+        elapsed = max(state.elapsed, self._client.previous_elapsed)
+        self._lease = Lease(self._client, self._clock, self._contact.settings, checkpoint_cpu, elapsed)
+
+    def _stay(self, serve):
+        """Call a function that ends only by an exception, and end the stay; return what `run` does."""
         try:
             try:
-                self._serve(self._begin(outputs, cpu, elapsed))
+                serve()
             except _ENDINGS:
-                say("the job has stayed for %d more: %s" % (self._guests, message_of(sys.exc_info()[1])))
-                self._sign_off(sys.exc_info()[1])
+                reason = message_of(sys.exc_info()[1])
+                if self._is_open:
+                    say("the job has stayed for %d more: %s" % (self._guests, reason))
+                else:
+                    say(messages.NO_STAY + reason)
             except SlotLost:
                 raise
             except Exception:  # the job's own result must not suffer
                 sys.excepthook(*sys.exc_info())
                 say("this is a bug in the worker; please report it with the lines above")
-            return self._total_cpu()
+                self._guest = None
+            return self._end()
         finally:
-            self._close()
+            durable.resume_sync()
+            self._contact.close()
+            self._starter.close()
 
-    def _begin(self, outputs, cpu, elapsed):
+    def _end(self):
+        """Leave a guest to a later run, a result to the client, or else sign off; return what `run` does."""
+        if self._guest is not None:
+            if self._guest.state == messages.SUSPENDED:
+                self._room.sync(self._guest.job)
+                self._contact.say_last(self._about_guest(messages.SUSPENDED))
+            if self._guest.error is not None:
+                raise self._guest.error
+            return None
+        if self._delivery is not None:
+            self._delivery.keep()
+        elif (
+            self._is_open and not self._has_signed_off
+        ):  # so that the project need not wait for the client's report
+            self._contact.say_last(self._contact.new_ask())
+        cpu = self._total_cpu()
+        self._starter.close()
+        self._close_room()
+        return cpu
+
+    def _own_result(self, files, state):
         """Return the first Ask, when the volunteer's settings allow it."""
-        if _size(outputs) > messages.MOST_INLINE:
-            raise Over("the client uploads results of this size")
-        self._settings = VolunteerSettings(self._slot.folder, self._invitation, self._clock)
-        self._lease = Lease(self._client, self._clock, self._settings, self._interruption, cpu, elapsed)
-        self._connection = Connection(self._settings)
-        deadline = self._clock.now() + _HEARTBEAT_TIMEOUT
-        self._attend()
-        while not self._lease.has_network():
-            if self._clock.now() > deadline:
-                raise Over("the client does not say whether the network may be used")
-            time.sleep(POLL_PERIOD / 5)
-            self._attend()
-        durable.do_without_sync()  # a guest does not outlive this process, and the project syncs its results
-        ask = messages.Ask(self._invitation.secret, self._client.result_name, messages.DONE)
-        ask.cpu, ask.elapsed, ask.outputs = cpu, elapsed, _contents(outputs)
+        self._close_room()  # whatever the job's own task has left under its name
+        self._contact.await_heartbeat(self._attend)
+        ask = self._contact.new_ask(self._client.result_name, messages.DONE)
+        ask.cpu, ask.elapsed = state.cpu, state.elapsed
+        delivery = Delivery(ask, files)
+        outputs = self._announcement.outputs(self._attend) if delivery.is_large() else {}
+        delivery.prepare(outputs, self._contact, 0.0, self._attend)
         return ask
 
     def _serve(self, ask):
@@ -110,23 +170,50 @@ class Stay(object):
             ask.left = self._lease.left() if may_wait > 0 else 0.0
             if self._is_open and ask.left and not self._lease.is_suspended():
                 ask.wait = min(may_wait, ask.left, messages.HOLD)
-            answer = self._answer_to(self._await(self._send(ask), _ANSWER_TIMEOUT))
-            self._is_open = True
-            self._lease.note_stored(self._total_cpu())
-            if not ask.left:
-                self._is_open = False  # that was the sign-off
-                raise Over("it takes no more" if may_wait > 0 else "the project has no more")
+            outages = self._contact.outages
+            answer = self._ask(ask)
+            if answer.next == messages.LEAVE or not ask.left:
+                self._leave(ask, may_wait)
             if answer.next == messages.JOB:
                 ask = self._run_guest(answer.job)
-                idle_since = self._lease.active_seconds()
             else:
                 self._rest(ask)
-                ask = messages.Ask(ask.secret, "", messages.SUSPENDED if self._lease.is_suspended() else "")
+                ask = self._contact.new_ask("", messages.SUSPENDED if self._lease.is_suspended() else "")
+            if answer.next == messages.JOB or self._contact.outages > outages:
+                idle_since = self._lease.active_seconds()
+
+    def _ask(self, ask):
+        """Send an Ask, and return the Answer. Once that has come, the project has the result in the ask."""
+        ask.has = self._room.kept()
+        self._asked_at = self._clock.now()
+        self._keep_at = self._asked_at + ask.wait + _KEEP_AFTER
+        # A first attempt is not repeated: the client may have other jobs, and delivers this one.
+        patience = self._lease.patience_in_outage() if self._is_open else 0.0
+        answer = self._contact.ask(ask, patience, self._attend)
+        self._is_open, self._keep_at = True, None
+        delivery, self._delivery = self._delivery, None
+        if delivery is not None:
+            self._room.vacate()
+            delivery.forget()
+        return answer
+
+    def _leave(self, last_ask, may_wait):
+        """Raise Over, because the project has taken an ask as the last."""
+        if last_ask.left:
+            reason = "the project has ended the stay"
+        elif last_ask.state == messages.DROPPED:
+            reason = "the last one was given back: %s" % last_ask.stderr
+        else:
+            reason = "it takes no more" if may_wait > 0 else "the project has no more"
+        self._has_signed_off = True
+        raise Over(reason)
 
     def _rest(self, ask):
         """After an ask without a job: wait while suspended, and don't let a project make us ask in a rush."""
         while True:
             self._attend()
+            if self._lease.is_suspended_for_long():
+                raise Over("computing is suspended")
             if self._lease.is_suspended():
                 pause = messages.BEAT
             else:
@@ -135,138 +222,113 @@ class Stay(object):
                 return
             time.sleep(POLL_PERIOD)
 
-    def _run_guest(self, job):
-        """Run a job; return the Ask that says how it has ended."""
-        guest = self._guest = Guest(job, self._client, self._attend_guest)
+    def _run_guest(self, job, is_resumed=False):
+        """Run a job; return the Ask that says how it has ended. Raises Over if the client has stopped it."""
+        guest = self._guest = Guest(job, self._client, self._attend_guest, is_resumed)
         self._guest_began, self._asked_at = self._lease.active_seconds(), self._clock.now()
+        if not is_resumed:
+            durable.postpone_sync()  # most guests end, and their results arrive, before a sync would
         try:
             options = self._room.options_of(job)
-            program = options.task.rpartition("_")[0]  # the signed arguments repeat the task's name
-            if program != self._room.program:
-                self._starter.close()
-            slot = self._room.admit(job, program)
-        except Unfit:
+            slot = self._room.readmit(job) if is_resumed else self._admit(job, options)
+        except (Unfit, EnvironmentError):
             guest.drop(message_of(sys.exc_info()[1]))
         else:
             guest.run(slot, self._clock, options, self._interruption, self._starter.start, self._python)
+        # The client's report says why it has aborted the job, and that reason is the guest's.
+        is_aborted = guest.state == messages.DROPPED and self._lease.ending == clients.ABORT
+        if guest.state == messages.SUSPENDED or is_aborted:
+            raise Over("its guest was stopped")
         ask = self._about_guest(guest.state)
-        if guest.state == messages.DONE and self._ending is None:
-            ask.status, ask.outputs = guest.status, self._outputs_of(guest)
         ask.stderr = guest.stderr
-        if self._ending is not None:
-            raise self._ending
-        if self._beat is not None:
-            self._answer_to(self._await(self._beat, _ANSWER_TIMEOUT))
-        self._guest = self._beat = None
-        self._cpu += guest.cpu
+        self._cpu += guest.cpu - guest.earlier_cpu
+        self._guest = None
         self._guests += 1
         self._room.tidy(job)
-        if guest.state == messages.DROPPED and not guest.is_cancelled:  # it may do better as an ordinary job
-            self._answer_to(self._await(self._send(ask), _ANSWER_TIMEOUT))
-            self._is_open = False
-            raise Over("the last one was given back: %s" % guest.stderr)
+        if guest.state == messages.DONE:
+            ask.status = guest.status
+            self._deliver(ask, job)
+            return ask
+        self._room.vacate()
+        if not guest.is_cancelled:  # it may do better as an ordinary job
+            self._lease.take_no_more()
         return ask
 
-    def _outputs_of(self, guest):
-        """Return the bytes of a guest's outputs by name; or none of them, after uploading them."""
-        paths = self._room.outputs(guest.job) if guest.status == 0 else {}
-        if _size(paths) <= messages.MOST_INLINE:
-            return _contents(paths)
-        connection = Connection(self._settings)  # the first one carries the beats
-        try:
-            for name, path in sorted(paths.items()):
-                output, size = guest.job.outputs[name], os.path.getsize(path)
-                if size <= output.max_nbytes:  # otherwise the project finds it missing, as after a client
-                    exchange = uploads.begin(connection, path, output, messages.SILENCE)
-                    uploads.check(self._await(exchange, _ANSWER_TIMEOUT + size / _SLOWEST_UPLOAD, True))
-        finally:
-            connection.close()
-        return {}
+    def _admit(self, job, options):
+        program = options.task.rpartition("_")[0]  # the signed arguments repeat the task's name
+        if program != self._room.program:
+            self._starter.close()
+        return self._room.admit(job, program)
+
+    def _deliver(self, ask, job):
+        """Begin the Delivery of a guest that has ended."""
+        self._delivery = Delivery(ask, self._room.outputs(job) if ask.status == 0 else {}, self._spares)
+        self._contact.await_heartbeat(self._attend)
+        self._delivery.prepare(job.outputs, self._contact, self._lease.patience_in_outage(), self._attend)
 
     def _about_guest(self, state):
-        ask = messages.Ask(self._invitation.secret, self._guest.job.name, state)
-        ask.cpu, ask.progress, ask.message = self._guest.cpu, self._guest.progress, self._guest.take_message()
-        ask.elapsed = self._lease.active_seconds() - self._guest_began
+        guest = self._guest
+        ask = self._contact.new_ask(guest.job.name, state)
+        ask.cpu, ask.progress, ask.message = guest.cpu, guest.progress, guest.message
+        ask.elapsed = guest.earlier_elapsed + self._lease.active_seconds() - self._guest_began
         return ask
 
-    def _send(self, ask):
-        """Begin to send an Ask; return the Exchange."""
-        ask.has = self._room.kept()
-        self._asked_at = self._clock.now()
-        data = ask.pack()
-        # A connection that has never worked is not tried twice: the job's own result is waiting.
-        patience = messages.SILENCE if self._is_open else 0.0
-        return self._connection.post(messages.ROUTE, lambda: [data], len(data), patience)
-
-    def _await(self, exchange, timeout, with_beats=False):
-        """Return an Exchange when it is over."""
-        deadline = self._clock.now() + timeout
-        while not exchange.is_over(POLL_PERIOD):
-            self._attend()
-            if with_beats:
-                self._keep_in_touch()
-            if self._clock.now() > deadline:
-                raise Broken("the project does not answer")
-        return exchange
-
-    def _answer_to(self, exchange):
-        """Return the Answer of an Exchange that is over, unless it ends the stay."""
-        answer = messages.read_answer(exchange.reply())
-        if answer.next == messages.LEAVE:
-            self._is_open = False
-            raise Over("the project has ended the stay")
-        return answer
-
     def _attend(self):
-        """Obey the client, and report to it. Raises Over, Forbidden, SlotLost."""
+        """Do what must be done while no guest runs. Raises Over, SlotLost, EnvironmentError."""
+        self._obey()
+        if self._lease.ending is not None:
+            raise Over("the client has ended the job (%s)" % self._lease.ending)
+        if self._interruption.signal is not None:
+            raise Over("the worker has got the signal %d" % self._interruption.signal)
+        if self._delivery is not None and self._keep_at is not None and self._clock.now() >= self._keep_at:
+            self._delivery.keep()
+
+    def _attend_guest(self):
+        """Do what must be done while a guest runs; return the request with which it must end, or None."""
+        if self._guest.checkpoints() > self._checkpoints:
+            if not self._checkpoints:
+                self._room.sync(self._guest.job)
+            self._checkpoints = self._guest.checkpoints()
+            self._lease.note_checkpoint(self._total_cpu())
+        self._obey()
+        self._keep_in_touch()
+        return clients.ABORT if self._guest.is_cancelled else self._lease.ending
+
+    def _obey(self):
         self._slot.check()
         self._lease.obey()
         if self._lease.is_report_due():
-            self._lease.report(self._total_cpu())
-
-    def _attend_guest(self):
-        """Do what must be done while a guest runs; return whether the guest may continue."""
-        if self._ending is None:
-            try:
-                self._attend()
-                self._keep_in_touch()
-            except _ENDINGS:
-                self._ending = sys.exc_info()[1]
-        return self._ending is None and not self._guest.is_cancelled
+            self._lease.report(self._total_cpu(), self._guest.progress if self._guest else 0.0)
 
     def _keep_in_touch(self):
         """Take the answer to the last beat, or send the next one if it is due."""
-        silence = self._clock.now() - self._asked_at
-        if self._beat is None:
-            if silence >= messages.BEAT:
-                ask = self._about_guest(
-                    messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING
-                )
-                ask.left = self._lease.left()
-                self._beat = self._send(ask)
-        elif self._beat.is_over():
-            beat, self._beat = self._beat, None
-            if self._answer_to(beat).next == messages.CANCEL:
-                self._guest.is_cancelled = True
-        elif silence > _ANSWER_TIMEOUT:
-            raise Broken("the project does not answer")
-
-    def _sign_off(self, ending):
-        """Tell the project that the stay is over, so that it need not wait to give the guest to others."""
-        if not self._is_open or isinstance(ending, (Broken, Forbidden)):
+        if self._contact.obstacle():
             return
-        self._connection.close()
-        self._connection, self._is_open = Connection(self._settings), False
-        self._send(messages.Ask(self._invitation.secret)).is_over(_SIGN_OFF_TIMEOUT)
+        if self._contact.is_beating():
+            self._take(self._contact.end_beat())
+        elif self._clock.now() >= self._asked_at + messages.BEAT:
+            ask = self._about_guest(messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING)
+            ask.left = self._lease.left()
+            self._asked_at, self._sent_message = self._clock.now(), ask.message
+            self._contact.begin_beat(ask)
+
+    def _take(self, answer):
+        """Act on the Answer to a beat, if there is one."""
+        if answer is None:
+            return
+        if self._guest.message == self._sent_message:
+            self._guest.forget_message()
+        if answer.next in (messages.CANCEL, messages.LEAVE):
+            self._guest.is_cancelled = True
+        if answer.next == messages.LEAVE:
+            self._lease.take_no_more()
 
     def _total_cpu(self):
         """Return the processor seconds of the job: its task, its guests and the stay itself."""
-        return self._cpu + _own_cpu() + self._starter.cpu() + (self._guest.cpu if self._guest else 0.0)
+        of_guest = self._guest.cpu - self._guest.earlier_cpu if self._guest else 0.0
+        return self._cpu + _own_cpu() + self._starter.cpu() + of_guest
 
-    def _close(self):
-        if self._connection is not None:
-            self._connection.close()
-        self._starter.close()
+    def _close_room(self):
         try:
             self._room.close()
         except EnvironmentError:
@@ -276,11 +338,3 @@ class Stay(object):
 def _own_cpu():
     user, system = os.times()[:2]
     return user + system
-
-
-def _size(paths):
-    return sum([os.path.getsize(path) for path in paths.values()])
-
-
-def _contents(paths):
-    return dict([(name, durable.read_bytes(path)) for name, path in paths.items()])

@@ -1,4 +1,4 @@
-"""Uploads a guest's large output files to the project's upload handler, as a client would."""
+"""Uploads large output files to the project's upload handler, as a client would."""
 
 import os
 import re
@@ -10,42 +10,56 @@ _PIECE = 1 << 18
 _HEAD = (
     "<data_server_request>\n<file_upload>\n<file_info>\n<name>%s</name>\n<xml_signature>\n%s\n</xml_signature>\n"
     "<max_nbytes>%d</max_nbytes>\n</file_info>\n<nbytes>%d</nbytes>\n<md5_cksum>%s</md5_cksum>\n"
-    "<offset>0</offset>\n<data>\n"
+    "<offset>%d</offset>\n<data>\n"
 )
+_SIZE_QUERY = "<data_server_request>\n<get_file_size>%s</get_file_size>\n</data_server_request>\n"
 _ACCEPTED = re.compile("<status>0</status>")
+_SIZE = re.compile("<file_size>([0-9]{1,18})</file_size>")
 
 
-def begin(connection, path, output, patience):
-    """Begin to upload a file as a messages.Output; return the Exchange. Raises EnvironmentError."""
-    size = os.path.getsize(path)
-    head_size = len(_head(output, size, "0" * 32))
-    return connection.post(ROUTE, lambda: _body(path, output, size), head_size + size, patience)
+def send(contact, path, output, patience, attend):
+    """Upload a file as a messages.Output. After an outage it continues where it stopped.
 
+    Raises EnvironmentError, and what Contact.insist does, which explains the other arguments.
+    """
+    size, md5, outages = os.path.getsize(path), _md5(path, attend), contact.outages
 
-def check(exchange):
-    """Raise Broken unless the project has taken the file of an Exchange that is over."""
-    if not _ACCEPTED.search(exchange.reply().decode("latin-1")):
+    def attempt():
+        offset = 0
+        if contact.outages > outages:
+            offset = min(size, _arrived(contact, output, attend))
+        head = (_HEAD % (output.file, output.certificate, output.max_nbytes, size, md5, offset)).encode(
+            "ascii"
+        )
+        return contact.post(ROUTE, lambda: _pieces(path, offset, head), len(head) + size - offset, attend)
+
+    if not _ACCEPTED.search(contact.insist(attempt, patience, attend).decode("latin-1")):
         raise Broken("the project has refused an output file")
 
 
-def _body(path, output, size):
+def _arrived(contact, output, attend):
+    """Return how many bytes of a file the project has."""
+    query = (_SIZE_QUERY % output.file).encode("ascii")
+    size = _SIZE.search(contact.post(ROUTE, lambda: [query], len(query), attend).decode("latin-1"))
+    return int(size.group(1)) if size else 0
+
+
+def _md5(path, attend):
     import hashlib
 
     digest = hashlib.md5()
-    for piece in _pieces(path):
+    for piece in _pieces(path, 0, "".encode("ascii")):
         digest.update(piece)
-    yield _head(output, size, digest.hexdigest())
-    for piece in _pieces(path):
-        yield piece
+        attend()
+    return digest.hexdigest()
 
 
-def _head(output, size, md5):
-    return (_HEAD % (output.file, output.certificate, output.max_nbytes, size, md5)).encode("ascii")
-
-
-def _pieces(path):
+def _pieces(path, offset, head):
+    """Yield `head`, and then a file from an offset on."""
+    yield head
     stream = open(path, "rb")
     try:
+        stream.seek(offset)
         piece = stream.read(_PIECE)
         while piece:
             yield piece

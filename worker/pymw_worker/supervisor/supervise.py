@@ -86,8 +86,11 @@ class Supervisor(object):
         interruption: the Interruption of this process.
         start: starts the task's process, as Starter.start does.
         python: the EmbeddedPython that runs this process, None if the Python is the computer's own.
+        stay: a function that returns the job's Stay; None if the job must not stay.
         keeper: the Keeper of a worker that runs several jobs, or None.
-        stay: a function like Stay.run, to call when the task has a result; None if the job must not stay.
+
+    Attributes:
+        checkpoints: how many of the task's it has reported to the client.
     """
 
     def __init__(
@@ -120,6 +123,7 @@ class Supervisor(object):
         self._scratch = self._workspace.scratch
         self._all_kills = 0
         self._suspended = False
+        self.checkpoints = 0
 
     def _make_runner(self, start, program):
         """Return the part of the supervisor that depends on the kind of the task's process."""
@@ -156,11 +160,18 @@ class Supervisor(object):
             return self._refuse(refusal)
         return code
 
+    def state(self):
+        """Return the JobState."""
+        return self._workspace.state
+
+    def has_saved(self):
+        """Return whether the task has left a checkpoint or its outcome, from which a later run continues."""
+        saved = self._workspace.checkpoint, self._workspace.path(names.OUTCOME)
+        return bool([path for path in saved if os.path.exists(path)])
+
     def _refusal_after(self, error):
         """Return the Unloadable with which the job ends after an error; None if it is postponed."""
-        saved = self._workspace.checkpoint, self._workspace.path(names.OUTCOME)
-        has_saved = bool([path for path in saved if os.path.exists(path)])
-        return postponing.refusal(error, self._slot, self._client, has_saved)
+        return postponing.refusal(error, self._slot, self._client, self.has_saved())
 
     def _refuse(self, refusal):
         """Deliver an Unloadable in the place of the task's outcome; return the exit code."""
@@ -344,6 +355,8 @@ class Supervisor(object):
                 return ENDED
             if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
                 return LATE
+            if self._stay is not None:
+                self._stay().announce()
             if self._suspended:
                 self._messages.tell_suspended()
                 if self._has_card and self._clock.now() >= self._free_card_at:
@@ -401,6 +414,7 @@ class Supervisor(object):
         before, self._checkpoint = self._checkpoint, mark
         if mark not in (None, before):  # a runtime skips one if the disk is full
             self._runner.saved()
+            self.checkpoints += 1
             # The client detects a checkpoint by an increase; a waiting task may have used no CPU time.
             self._checkpoint_cpu = cpu = max(cpu, self._checkpoint_cpu + CLOCK_TICK)
             self._workspace.state.kills = 0
@@ -524,8 +538,10 @@ class Supervisor(object):
         if state.kills > KILLS_ALLOWED:
             code = exit_codes.OUT_OF_MEMORY
         cpu = state.cpu
-        if code == exit_codes.OK and self._stay is not None and self._tree is not None:
+        if code == exit_codes.OK and self._stay is not None:
             cpu = self._stay_on(state)
+            if cpu is None:  # the client has ended the worker before its guest was done
+                return code
         # A client expects its output files behind links.
         if code != exit_codes.OK and self._result != self._slot.path(self._options.result):
             write("%s%d\n" % (exit_codes.STATED, code))
@@ -541,7 +557,9 @@ class Supervisor(object):
         return code
 
     def _stay_on(self, state):
-        """Run more of the project's jobs, after the outputs are safe; return the job's processor seconds."""
+        """Run more of the project's jobs, after the outputs are safe; return what Stay.run does."""
+        if self._tree is None:
+            return self._stay().resume(state)
         try:
             self._workspace.clear_task()  # they need the space, and may be another program's
         except EnvironmentError:
@@ -549,4 +567,4 @@ class Supervisor(object):
         paths = {names.RESULT: self._result, names.LOG: self._log}
         if arguments.ask_for_files(self._arguments):
             paths[names.FILES] = self._files
-        return self._stay(paths, state.cpu, state.elapsed)
+        return self._stay().run(paths, state, self._checkpoint_cpu)

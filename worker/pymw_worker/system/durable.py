@@ -14,6 +14,7 @@ TEMPORARY = ".pymw-tmp"
 TIMEOUT = 5.0  # seconds; antivirus programs hold new files open for a moment
 
 _syncs = [True]
+_syncs_later = [False]
 
 _WINDOWS = sys.platform == "win32"
 _BUSY = (5, 32, 33)  # Windows: access denied, sharing violation, lock violation
@@ -24,7 +25,30 @@ def do_without_sync():
 
     Files are still written completely or not at all, unless the power fails.
     """
+    _syncs[0] = _syncs_later[0] = False
+
+
+def postpone_sync():
+    """Stop syncing files in this process and its forks, until `resume_sync` is called there."""
+    _syncs_later[0] = _syncs[0] or _syncs_later[0]
     _syncs[0] = False
+
+
+def resume_sync():
+    """Undo `postpone_sync`, because there is now something that must survive a power failure."""
+    _syncs[0] = _syncs[0] or _syncs_later[0]
+
+
+def sync(path):
+    """Return when a plain file, or the names in a folder, are on the disk. Raises OSError or IOError."""
+    if os.path.isdir(path):
+        _sync_folder(path)
+        return
+    stream = open_plain(path, "r+b")  # Windows syncs only a file that is open for writing
+    try:
+        _sync(stream.fileno())
+    finally:
+        stream.close()
 
 
 def read_bytes(path, most=-1):

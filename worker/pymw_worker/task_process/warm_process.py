@@ -47,7 +47,7 @@ def main():
     own_names = set([path.split("/")[0].split(".")[0] for path in bundle.read(sys.argv[1]).modules()])
     task.enter(sys.argv[1:])
     sandbox = durable.read_bytes(os.path.join(sys.argv[3], names.SANDBOX))
-    durable.do_without_sync()
+    durable.postpone_sync()  # until a task saves a checkpoint
     task.import_common()
     imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
     was_clean = not _has_shared_memory()
@@ -182,7 +182,9 @@ def _give_back(slot):
     """End as if stopped from outside: the task has prepared an import that had already happened."""
     import signal
 
-    os.remove(os.path.join(slot, names.OUTCOME))
+    for name in (names.OUTCOME, os.environ.get(names.CHECKPOINT_VARIABLE, names.CHECKPOINT)):
+        if os.path.exists(os.path.join(slot, name)):
+            os.remove(os.path.join(slot, name))
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     os.kill(os.getpid(), signal.SIGTERM)
 

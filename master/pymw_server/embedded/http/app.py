@@ -229,6 +229,7 @@ class Application:
 
     async def _reply(self, address: str, parsed: SchedulerRequest, digests: Mapping[str, Digest]) -> str:
         """Return the scheduler's reply. Many reports take several transactions, to let other clients in."""
+        await self._stays.take_spares(parsed, address)
         while parsed.taken + _REPORTS < len(parsed.reports):
             until = parsed.taken + _REPORTS
             portion = replace(parsed, reports=parsed.reports[:until])

@@ -195,6 +195,21 @@ class Uploads:
         self._remember(name, digest)
         return digest
 
+    def read(self, name: str) -> bytes:
+        """Return a complete file. Raises OSError."""
+        return self._layout.upload(name).read_bytes()
+
+    def rename(self, name: str, new_name: str) -> None:
+        """Give a complete file another name, unless a file has that already. Raises OSError."""
+        path = self._layout.upload(new_name)
+        if path.is_file():
+            return
+        self._layout.upload(name).replace(path)
+        files.sync_folder(path.parent)
+        _part_of(path).unlink(missing_ok=True)
+        if digest := self._digests.pop(name, None):
+            self._remember(new_name, digest)
+
     def is_copied(self) -> bool:
         """Return whether a backup is being written, during which no file may be removed."""
         return self._layout.is_copied()

@@ -28,10 +28,18 @@ _COLUMNS = (
 _FIRST_SEQNO = 0
 _REPLACED = "replaced "
 # Tasks that a computer may still report: those in progress, and those that were given up.
-_MOVE = f"""
-UPDATE result SET host = :host WHERE name IN (SELECT value FROM json_each(:names)) AND host != :host
-    AND (state = {State.IN_PROGRESS:d} OR outcome IN ({Outcome.NO_REPLY:d}, {Outcome.CLIENT_DETACHED:d}))
-    AND host IN (SELECT id FROM host WHERE account = :account AND cpid IN (:cpid, :replaced))"""
+_MAY_REPORT = (
+    f"state = {State.IN_PROGRESS:d} OR outcome IN ({Outcome.NO_REPLY:d}, {Outcome.CLIENT_DETACHED:d})"
+)
+_LISTED = "name IN (SELECT value FROM json_each(:names))"
+_IS_GUEST_OF_LISTED = f"id IN (SELECT guest FROM stay WHERE {_LISTED})"
+_UNDER_OTHER_ID = """
+host != :host AND host IN (SELECT id FROM host WHERE account = :account AND cpid IN (:cpid, :replaced))"""
+_MOVE = (
+    f"UPDATE result SET host = :host WHERE {_LISTED} AND ({_MAY_REPORT}) AND {_UNDER_OTHER_ID}",
+    f"UPDATE result SET host = :host WHERE {_IS_GUEST_OF_LISTED} AND {_UNDER_OTHER_ID}",
+    f"UPDATE stay SET host = :host WHERE {_LISTED} AND {_UNDER_OTHER_ID}",
+)
 _HOST = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
 
@@ -136,16 +144,15 @@ def keep_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) ->
     if not cpid or db.execute(_OTHERS, identity).fetchone() is None:
         return
     names = {report.name for report in request.reports} | (request.others or set())
-    db.execute(
-        _MOVE,
-        {
-            "host": host.id,
-            "names": json.dumps(sorted(names)),
-            "account": host.account,
-            "cpid": cpid,
-            "replaced": _REPLACED + cpid,
-        },
-    )
+    values = {
+        "host": host.id,
+        "names": json.dumps(sorted(names)),
+        "account": host.account,
+        "cpid": cpid,
+        "replaced": _REPLACED + cpid,
+    }
+    for statement in _MOVE:
+        db.execute(statement, values)
 
 
 def _looks_the_same(row: sqlite3.Row, request: SchedulerRequest, address: str) -> bool:

@@ -17,7 +17,7 @@ from pymw.errors import ProjectError
 
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import bans, submission
+from pymw_server.embedded.records import bans, stays, submission
 from pymw_server.embedded.records.accounts import OWNER, VOLUNTEERS
 from pymw_server.embedded.records.bans import ACCOUNT, COMPUTER
 from pymw_server.embedded.settings import Settings
@@ -126,4 +126,7 @@ def sent_time(db: sqlite3.Connection, name: str) -> float | None:
 def is_output(db: sqlite3.Connection, name: str) -> bool:
     """Return whether a file is an output of one of the project's results, as jobs.output_name names them."""
     match = _UPLOADED.fullmatch(name)
-    return match is not None and db.execute(_IS_RESULT, (match[1], int(match[2]))).fetchone() is not None
+    if match is None:
+        return False
+    has_result = db.execute(_IS_RESULT, (match[1], int(match[2]))).fetchone() is not None
+    return has_result or stays.awaits_spare(db, match[1], name)

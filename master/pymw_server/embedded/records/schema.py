@@ -380,6 +380,26 @@ CREATE TRIGGER run_time_kept AFTER DELETE ON function_tally BEGIN
     DELETE FROM run_time WHERE program = OLD.program AND function = OLD.function;
 END;
 """
+# Jobs that may stay (records/stays.py), and their computers' requests (records/last_requests.py). Of a host:
+# whether its last invited job has stayed, NULL if that is not known; why not; and its last invitation's time.
+_STAYS = """
+CREATE TABLE stay (
+    name TEXT PRIMARY KEY, secret BLOB NOT NULL UNIQUE, nonce INTEGER NOT NULL, app_version INTEGER NOT NULL,
+    host INTEGER NOT NULL, deadline REAL NOT NULL, time_limit REAL NOT NULL, active_time REAL NOT NULL,
+    started REAL, began REAL, ended REAL, heard REAL, address TEXT NOT NULL, is_lasting INTEGER NOT NULL,
+    guest INTEGER, was_interrupted INTEGER NOT NULL, job TEXT NOT NULL
+);
+CREATE INDEX stay_host ON stay (host);
+CREATE INDEX stay_staying ON stay (address) WHERE began IS NOT NULL AND ended IS NULL;
+CREATE TABLE last_request (host INTEGER PRIMARY KEY, request TEXT NOT NULL);
+ALTER TABLE host ADD COLUMN stays INTEGER;
+ALTER TABLE host ADD COLUMN stay_problem TEXT NOT NULL DEFAULT '';
+ALTER TABLE host ADD COLUMN invited REAL NOT NULL DEFAULT 0;
+CREATE TRIGGER stays_gone AFTER DELETE ON host BEGIN
+    DELETE FROM stay WHERE host = OLD.id;
+    DELETE FROM last_request WHERE host = OLD.id;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -440,6 +460,7 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
     "pace": _FORECASTS,
     "function_time": _TIME_LEFT,
+    "stays_gone": _STAYS,
     "run_time": _RUN_TIMES,
 }
 _NAMES = """

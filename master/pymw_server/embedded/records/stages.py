@@ -3,7 +3,8 @@
 Clients don't report that. But each request lists the large files that have arrived, and a client computes
 its tasks in the order in which it got them, one on each processor (BOINC's client/cpu_sched.cpp). Only a
 client that also works for other projects may give the processor to a task of theirs. Such a client is asked
-for its estimates of the remaining times, which change only while a task runs.
+for its estimates of the remaining times, which change only while a task runs. A job that is invited to stay
+announces its start.
 """
 
 from __future__ import annotations
@@ -24,6 +25,7 @@ _HELD = f"""
 SELECT result.id, result.name, result.sent, result.card, result.stage, result.started, result.worked,
     result.remaining, result.stalled, workunit.job, app_version.platform,
     EXISTS (SELECT 1 FROM message WHERE result = result.id) AS has_reported,
+    EXISTS (SELECT 1 FROM stay WHERE stay.name = result.name AND stay.started IS NOT NULL) AS is_announced,
     EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
         OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
 FROM result JOIN workunit ON workunit.id = result.workunit
@@ -123,7 +125,7 @@ def _worked(row: sqlite3.Row, client: Client) -> float:
 
 def _order(row: sqlite3.Row, client: Client) -> tuple[bool, bool, float, str]:
     """Sort results as a client runs them."""
-    is_known_to_run = row["has_reported"] or _advances(row, client)
+    is_known_to_run = row["has_reported"] or row["is_announced"] or _advances(row, client)
     return not is_known_to_run, row["started"] is None, row["sent"], order_in_reply(row["name"])
 
 

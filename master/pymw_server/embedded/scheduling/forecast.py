@@ -42,6 +42,7 @@ SELECT result.id, result.workunit, result.host, result.card, result.stage, resul
     workunit.min_quorum, {program_of("workunit")} AS program,
     coalesce((SELECT since FROM suspension WHERE result = result.id),
         (SELECT since FROM postponement WHERE result = result.id)) AS set_aside,
+    coalesce((SELECT heard FROM stay WHERE stay.name = result.stay), result.sent) AS heard,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT total(state != {State.OVER:d}) FROM result AS other WHERE workunit = workunit.id) AS pending,
     (SELECT total(outcome = {Outcome.SUCCESS:d}) FROM result AS other WHERE workunit = workunit.id)
@@ -210,13 +211,15 @@ class Forecast:
         speed, worked = self.speed(computer, function), self._worked(row)
         operations = self.pace(function).operations * row["calls"] or jobs.read(row["job"]).rsc_fpops_est
         seconds = _length(row, guess if operations == UNKNOWN_FPOPS else operations / speed, worked)
-        stalled = max(computer.stalled or 0.0, self.time - _stalled_since(row, self.time))
+        stalled = self.time - _stalled_since(row, self.time)
+        if not row["stay"]:  # a guest's worker speaks for itself, also while its client is silent
+            stalled = max(stalled, computer.stalled or 0.0)
         if start is None and stalled:
             start = _PERSISTENCE * stalled
         elif start is None:  # `worked` is as of the last request, unless the worker itself is in contact
             start = 0.0 if row["stay"] else min(0.0, computer.last_rpc - self.time)
         next_request = max(0.0, computer.last_rpc + computer.period - self.time)
-        is_idle = not row["stay"] and row["stage"] not in _ACTIVE
+        is_idle = stalled > 0 or row["stage"] not in _ACTIVE
         left = seconds - worked
         return Projection(
             row=row,
@@ -224,12 +227,13 @@ class Forecast:
             operations=seconds * speed,
             wait=start + max(computer.with_pauses(left), left + _further_pauses(computer, row, left)),
             stalled=stalled,
-            is_unstarted=not worked and (stalled > 0 or is_idle) and start > next_request,
+            is_unstarted=not row["stay"] and not worked and is_idle and start > next_request,
         )
 
     def _worked(self, row: sqlite3.Row) -> float:
         """Return the seconds for which a result is known to have run."""
-        return float(max(0.0, self.time - row["sent"]) if row["stay"] else row["worked"])
+        goes_on = row["stay"] and row["stalled"] is None and row["set_aside"] is None
+        return float(row["worked"] + (max(0.0, self.time - row["heard"]) if goes_on else 0.0))
 
 
 def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
@@ -247,7 +251,9 @@ def _further_pauses(computer: Computer, row: sqlite3.Row, left: float) -> float:
     """
     if row["started"] is None or not row["worked"]:
         return 0.0
-    last_computing = computer.paused_since or computer.last_rpc
+    last_computing = (
+        (row["stalled"] or row["heard"]) if row["stay"] else computer.paused_since or computer.last_rpc
+    )
     paused = max(0.0, last_computing - row["started"] - row["worked"])
     return float(paused * min(_PERSISTENCE, left / row["worked"]))
 

@@ -9,7 +9,7 @@
               database ◄─── programs and `pymw project`, in other processes, submit and cancel jobs
 
 Only the database is shared. What a Scheduler keeps in memory (positions in the queue, app versions,
-the forecast, computers' last requests) is a hint that a restart or a rollback may drop. Each request may come
+the forecast) is a hint that a restart or a rollback may drop. Each request may come
 twice, late, or after its reply was lost. So the scheduler compares the tasks that a client has with those
 that it was given: missing ones are sent again, useless ones are aborted.
 
@@ -42,6 +42,7 @@ from pymw_server.embedded.records import (
     attendance,
     bans,
     hosts,
+    last_requests,
     load_pauses,
     messages,
     problems,
@@ -84,7 +85,6 @@ _UNKNOWN_KEY = (
     "and add it again."
 )
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
-_REMEMBERED = 20_000  # computers whose last request is kept
 # Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
 # whose processors are all busy with other projects.
 _WORKER_LATENCY, _CLIENT_LATENCY, _BUSY_LATENCY = 0.5, 10.0, 600.0
@@ -134,8 +134,7 @@ class Scheduler:
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
         self._speculations = SpeculationCache(settings)
-        self._requests: dict[int, SchedulerRequest] = {}  # by computer, for its workers that stay
-        self.carriers = Carriers(settings)
+        self._carriers = Carriers(settings, forget)
         self._versions: Sequence[AppVersion] = ()
         self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -209,11 +208,11 @@ class Scheduler:
         Other computers' tasks become late as time passes, so call it again while the worker waits.
 
         Args:
-            host_id: the worker's computer. It gets nothing until its client has asked this server once.
+            host_id: the worker's computer. It gets nothing if its client has not asked for long.
             fits: returns whether the worker can run a workunit.
             stay: the name of the client's job in which the worker runs.
         """
-        request, host = self._requests.get(host_id), hosts.find(db, host_id)
+        request, host = last_requests.find(db, host_id), hosts.find(db, host_id)
         if request is None or host is None or bans.is_banned(db, host.account, host.id):
             return None
         if not (hosts.allowance(host, self.settings, now) and hosts.left_today(db, host, self.settings, now)):
@@ -222,7 +221,7 @@ class Scheduler:
         wanted = WorkRequest(
             request=request,
             host=host,
-            versions=app_versions.choose(self._all_versions(db), request.platforms),
+            versions=app_versions.choose(self.all_versions(db), request.platforms),
             limit=1,
             workload=Workload(request.computer.processors),
             share=Share(tasks=1, processors=1, soon=0),
@@ -232,10 +231,6 @@ class Scheduler:
             receiver=StayingWorker(stay, fits),
         )
         return next(iter(self._take(db, wanted, now)), None)
-
-    def take_back(self, db: sqlite3.Connection, result_id: int, now: float) -> None:
-        """Give a result in progress to whichever computer asks next. Call it in a transaction."""
-        transitions.take_back(db, result_id, now)
 
     def refusal(self, text: str, seconds: float = REFUSED_SECONDS) -> str:
         """Return the reply to a client that gets nothing for `seconds`."""
@@ -264,7 +259,8 @@ class Scheduler:
         parts.append(_client_identity(account, host))
         load_pauses.note(db, host.id, request, now)
         attended = attendance.note(db, host.id, request, pause.maximum, now)
-        self._remember(host, request, now)
+        self._speculations.note_request(now)
+        last_requests.keep(db, host.id, request)
         if attended.is_paused:  # it asks for work even so, which would only wait there
             request = replace(request, wants_work=False)
         hosts.keep_tasks(db, request, host)
@@ -277,22 +273,18 @@ class Scheduler:
             parts.append("<message_ack/>\n")
         key = key_delivery.deliver(db, request, host.id, self._key(db), self._urls, now)
         parts.append(key.elements)
-        request = self.carriers.for_scheduler(request, host, now)
-        parts += [_useless_tasks(db, request, host), _unused_files(db, request.files)]
+        request, about_carriers, staying_cores = self._carriers.note(db, request, host, attended, now)
+        parts += [about_carriers, self._aborts(db, request, host), _unused_files(db, request.files)]
         if key.is_current:
             parts.append(self._work(db, request, host, pause.minimum, now))
-        stages.note(db, host.id, _as_client(request, attended), now)
+        stages.note(db, host.id, _as_client(request, attended, staying_cores), now)
         return block("scheduler_reply", *parts)
 
-    def _remember(self, host: Host, request: SchedulerRequest, now: float) -> None:
-        """Keep a computer's description, as a request for one task."""
-        self._speculations.note_request(now)
-        self._requests.pop(host.id, None)
-        if len(self._requests) >= _REMEMBERED:
-            del self._requests[next(iter(self._requests))]
-        self._requests[host.id] = replace(
-            request, seconds=0, instances=1, reports=[], others=None, files=[], messages=[], remaining=None
-        )
+    def _aborts(self, db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
+        """Return the elements that abort the client's tasks which are no longer needed."""
+        useless, unneeded = _useless_tasks(db, request, host)
+        self._carriers.note_aborted(db, host, useless)
+        return named("result_abort", useless) + named("result_abort_if_not_started", unneeded)
 
     def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
         tally = tallies.tally(db)
@@ -304,7 +296,7 @@ class Scheduler:
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
     ) -> str:
         """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
-        versions = app_versions.choose(self._all_versions(db), request.platforms)
+        versions = app_versions.choose(self.all_versions(db), request.platforms)
         if not versions:
             if not request.wants_work or not self._versions:
                 return ""
@@ -315,9 +307,9 @@ class Scheduler:
         disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         disk.note_sent([assignment.workunit for assignment in assigned], now)
-        assigned = self.carriers.invite(assigned, host, now)
+        assigned = self._carriers.invite(db, assigned, request, host, now)
         # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
-        if not assigned and not self.carriers.any_on(host) and (tidying := disk.tidying_task()):
+        if not assigned and not self._carriers.any_on(db, host) and (tidying := disk.tidying_task()):
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
         parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
         if assigned:
@@ -428,7 +420,8 @@ class Scheduler:
     def _key(self, db: sqlite3.Connection) -> str:
         return signing_key.replacement(db) or self._first_key
 
-    def _all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:
+    def all_versions(self, db: sqlite3.Connection) -> Sequence[AppVersion]:
+        """Return the app versions that computers may get."""
         newest = db.execute("SELECT max(id) FROM app_version").fetchone()[0] or 0
         state = (newest, self._key(db))
         if state != self._loaded:
@@ -470,9 +463,9 @@ def _workload(
     return workload
 
 
-def _as_client(request: SchedulerRequest, attended: Attendance) -> stages.Client:
+def _as_client(request: SchedulerRequest, attended: Attendance, staying_cores: int) -> stages.Client:
     places = {cards.type: cards.number for cards in request.computer.cards}
-    places[""] = request.computer.processors
+    places[""] = request.computer.processors - staying_cores
     return stages.Client(
         places=places,
         files=set(request.files),
@@ -496,8 +489,10 @@ def _client_identity(account: Account, host: Host) -> str:
     )
 
 
-def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
-    """Return the elements that abort the client's tasks which are no longer needed."""
+def _useless_tasks(
+    db: sqlite3.Connection, request: SchedulerRequest, host: Host
+) -> tuple[list[str], list[str]]:
+    """Return the client's tasks that are not needed: those to abort, and those to abort unless started."""
     held = sorted(filter(None, request.others or ()))[:_MAX_TASKS]
     names = [name for name in held if not volunteer_disk.is_tidying(name)]
     values = (json.dumps(names), host.id, host.account)
@@ -510,7 +505,7 @@ def _useless_tasks(db: sqlite3.Connection, request: SchedulerRequest, host: Host
             useless.append(name)
         elif row["canonical"] is not None or row["state"] == State.OVER:
             unneeded.append(name)
-    return named("result_abort", useless) + named("result_abort_if_not_started", unneeded)
+    return useless, unneeded
 
 
 def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:

@@ -1,213 +1,239 @@
-"""Invites the jobs of clients to stay, and keeps other jobs from waiting in a client's queue behind them.
-
-Only the server's writer changes these objects.
-"""
+"""The side of stays that a client sees: invites its jobs, and keeps the scheduler from disturbing them."""
 
 from __future__ import annotations
 
+import json
+import re
 import secrets
-from collections import Counter
-from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+import sqlite3
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
-from pymw.boinc.protocol.jobs import Input
-from pymw_worker.stay import messages
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT
+from pymw.boinc.protocol.jobs import Input, Output, Workunit
+from pymw.boinc.protocol.markup import block, element
+from pymw.boinc.protocol.statuses import State
+from pymw_platforms import BROWSER
+from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.stay import messages, project_url
 
+from pymw_server.embedded.records import stays
+from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host
-from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.records.stays import Carrier
+from pymw_server.embedded.scheduling.replies import named
+from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.stays import fitting
+from pymw_server.embedded.stays import fitting, guests
 
-MAX_STAYS = 2000  # each has a connection, and clients need the others
 _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers have not asked
 _ENDING_SECONDS = 60.0  # that a client may take to notice that a worker has ended
-_FORGET_SECONDS = 3600.0  # after a computer's last request
+# A client puts a job whose deadline is near before its other projects. So that of a stay is kept far away.
+_NEAREST_DEADLINE, _NEW_DEADLINE = 12 * 3600.0, 7 * 86_400.0  # seconds from now
+_NO_CONTACT = "its workers do not reach the project"
+_REASON = re.compile(f"{messages.NO_STAY}([ -~]{{1,200}})")
+_COUNT_WORK = f"UPDATE result SET worked = worked + ? WHERE id = ? AND state = {State.IN_PROGRESS:d}"
 
 
-@dataclass(eq=False)
-class Volunteer:
-    """A computer, as far as stays are concerned.
+class Noted(NamedTuple):
+    """What follows from the carriers in a client's request.
 
     Attributes:
-        request: Its client's last request.
-        seen: When that came, unix time.
-        carriers: The invited jobs that its client has, by their results' names.
-        stays: Whether its last job has stayed; None until one has ended.
-        last_invitation: Unix time.
+        request: As the scheduler must see it.
+        elements: For the reply.
+        staying_cores: The processors on which the client's workers stay.
     """
 
-    host: Host
     request: SchedulerRequest
-    seen: float = 0.0
-    carriers: dict[str, Carrier] = field(default_factory=dict)
-    stays: bool | None = None
-    last_invitation: float = 0.0
-
-    @property
-    def staying_cores(self) -> int:
-        """The processors on which its workers stay now."""
-        return sum(each.own.workunit.cores for each in self.carriers.values() if each.is_staying)
-
-
-@dataclass(eq=False)
-class Carrier:
-    """A job of a client that may stay.
-
-    Attributes:
-        own: The job, with the bounds that the client was told.
-        held: The last job that its worker got: at first its own.
-        address: From which its worker asks.
-        handed: When its worker got the last guest, unix time.
-        began, last_ask, ended: Unix times of its stay; 0 until then.
-        was_interrupted: Whether its worker has signed off in the middle of a guest.
-    """
-
-    secret: str
-    volunteer: Volunteer
-    own: Assignment
-    held: Assignment
-    address: str = ""
-    handed: float = 0.0
-    began: float = 0.0
-    last_ask: float = 0.0
-    ended: float = 0.0
-    was_interrupted: bool = False
-
-    @property
-    def is_staying(self) -> bool:
-        """Whether its worker has asked, and may ask again."""
-        return bool(self.began) and not self.ended
-
-    @property
-    def kind(self) -> object:
-        """What is equal for the stays that get the same guests."""
-        own = self.own.workunit
-        shared_files = tuple(file.file for file in own.inputs if file.sticky)
-        return self.volunteer, self.own.version.id, shared_files, own.cores, own.memory_bound, own.disk_bound
+    elements: str = ""
+    staying_cores: int = 0
 
 
 class Carriers:
-    """The invited jobs of all computers.
+    """The invited jobs of all computers. Call its methods in a transaction.
 
-    Attributes:
-        staying: Those that stay now.
+    Args:
+        forget: Removes an uploaded file, if it exists.
     """
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, forget: Callable[[str], None]) -> None:
         self._settings = settings
-        self._volunteers: dict[int, Volunteer] = {}  # the one that has been silent longest first
-        self._by_secret: dict[str, Carrier] = {}
-        self.staying: set[Carrier] = set()
-        self._addresses = Counter[str]()  # of those that stay
+        self._forget = forget
 
-    def find(self, secret: str) -> Carrier | None:
-        """Return the job that may stay with this secret now. Any thread may call it."""
-        return self._by_secret.get(secret)
+    def any_on(self, db: sqlite3.Connection, host: Host) -> bool:
+        """Return whether a client still has an invited job, which `note` may hide."""
+        return db.execute("SELECT 1 FROM stay WHERE host = ? LIMIT 1", (host.id,)).fetchone() is not None
 
-    def any_on(self, host: Host) -> bool:
-        """Return whether a client still has an invited job, which `for_scheduler` may hide."""
-        volunteer = self._volunteers.get(host.id)
-        return volunteer is not None and bool(volunteer.carriers)
-
-    def for_scheduler(self, request: SchedulerRequest, host: Host, now: float) -> SchedulerRequest:
-        """Note a client's request, and return it as the scheduler must see it.
+    def note(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, attended: Attendance, now: float
+    ) -> Noted:
+        """Take what a client's request says about its carriers, after its reports were taken.
 
         A job that stays is over for the scheduler, which would abort it. And a client starts no other job on
         that processor, so a computer whose jobs stay gets work only for its free processors.
         """
-        if not self._settings.stay_seconds:
-            return request
-        volunteer = self._note_request(request, host, now)
+        carriers = stays.where(db, "host = ?", host.id)
+        _note_whether_it_stays(db, host, request.reports, carriers)
+        carriers = self._without_gone(db, request, carriers, now)
+        staying_cores = sum(each.workunit.cores for each in carriers if each.is_staying)
         if request.others is None:
-            return request
-        carriers = [each for each in volunteer.carriers.values() if each.began]
-        hidden = {each.own.name for each in carriers if not each.ended or now < each.ended + _ENDING_SECONDS}
-        # A client that stops a worker is usually suspended, which its clocks show only later.
-        interrupted = {each.own.name for each in carriers if each.was_interrupted}
-        others = request.others - hidden
+            return Noted(request, staying_cores=staying_cores)
+        elements = "".join(self._attend(db, each, request, attended, now) for each in carriers)
+        others = request.others - {each.name for each in carriers if _is_hidden(each, now)}
         request = replace(request, others=others)
-        if not volunteer.stays and not volunteer.staying_cores:
-            return request
-        busy = volunteer.staying_cores + sum(_cores(volunteer, name) for name in others | interrupted)
-        return replace(request, free_processors=max(0, request.computer.processors - busy))
+        if staying_cores or (self._settings.stay_seconds and _of_host(db, host)["stays"]):
+            # A client that stops a worker is usually suspended, which its clocks show only later.
+            occupying = others | {each.name for each in carriers if each.was_interrupted}
+            cores = {each.name: each.workunit.cores for each in carriers}
+            busy = staying_cores + sum(cores.get(name, 1) for name in occupying)
+            request = replace(request, free_processors=max(0, request.computer.processors - busy))
+        return Noted(request, elements, staying_cores)
 
-    def invite(self, assigned: Sequence[Assignment], host: Host, now: float) -> list[Assignment]:
+    def note_aborted(self, db: sqlite3.Connection, host: Host, names: Sequence[str]) -> None:
+        """Withdraw the invitations of jobs that a client is told to abort: a guest would end with them."""
+        if names:
+            these = "name IN (SELECT value FROM json_each(?))"
+            db.execute(
+                f"DELETE FROM stay WHERE {these} AND host = ? AND began IS NULL", (json.dumps(names), host.id)
+            )
+
+    def invite(
+        self,
+        db: sqlite3.Connection,
+        assigned: Sequence[Assignment],
+        request: SchedulerRequest,
+        host: Host,
+        now: float,
+    ) -> list[Assignment]:
         """Return a client's new jobs, with invitations and room for guests in those that may stay."""
-        volunteer = self._volunteers.get(host.id)
-        if volunteer is None:
+        if not self._settings.stay_seconds:
             return list(assigned)
-        return [self._invited(volunteer, assignment, now) for assignment in assigned]
+        return [self._invited(db, assignment, request, host, now) for assignment in assigned]
 
-    def begin(self, carrier: Carrier, address: str, now: float) -> bool:
-        """Begin a stay; return False if it must end at once, because there are too many."""
-        carrier.began, carrier.address = now, address
-        self.staying.add(carrier)
-        self._addresses[address] += 1
-        most_of_address = self._settings.connections_per_address // 2
-        return len(self.staying) <= MAX_STAYS and self._addresses[address] <= most_of_address
+    def _without_gone(
+        self, db: sqlite3.Connection, request: SchedulerRequest, carriers: Sequence[Carrier], now: float
+    ) -> list[Carrier]:
+        """Remove the carriers that a client no longer has, and return the others."""
+        reported = {report.name: report for report in request.reports}
+        lists_jobs = request.others is not None or not request.hostid
+        present = []
+        for carrier in carriers:
+            if carrier.name in reported or (lists_jobs and carrier.name not in (request.others or ())):
+                self._remove(db, carrier, reported.get(carrier.name), now)
+            else:
+                present.append(carrier)
+        return present
 
-    def end(self, carrier: Carrier, now: float) -> None:
-        """End a stay or an invitation, and with it the secret."""
-        self._by_secret.pop(carrier.secret, None)
-        carrier.ended = carrier.ended or now
-        if carrier in self.staying:
-            self.staying.remove(carrier)
-            self._addresses[carrier.address] -= 1
-            if not self._addresses[carrier.address]:
-                del self._addresses[carrier.address]
+    def _remove(
+        self, db: sqlite3.Connection, carrier: Carrier, report: ReportedResult | None, now: float
+    ) -> None:
+        guest = stays.held(db, carrier) if carrier.is_lasting and carrier.guest is not None else None
+        if guest and report and true_status(report.exit_status, report.stderr) not in (0, ABORTED_BY_PROJECT):
+            # The client has stopped the guest, as for its memory, or the volunteer has.
+            guests.fail(db, carrier, replace(report, name=guest.name, files={}), self._settings, now)
+        guests.give_back(db, carrier, now)
+        db.execute("DELETE FROM stay WHERE name = ?", (carrier.name,))
+        if carrier.is_lasting:
+            for file in carrier.spares.values():
+                self._forget(file)
 
-    def _note_request(self, request: SchedulerRequest, host: Host, now: float) -> Volunteer:
-        kept = replace(request, reports=[], messages=[], others=None, files=[], taken=0)
-        volunteer = self._volunteers.pop(host.id, None) or Volunteer(host, kept)
-        volunteer.host, volunteer.request, volunteer.seen = host, kept, now
-        self._forget_silent(now)
-        self._volunteers[host.id] = volunteer
-        for report in request.reports:
-            carrier = volunteer.carriers.get(report.name)
-            if report.exit_status == 0 and not (carrier and carrier.began) and volunteer.stays is not False:
-                # Without an invitation, or with large outputs, no job stays on any computer.
-                nbytes = sum(file.nbytes for file in report.files.values())
-                volunteer.stays = False if carrier and nbytes <= messages.MOST_INLINE else None
-        if request.others is not None:
-            for name in volunteer.carriers.keys() - request.others:
-                self._remove(volunteer.carriers.pop(name), now)
-        return volunteer
+    def _attend(
+        self,
+        db: sqlite3.Connection,
+        carrier: Carrier,
+        request: SchedulerRequest,
+        attended: Attendance,
+        now: float,
+    ) -> str:
+        """Return what a client must be told about one of its carriers."""
+        if carrier.began is None:
+            seconds = request.clocks.active_time - carrier.active_time
+            if seconds <= carrier.time_limit or (own := stays.held(db, carrier)) is None:
+                return ""
+            guests.fail(db, carrier, guests.too_long(own, seconds), self._settings, now)
+            return named("result_abort", [carrier.name])
+        if not carrier.is_lasting or not carrier.is_staying:
+            return ""
+        silence = now - (carrier.heard or now)
+        if carrier.guest is not None and silence > messages.SILENCE:
+            guest = stays.held(db, carrier)
+            if silence > _ENDING_SECONDS and not (guest and guest.is_needed):  # its worker cannot be told
+                return named("result_abort", [carrier.name])
+            db.execute(_COUNT_WORK, (min(attended.computed, silence), carrier.guest))  # it goes on alone
+        if carrier.deadline > now + _NEAREST_DEADLINE:
+            return ""
+        stays.change(db, carrier, deadline=now + _NEW_DEADLINE)
+        # A client takes nothing but the deadline from a result that it has already (cs_scheduler.cpp).
+        return block(
+            "result", element("name", carrier.name), element("report_deadline", int(now + _NEW_DEADLINE))
+        )
 
-    def _forget_silent(self, now: float) -> None:
-        while self._volunteers:
-            oldest = next(iter(self._volunteers.values()))
-            if now - oldest.seen < _FORGET_SECONDS:
-                return
-            del self._volunteers[oldest.host.id]
-            for carrier in oldest.carriers.values():
-                self._remove(carrier, now)
-
-    def _remove(self, carrier: Carrier, now: float) -> None:
-        """End the secret of a job that its client no longer has."""
-        self._by_secret.pop(carrier.secret, None)
-        if carrier.is_staying:
-            carrier.last_ask = 0.0  # the next look for silent workers takes its guest back
-        else:
-            self.end(carrier, now)
-
-    def _invited(self, volunteer: Volunteer, assignment: Assignment, now: float) -> Assignment:
-        # Each worker behind a firewall would lose seconds.
-        must_wait = volunteer.stays is False and 0 <= now - volunteer.last_invitation < _RETRY_SECONDS
-        if must_wait or not fitting.may_carry(assignment.workunit, volunteer.host.fpops):
+    def _invited(
+        self,
+        db: sqlite3.Connection,
+        assignment: Assignment,
+        request: SchedulerRequest,
+        host: Host,
+        now: float,
+    ) -> Assignment:
+        if not fitting.may_carry(assignment.workunit, host.fpops):
             return assignment
-        volunteer.last_invitation = now
-        workunit = fitting.with_room(assignment.workunit, volunteer.request.computer)
-        own = replace(assignment, workunit=workunit)
-        carrier = Carrier(secrets.token_hex(16), volunteer, own, held=own)
-        volunteer.carriers[own.name] = carrier
-        self._by_secret[carrier.secret] = carrier
-        # It names a file that the job has anyway, so that nothing is downloaded.
-        invitation = Input(workunit.inputs[0].file, messages.invitation(carrier.secret))
-        return replace(own, workunit=replace(workunit, inputs=(*workunit.inputs, invitation)))
+        known = _of_host(db, host)
+        if known["stays"] == 0 and 0 <= now - known["invited"] < _RETRY_SECONDS:
+            return assignment  # each worker behind a firewall would lose seconds
+        db.execute("UPDATE host SET invited = ? WHERE id = ?", (now, host.id))
+        workunit, secret = fitting.with_room(assignment.workunit, request.computer), secrets.token_hex(16)
+        carrier = Carrier(
+            name=assignment.name,
+            nonce=assignment.nonce,
+            app_version=assignment.version.id,
+            host=host.id,
+            job=workunit.text(),
+            deadline=assignment.deadline,
+            time_limit=fitting.time_limit(assignment.workunit, host.fpops),
+            active_time=request.clocks.active_time,
+        )
+        stays.add(db, carrier, secret)
+        # They name a file that the job has anyway, so that nothing is downloaded.
+        marks = [messages.invitation(secret)]
+        if assignment.version.platform != BROWSER:
+            marks += filter(None, [project_url.logical_name(self._settings.url)])
+            workunit = replace(workunit, outputs=(*workunit.outputs, *_spares(workunit)))
+        inputs = (*workunit.inputs, *(Input(workunit.inputs[0].file, mark) for mark in marks))
+        return replace(assignment, workunit=replace(workunit, inputs=inputs))
 
 
-def _cores(volunteer: Volunteer, name: str) -> int:
-    """Return the processors of a client's job; 1 if that is not known here."""
-    carrier = volunteer.carriers.get(name)
-    return carrier.own.workunit.cores if carrier else 1
+def _spares(workunit: Workunit) -> list[Output]:
+    """Return a carrier's spare outputs. No guest can write a file that is larger than its disk bound."""
+    sizes = dict.fromkeys(messages.SPARES, int(workunit.disk_bound)) | {messages.SPARE: messages.MOST_BYTES}
+    return [Output(name, validated=False, optional=True, max_nbytes=size) for name, size in sizes.items()]
+
+
+def _is_hidden(carrier: Carrier, now: float) -> bool:
+    return carrier.began is not None and (carrier.ended is None or now < carrier.ended + _ENDING_SECONDS)
+
+
+def _of_host(db: sqlite3.Connection, host: Host) -> sqlite3.Row:
+    row: sqlite3.Row = db.execute("SELECT stays, invited FROM host WHERE id = ?", (host.id,)).fetchone()
+    return row
+
+
+def _note_whether_it_stays(
+    db: sqlite3.Connection, host: Host, reports: Sequence[ReportedResult], carriers: Sequence[Carrier]
+) -> None:
+    """Learn from the jobs that have succeeded without a stay whether a computer's workers can stay."""
+    by_name = {carrier.name: carrier for carrier in carriers}
+    for report in reports:
+        carrier = by_name.get(report.name)
+        if true_status(report.exit_status, report.stderr) or (carrier and carrier.began is not None):
+            continue
+        stated = _REASON.search(report.stderr)
+        # Browsers and workers of PyMW 1.3 leave large outputs to the client, on any computer.
+        is_small = sum(file.nbytes for file in report.files.values()) <= messages.MOST_INLINE
+        if carrier and carrier.started is None and (stated or is_small):
+            reason = stated[1] if stated else _NO_CONTACT
+            db.execute("UPDATE host SET stays = 0, stay_problem = ? WHERE id = ?", (reason, host.id))
+        else:
+            db.execute("UPDATE host SET stays = NULL WHERE id = ? AND stays", (host.id,))

@@ -1,41 +1,59 @@
 """Does in the database what the ask of a worker that stays calls for. All of it runs in the server's writer.
 
-Every ask may come twice, and every answer may be lost. So the database says which guest a stay has, and an
-ask that does not name that guest gives it back.
+Every ask may come twice or late, and every answer may be lost. So a worker that asks for a job while it has a
+guest gets that guest again. It gives one back only by saying so, or by signing off.
 """
 
 from __future__ import annotations
 
 import sqlite3
 from collections import OrderedDict
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
-from pymw.boinc.protocol import jobs, task_messages
+from pymw.boinc.protocol import task_messages
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
+from pymw.boinc.protocol.waiting_reasons import Stage
 from pymw_worker.stay import messages as wire
 
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import bans, messages, stages
+from pymw_server.embedded.records import attendance, bans, hosts, last_requests, messages, stays
 from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling import reports
-from pymw_server.embedded.scheduling.request import STDERR_LENGTH, ReportedResult, UploadedFile
+from pymw_server.embedded.scheduling.request import (
+    STDERR_LENGTH,
+    ReportedResult,
+    SchedulerRequest,
+    UploadedFile,
+)
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import Assignment, may_have_effects
-from pymw_server.embedded.stays import fitting
-from pymw_server.embedded.stays.carriers import Carrier, Volunteer
+from pymw_server.embedded.stays import client_queue, fitting, guests
+from pymw_server.embedded.stays.silence import Silence
+from pymw_server.embedded.validation.transitions import Role
 
+MAX_STAYS = 2000  # each has a connection, and clients need the others
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
 _MAKE_WAY_SECONDS = 20.0  # that a client takes to get a job after a stay has ended for it
-_REMEMBERED = 10_000  # workunits that were given back, or for which a stay has ended
+_REMEMBERED = 10_000  # workunits for which a stay has ended
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
-_HELD = f"""
-SELECT result.id, result.name, result.sent, result.started, workunit.name AS workunit, workunit.job,
-    workunit.network, workunit.error_mask != 0 OR workunit.canonical IS NOT NULL AS is_over
-FROM result JOIN workunit ON workunit.id = result.workunit
-WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = ? AND result.card = ''"""
-_GUESTS = f"SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''"
+
+_RETURNS = f"""
+SELECT count(*) FROM workunit JOIN result ON result.workunit = workunit.id
+WHERE workunit.name = ? AND result.stay != '' AND result.role = '{Role.MOVED.value}'"""
+_CONNECTED = f"SELECT count(*), total(address = ?) FROM stay WHERE {stays.STAYING} AND heard > ?"
+_IN_PROGRESS = f"state = {State.IN_PROGRESS:d}"
+_START = f"""
+UPDATE result SET stage = '{Stage.COMPUTING.value}', started = coalesce(started, ?), stalled = NULL
+WHERE name = ? AND {_IN_PROGRESS}"""
+# Work that a restart has undone must not be taken for pauses.
+_BEAT = f"""
+UPDATE result SET worked = coalesce(:worked, worked),
+    started = CASE WHEN :worked < worked THEN :now - :worked ELSE started END,
+    stalled = CASE WHEN :is_suspended THEN coalesce(stalled, :now) END
+WHERE id = :id AND {_IN_PROGRESS}"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,15 +61,24 @@ class Next:
     """What a worker must do next, as in messages.Answer, and its guest if that is a job."""
 
     action: str
-    guest: Assignment | None = None
+    guest: HeldJob | None = None
 
 
 NOTHING, CANCEL, LEAVE = Next(wire.NOTHING), Next(wire.CANCEL), Next(wire.LEAVE)
 
 
+@dataclass(frozen=True, slots=True)
+class _Worker:
+    """A worker that asks: its job, its computer, and the last request of its client."""
+
+    carrier: Carrier
+    host: Host
+    request: SchedulerRequest
+
+
 def wants_job(ask: wire.Ask) -> bool:
     """Return whether a worker could start a job now."""
-    return ask.state not in (wire.RUNNING, wire.SUSPENDED)
+    return ask.state in ("", wire.DONE, wire.DROPPED)
 
 
 class Exchange:
@@ -59,14 +86,9 @@ class Exchange:
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
-        self._carriers = scheduler.carriers
-        self._returns = OrderedDict[str, float]()  # by workunit: how often it was given back
+        self._settings = scheduler.settings
+        self._silence = Silence()
         self._made_way = OrderedDict[str, float]()  # by workunit: when a stay has ended for it
-
-    @property
-    def has_stays(self) -> bool:
-        """Whether any worker stays. Any thread may ask."""
-        return bool(self._carriers.staying)
 
     def answer(
         self,
@@ -78,155 +100,178 @@ class Exchange:
         now: float,
     ) -> Next:
         """Take what a worker says, given the digests of its finished job's outputs."""
-        host = carrier.volunteer.host
-        if carrier.ended or bans.is_banned(db, host.account, host.id):
-            return self._leave(db, carrier, now)
-        is_first = not carrier.began
-        if is_first and (ask.job, ask.state) != (carrier.own.name, wire.DONE):
+        worker = self._worker(db, carrier, now)
+        if worker is None:
+            return LEAVE
+        carrier = worker.carrier
+        if ask.state == wire.STARTED:
+            return self._note_start(db, worker, now)
+        if ask.state == wire.BUSY:
+            stays.change(db, carrier, heard=now)
+            db.execute(_BEAT, {"id": carrier.guest, "worked": None, "is_suspended": False, "now": now})
+            return NOTHING
+        if carrier.began is None and (ask.job, ask.state) != (carrier.name, wire.DONE):
             return self._leave(db, carrier, now)  # it would hide a job that still runs from the scheduler
-        carrier.last_ask = now
-        if ask.job == carrier.held.name:
-            self._take(db, carrier, ask, digests, now)
-        if is_first and not self._begin(db, carrier, ask, address, now):
+        stays.change(db, carrier, heard=now + ask.wait)
+        held = stays.held(db, carrier)
+        named = held if held and held.name == ask.job else None
+        if named:
+            self._take(db, worker, named, ask, digests, now)
+        if carrier.began is None and not self._begin(db, carrier, ask, address, now):
             return self._leave(db, carrier, now)
-        if wants_job(ask):
-            return self._answer_free(db, carrier, ask, now)
-        return self._answer_occupied(db, carrier, ask, now)
+        if not wants_job(ask):
+            return self._answer_occupied(db, worker, named, ask, now)
+        if carrier.guest is not None and (named or held is None or ask.left <= 0):
+            is_unfinished = held is not None and held.is_in_progress and ask.state != wire.DONE
+            stays.change(db, carrier, was_interrupted=is_unfinished and ask.left <= 0)
+            guests.give_back(db, carrier, now)  # which leaves a finished one as it is
+        return self.next_guest(db, carrier, ask, now)
 
     def next_guest(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
         """Return the next step of a worker that has no job."""
-        if carrier.ended or not self._takes_more(carrier, ask, now):
+        worker = self._worker(db, carrier, now)
+        if worker is None:
+            return LEAVE
+        carrier = worker.carrier
+        if carrier.guest is not None:  # an answer was lost, or this ask is an old one
+            held = stays.held(db, carrier)
+            if held and held.is_needed:
+                return Next(wire.JOB, held)
+            guests.give_back(db, carrier, now)
+        if not self._takes_more(worker, ask, now) or not self._clear_queue(db, worker, now):
             return self._leave(db, carrier, now)
-        host, for_client = carrier.volunteer.host, list[str]()
+        return self._choose_guest(db, worker, now)
+
+    def look_after(self, db: sqlite3.Connection, now: float, asking: Collection[str] = ()) -> None:
+        """Deal with workers that no longer ask. Call it once a second.
+
+        Args:
+            asking: The names of the carriers whose asks the server is still working on.
+        """
+        self._silence.look(db, now, asking)
+
+    def _worker(self, db: sqlite3.Connection, earlier: Carrier, now: float) -> _Worker | None:
+        """Return a carrier's worker as it is now; None if its stay is over."""
+        carrier = stays.current(db, earlier)
+        if carrier is None or carrier.ended is not None:
+            return None
+        host, request = hosts.find(db, carrier.host), last_requests.find(db, carrier.host)
+        if host is None or request is None or bans.is_banned(db, host.account, host.id):
+            self._leave(db, carrier, now)
+            return None
+        return _Worker(carrier, host, request)
+
+    def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
+        carrier, host, for_client = worker.carrier, worker.host, list[str]()
 
         def fits(workunit: Workunit, version: AppVersion) -> bool:
             if for_client:
                 return False
-            may_be_guest = self._returns.get(workunit.name, 0) < _MAX_RETURNS
-            if may_be_guest and fitting.fits(db, carrier.own, workunit, version, host.fpops):
+            may_be_guest = db.execute(_RETURNS, (workunit.name,)).fetchone()[0] < _MAX_RETURNS
+            if may_be_guest and fitting.fits(db, carrier, workunit, version, host.fpops):
                 return True
             # It needs a processor that the client fills. One stay ends for it, not all.
             if not 0 <= now - self._made_way.get(workunit.name, 0) < _MAKE_WAY_SECONDS:
                 for_client.append(workunit.name)
             return False
 
-        guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.own.name)
+        guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
         if guest is not None:
-            carrier.held, carrier.handed = guest, now
-            return Next(wire.JOB, guest)
-        if for_client:
-            _remember(self._made_way, for_client[0], now)
-            return self._leave(db, carrier, now)
+            time_limit = fitting.time_limit(guest.workunit, host.fpops)
+            stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
+            return Next(wire.JOB, HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit))
+        if not for_client:
+            return NOTHING
+        self._made_way[for_client[0]] = now
+        if len(self._made_way) > _REMEMBERED:
+            self._made_way.popitem(last=False)
+        return self._leave(db, carrier, now)
+
+    def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
+        carrier = worker.carrier
+        if carrier.started is None and carrier.began is None:
+            active_time = db.execute("SELECT active_time FROM host WHERE id = ?", (carrier.host,)).fetchone()[
+                0
+            ]
+            stays.change(db, carrier, started=now, active_time=active_time)
+            db.execute(_START, (now, carrier.name))
+            self._clear_queue(db, worker, now)
         return NOTHING
-
-    def end_silent(self, db: sqlite3.Connection, now: float) -> None:
-        """End the stays whose workers no longer ask, and give their guests to others."""
-        for carrier in list(self._carriers.staying):
-            if abs(now - carrier.last_ask) > wire.SILENCE:
-                self._leave(db, carrier, now)
-
-    def take_back_all(self, db: sqlite3.Connection, now: float) -> None:
-        """Give the guests of an earlier server to others."""
-        for row in db.execute(_GUESTS).fetchall():
-            self._scheduler.take_back(db, row["id"], now)
 
     def _begin(
         self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, address: str, now: float
     ) -> bool:
-        """Begin a stay; return False if it must end at once."""
-        has_room = self._carriers.begin(carrier, address, now)
-        carrier.volunteer.stays = has_room and self._takes_more(carrier, ask, now)
-        if not carrier.volunteer.stays:
-            return False
-        return self._empty_queue(db, carrier, now)
+        """Begin a stay; return False if it must end at once, because there are too many."""
+        stays.change(db, carrier, began=now, address=address, is_lasting=ask.is_lasting)
+        in_all, of_address = db.execute(_CONNECTED, (address, now - wire.SILENCE)).fetchone()
+        problem = ""
+        if in_all > MAX_STAYS:
+            problem = f"{MAX_STAYS} workers stay already"
+        elif of_address > self._settings.connections_per_address // 2:
+            problem = "the workers at its address have half of connections_per_address"
+        db.execute(
+            "UPDATE host SET stays = ?, stay_problem = ? WHERE id = ?", (not problem, problem, carrier.host)
+        )
+        return not problem
 
-    def _answer_free(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
-        """Answer a worker that has no job and is not suspended."""
-        is_sign_off = ask.left <= 0
-        if is_sign_off:
-            unfinished = db.execute(_HELD, (carrier.volunteer.host.id, carrier.own.name)).fetchall()
-            carrier.was_interrupted = bool(unfinished)
-        self._give_back(db, carrier, "", now)
-        return self.next_guest(db, carrier, ask, now)
+    def _answer_occupied(
+        self, db: sqlite3.Connection, worker: _Worker, guest: HeldJob | None, ask: wire.Ask, now: float
+    ) -> Next:
+        """Answer a worker that runs a job or is suspended. `guest` is that job, if it is the stay's."""
+        carrier = worker.carrier
+        if not ask.job:
+            may_go_on = carrier.guest is not None or self._takes_more(worker, ask, now)
+            return NOTHING if may_go_on else self._leave(db, carrier, now)
+        if guest is None or not guest.is_needed:
+            return CANCEL
+        worked = min(ask.elapsed, now - guest.sent) if ask.is_lasting else now - guest.sent
+        if worked > carrier.time_limit:
+            guests.fail(db, carrier, guests.too_long(guest, worked), self._settings, now)
+            return CANCEL
+        is_suspended = ask.state == wire.SUSPENDED
+        db.execute(
+            _BEAT, {"id": guest.id, "worked": max(0.0, worked), "is_suspended": is_suspended, "now": now}
+        )
+        if not is_suspended:
+            attendance.note_computing(db, carrier.host)
+            self._clear_queue(db, worker, now)
+        return NOTHING
 
-    def _answer_occupied(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
-        """Answer a worker that runs a guest or is suspended."""
-        running = self._give_back(db, carrier, ask.job, now)
-        if ask.job:
-            return NOTHING if running and not running["is_over"] else CANCEL
-        return NOTHING if self._takes_more(carrier, ask, now) else self._leave(db, carrier, now)
+    def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
+        is_in_time = ask.left > 0 and now - (worker.carrier.began or now) < self._settings.stay_seconds
+        return is_in_time and not worker.request.no_new_tasks
 
-    def _takes_more(self, carrier: Carrier, ask: wire.Ask, now: float) -> bool:
-        is_in_time = ask.left > 0 and now - carrier.began < self._scheduler.settings.stay_seconds
-        return is_in_time and not carrier.volunteer.request.no_new_tasks
+    def _clear_queue(self, db: sqlite3.Connection, worker: _Worker, now: float) -> bool:
+        versions = self._scheduler.all_versions(db)
+        return client_queue.clear(db, worker.host.id, worker.request.computer.processors, versions, now)
 
     def _leave(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> Next:
-        self._give_back(db, carrier, "", now)
-        self._carriers.end(carrier, now)
+        guests.give_back(db, carrier, now)
+        stays.change(db, carrier, ended=now)
         return LEAVE
 
     def _take(
         self,
         db: sqlite3.Connection,
-        carrier: Carrier,
+        worker: _Worker,
+        job: HeldJob,
         ask: wire.Ask,
         digests: Mapping[str, Digest],
         now: float,
     ) -> None:
         """Record the message and the end of the job that a worker holds, as if its client reported them."""
-        host = carrier.volunteer.host.id
+        host = worker.host.id
         if ask.message:
             messages.take(db, host, [(ask.job, task_messages.read(ask.message.decode("latin-1")))], now)
         if ask.state == wire.DONE:
-            request = replace(carrier.volunteer.request, reports=[_report(carrier, ask, digests, now)])
-            reports.take(db, request, host, digests, now, self._scheduler.settings)
-
-    def _give_back(
-        self, db: sqlite3.Connection, carrier: Carrier, running: str, now: float
-    ) -> sqlite3.Row | None:
-        """Give a stay's guests to others, except the one that is `running`; return the row of that one."""
-        kept = None
-        for row in db.execute(_HELD, (carrier.volunteer.host.id, carrier.own.name)).fetchall():
-            if row["name"] == running:
-                kept = row
-            else:
-                self._scheduler.take_back(db, row["id"], now)
-                _remember(self._returns, row["workunit"], self._returns.get(row["workunit"], 0) + 1)
-        return kept
-
-    def _empty_queue(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> bool:
-        """Take back the jobs that would wait in a client's queue until a stay ends; return whether it could.
-
-        A job with effects is not taken back, because the client may start it before it hears of that.
-        """
-        queued = _queued(db, carrier.volunteer)
-        if any(may_have_effects(row, carrier.own.version) for row in queued):
-            return False
-        for row in queued:
-            self._scheduler.take_back(db, row["id"], now)
-        return True
+            elapsed = ask.elapsed
+            if worker.carrier.guest is not None:  # as for a client's job, it includes the time of transfers
+                elapsed = max(elapsed, min(now - job.sent, elapsed + _MAX_TRANSFER))
+            request = replace(worker.request, reports=[_report(ask, elapsed, digests)])
+            reports.take(db, request, host, digests, now, self._settings)
 
 
-def _queued(db: sqlite3.Connection, volunteer: Volunteer) -> list[sqlite3.Row]:
-    """Return the results of a client for which it has no free processor."""
-    free = volunteer.request.computer.processors - volunteer.staying_cores
-    queued = []
-    for row in sorted(db.execute(_HELD, (volunteer.host.id, "")), key=_start_order):
-        if free <= 0:
-            queued.append(row)
-        free -= jobs.read(row["job"]).cores
-    return queued
-
-
-def _start_order(row: sqlite3.Row) -> tuple[bool, float, str]:
-    """Sort a client's results as it starts them."""
-    return row["started"] is None, row["sent"], stages.order_in_reply(row["name"])
-
-
-def _report(carrier: Carrier, ask: wire.Ask, digests: Mapping[str, Digest], now: float) -> ReportedResult:
-    elapsed = ask.elapsed
-    if carrier.handed:  # as for a client's job, the time includes what it costs besides its calls
-        elapsed = max(elapsed, min(now - carrier.handed, elapsed + _MAX_TRANSFER))
+def _report(ask: wire.Ask, elapsed: float, digests: Mapping[str, Digest]) -> ReportedResult:
     return ReportedResult(
         name=ask.job,
         exit_status=ask.status,
@@ -236,9 +281,3 @@ def _report(carrier: Carrier, ask: wire.Ask, digests: Mapping[str, Digest], now:
         stderr=ask.stderr[-STDERR_LENGTH:],
         files={name: UploadedFile(each.nbytes, each.md5, refused=False) for name, each in digests.items()},
     )
-
-
-def _remember(figures: OrderedDict[str, float], workunit: str, figure: float) -> None:
-    figures[workunit] = figure
-    if len(figures) > _REMEMBERED:
-        figures.popitem(last=False)

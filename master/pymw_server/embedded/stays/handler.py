@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import hashlib
+import contextlib
+import json
 import logging
 import sqlite3
 import time
@@ -11,7 +12,6 @@ from collections.abc import Collection, Mapping
 from functools import partial
 from typing import Any
 
-from pymw.boinc.protocol import code_signing, jobs
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import messages as wire
 from starlette.requests import Request
@@ -21,14 +21,14 @@ from starlette.routing import Route
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.news import News
-from pymw_server.embedded.http.uploads import Digest, UploadHead, UploadRefused
+from pymw_server.embedded.http.uploads import Digest, UploadRefused
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import removal
+from pymw_server.embedded.records import stays
+from pymw_server.embedded.records.stays import Carrier, HeldJob
+from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import Assignment
-from pymw_server.embedded.stays import exchange, fitting
-from pymw_server.embedded.stays.carriers import Carrier
+from pymw_server.embedded.stays import exchange, fitting, outputs
 from pymw_server.embedded.stays.exchange import Exchange, Next
 from pymw_server.embedded.stays.long_polls import LongPolls
 from pymw_server.embedded.validation.validator import Validator
@@ -36,6 +36,7 @@ from pymw_server.embedded.validation.validator import Validator
 log = logging.getLogger(__name__)
 
 _LARGE_ASK = 100_000  # bytes, which are read in a thread
+_WITH_GUESTS = "name IN (SELECT value FROM json_each(?)) AND guest IS NOT NULL"
 
 
 class StayHandler:
@@ -62,6 +63,23 @@ class StayHandler:
         """Return the route for asks."""
         return Route(self._scheduler.settings.path + wire.ROUTE, self._answer, methods=["POST"])
 
+    async def take_spares(self, request: SchedulerRequest, address: str) -> None:
+        """Take the guests' results that a client has uploaded, before its report ends their carriers.
+
+        The secret in a spare proves that it is the worker's, as in any other ask. Raises OSError.
+        """
+        if not request.reports:
+            return
+        reader, names = self._files.reader, json.dumps([report.name for report in request.reports])
+        for carrier in stays.where(reader, _WITH_GUESTS, names):
+            if (guest := stays.held(reader, carrier)) is None:
+                continue
+            ask = await self._files.disk.run(partial(outputs.spare_ask, self._files.uploads, carrier, guest))
+            sender = stays.with_secret(reader, ask.secret) if ask else None
+            if ask and sender and sender.name == carrier.name:
+                with contextlib.suppress(UploadRefused):  # only if the ask itself has outputs
+                    await self._take(sender, ask, address)
+
     async def _answer(self, http: Request) -> Response:
         body = await request_limits.body(http, wire.MOST_BYTES)
         address = request_limits.address_of(http)
@@ -71,34 +89,30 @@ class StayHandler:
         except FormatError as error:
             log.info("%s sent an ask that cannot be read: %s", address, error)
             return PlainTextResponse("the ask cannot be read\n", 400)
-        carrier = self._scheduler.carriers.find(ask.secret)
-        if carrier is None:
+        carrier = stays.with_secret(self._files.reader, ask.secret)
+        if carrier is None or carrier.ended is not None:
             return PlainTextResponse("no stay has this secret\n", 403)
         request_limits.exempt(http)
         try:
-            step = await self._next_step(http, carrier, ask)
+            with self.long_polls.asking(carrier):
+                step = await self._next_step(http, carrier, ask)
         except UploadRefused as error:
             log.info("%s: outputs refused: %s", address, error)
             return request_limits.busy()
-        if step.guest is None:
-            return _response(wire.Answer(step.action).pack())
-        return _response(await self._files.disk.run(partial(self._packed, carrier, step.guest, ask.has)))
+        if step.guest is not None:
+            return _response(await self._files.disk.run(partial(self._packed, carrier, step.guest, ask.has)))
+        answer = wire.Answer(step.action)
+        if ask.state == wire.STARTED:
+            answer.outputs = outputs.certified(
+                carrier.name, carrier.nonce, carrier.workunit, self._files.secret
+            )
+        return _response(answer.pack())
 
     async def _next_step(self, http: Request, carrier: Carrier, ask: wire.Ask) -> Next:
         """Take what a worker says, and wait for a job if it wants one. Raises UploadRefused."""
-        self.long_polls.release(carrier)
-        carrier.last_ask = time.time()  # the disk and the writer may be slow, which is not its silence
-        digests: Mapping[str, Digest] = {}
-        if ask.state == wire.DONE and ask.job == carrier.held.name and self._is_known(carrier.held):
-            digests = await self._files.disk.run(partial(self._store, carrier.held, ask.outputs))
-
-        def answer(db: sqlite3.Connection) -> Next:
-            address = request_limits.address_of(http)
-            return self._exchange.answer(db, carrier, ask, digests, address, time.time())
-
-        step = await self._writer.run(answer)
-        if any(digest.has_agreement for digest in digests.values()):
-            self._validator.wake()
+        if ask.state != wire.BUSY:  # that one comes beside another ask
+            self.long_polls.release(carrier)
+        step = await self._take(carrier, ask, request_limits.address_of(http))
         if step is not exchange.NOTHING or not exchange.wants_job(ask) or not ask.wait:
             return step
         held = self.long_polls.hold(carrier, ask)
@@ -109,44 +123,33 @@ class StayHandler:
             disconnection.cancel()
             if not held.done():
                 self.long_polls.release(carrier)
-        carrier.last_ask = time.time()
         return held.result()
 
-    def _is_known(self, job: Assignment) -> bool:
-        """Return False if a job's program has removed it, so that nothing would remove its outputs."""
-        return removal.is_output(self._files.reader, jobs.output_name(job.name, job.nonce, 0))
-
-    def _store(self, job: Assignment, contents: Mapping[str, bytes]) -> dict[str, Digest]:
-        """Store outputs as uploads; return the digests of all that have arrived. Raises UploadRefused."""
-        uploads, digests = self._files.uploads, {}
-        for position, output in enumerate(job.workunit.outputs):
-            name, data = jobs.output_name(job.name, job.nonce, position), contents.get(output.logical_name)
-            if data is not None and len(data) <= job.workunit.max_nbytes_of(output):
-                md5 = hashlib.md5(data, usedforsecurity=False).hexdigest()
-                upload = uploads.begin(UploadHead(name, len(data), md5, offset=0))
-                try:
-                    if upload.is_wanted():
-                        upload.finish(data)
-                finally:
-                    upload.end()
-            if (digest := uploads.digest(name)) is not None:
-                digests[name] = digest
-        return digests
-
-    def _packed(self, carrier: Carrier, guest: Assignment, kept: Collection[str]) -> bytes:
-        """Return the answer with a guest and the files that its worker lacks. Raises OSError."""
-        workunit, outputs = guest.workunit, {}
-        for position, output in enumerate(workunit.outputs):
-            name, max_nbytes = (
-                jobs.output_name(guest.name, guest.nonce, position),
-                workunit.max_nbytes_of(output),
+    async def _take(self, carrier: Carrier, ask: wire.Ask, address: str) -> Next:
+        """Store an ask's outputs, and take what it says. Raises UploadRefused."""
+        digests: Mapping[str, Digest] = {}
+        job = stays.held(self._files.reader, carrier) if ask.state == wire.DONE else None
+        if job is not None and job.name == ask.job:
+            digests = await self._files.disk.run(
+                partial(outputs.store, self._files.uploads, job, ask.outputs)
             )
-            certificate = code_signing.certificate(name, max_nbytes, self._files.secret)
-            outputs[output.logical_name] = wire.Output(name, max_nbytes, certificate)
+
+        def answer(db: sqlite3.Connection) -> Next:
+            return self._exchange.answer(db, carrier, ask, digests, address, time.time())
+
+        step = await self._writer.run(answer)
+        if any(digest.has_agreement for digest in digests.values()):
+            self._validator.wake()
+        return step
+
+    def _packed(self, carrier: Carrier, guest: HeldJob, kept: Collection[str]) -> bytes:
+        """Return the answer with a guest and the files that its worker lacks. Raises OSError."""
+        workunit = guest.workunit
         inputs = {file.logical_name: file.file for file in workunit.inputs}
-        missing = fitting.missing_files(carrier.own, workunit, kept)
+        certified = outputs.certified(guest.name, guest.nonce, workunit, self._files.secret)
+        missing = fitting.missing_files(carrier, workunit, kept)
         files = {name: self._layout.download(name).read_bytes() for name in missing}
-        job = wire.Job(guest.name, workunit.command_line, inputs, outputs, files)
+        job = wire.Job(guest.name, workunit.command_line, inputs, certified, files)
         packed: bytes = wire.Answer(wire.JOB, job).pack()
         return packed
 

@@ -6,7 +6,8 @@ import asyncio
 import contextlib
 import sqlite3
 import time
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -16,8 +17,8 @@ from pymw_server.embedded.http import rounds
 from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.records import tallies
-from pymw_server.embedded.stays import exchange
-from pymw_server.embedded.stays.carriers import Carrier
+from pymw_server.embedded.records.stays import Carrier
+from pymw_server.embedded.stays import exchange, fitting
 from pymw_server.embedded.stays.exchange import Exchange, Next
 
 _ROUND_SECONDS = 1.0  # between looks without news: time alone can make another computer's job worth a copy
@@ -46,35 +47,44 @@ class LongPolls:
         self._writer = writer
         self._exchange = stays
         self._news = news
-        self._waiters: dict[Carrier, _Waiter] = {}
+        self._waiters: dict[str, _Waiter] = {}  # by the carrier's name
+        self._asking = Counter[str]()
+
+    @contextlib.contextmanager
+    def asking(self, carrier: Carrier) -> Iterator[None]:
+        """Don't take a worker for silent during this block: the disk and the writer may be slow."""
+        self._asking[carrier.name] += 1
+        try:
+            yield
+        finally:
+            self._asking[carrier.name] -= 1
+            if not self._asking[carrier.name]:
+                del self._asking[carrier.name]
 
     def hold(self, carrier: Carrier, ask: wire.Ask) -> asyncio.Future[Next]:
         """Return the future next step of a worker. Call `release` if the worker is gone."""
         self.release(carrier)
         loop = asyncio.get_running_loop()
-        waiter = self._waiters[carrier] = _Waiter(carrier, ask, loop.create_future())
+        waiter = self._waiters[carrier.name] = _Waiter(carrier, ask, loop.create_future())
         timer = loop.call_later(ask.wait, self._time_out, waiter)
         waiter.step.add_done_callback(lambda _: timer.cancel())
         return waiter.step
 
     def release(self, carrier: Carrier) -> None:
         """Answer a worker's held ask, because it has sent another or is gone."""
-        if (waiter := self._waiters.get(carrier)) is not None:
+        if (waiter := self._waiters.get(carrier.name)) is not None:
             self._answer(waiter, exchange.NOTHING)
 
     async def run(self) -> None:
-        """Hand out jobs and end silent stays, until this is cancelled."""
-        has_begun, next_round = False, 0.0
+        """Hand out jobs and look after silent workers, until this is cancelled."""
+        next_round = 0.0
         while True:
             self._news.results_made.clear()
             try:
-                if not has_begun:
-                    await self._writer.run(partial(self._exchange.take_back_all, now=time.time()))
-                    has_begun = True
                 is_round = time.monotonic() >= next_round
                 if is_round:
                     next_round = time.monotonic() + _ROUND_SECONDS
-                    await self._end_silent()
+                    await self._look_after()
                 await self._hand_out(only_queued=not is_round)
             except Exception as error:
                 rounds.log_error("workers that stay cannot get jobs", error)
@@ -82,10 +92,9 @@ class LongPolls:
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._news.results_made.wait(), next_round - time.monotonic())
 
-    async def _end_silent(self) -> None:
-        if self._exchange.has_stays:
-            # The time is from before the wait for the writer, in whose queue asks may be, too.
-            await self._writer.run(partial(self._exchange.end_silent, now=time.time()))
+    async def _look_after(self) -> None:
+        # The time is from before the wait for the writer, in whose queue asks may be, too.
+        await self._writer.run(partial(self._exchange.look_after, now=time.time(), asking=set(self._asking)))
 
     async def _hand_out(self, only_queued: bool) -> None:
         """Look for a job for each worker; with `only_queued`, only until the queue is empty."""
@@ -111,7 +120,7 @@ class LongPolls:
         for waiter in waiters:
             if only_queued and not tallies.tally(db).unsent:
                 break
-            step, kind = exchange.NOTHING, waiter.carrier.kind
+            step, kind = exchange.NOTHING, fitting.kind(waiter.carrier)
             if kind not in unserved:
                 step = self._exchange.next_guest(db, waiter.carrier, waiter.ask, time.time())
             if step is exchange.NOTHING:
@@ -132,7 +141,7 @@ class LongPolls:
             self._answer(waiter, exchange.NOTHING)
 
     def _answer(self, waiter: _Waiter, step: Next) -> None:
-        if self._waiters.get(waiter.carrier) is waiter:
-            del self._waiters[waiter.carrier]
+        if self._waiters.get(waiter.carrier.name) is waiter:
+            del self._waiters[waiter.carrier.name]
         if not waiter.step.done():
             waiter.step.set_result(step)

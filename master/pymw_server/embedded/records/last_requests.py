@@ -1,0 +1,56 @@
+"""Keeps each computer's last request, by which its workers get jobs while they stay.
+
+It is in the database because a client may not ask for minutes after the server was away.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+import sqlite3
+from dataclasses import fields
+
+from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
+
+_OF_COMPUTER = [each.name for each in fields(Computer) if each.name != "cards"]  # no guest gets a card
+_KEEP = """
+INSERT INTO last_request (host, request) VALUES (?, ?)
+ON CONFLICT (host) DO UPDATE SET request = excluded.request WHERE request != excluded.request"""
+
+
+def keep(db: sqlite3.Connection, host: int, request: SchedulerRequest) -> None:
+    """Record what a request says about its computer, but not the account's key. Call it in a transaction."""
+    facts = {
+        "client": request.client,
+        "platforms": request.platforms,
+        "no_new_tasks": request.no_new_tasks,
+        "has_other_projects": request.has_other_projects,
+        "computer": {name: getattr(request.computer, name) for name in _OF_COMPUTER},
+    }
+    db.execute(_KEEP, (host, json.dumps(facts)))
+
+
+def find(db: sqlite3.Connection, host: int) -> SchedulerRequest | None:
+    """Return a computer's last request, as one for a single task; None if it has not asked for long."""
+    row = db.execute("SELECT request FROM last_request WHERE host = ?", (host,)).fetchone()
+    return None if row is None else _read(host, row["request"])
+
+
+@functools.lru_cache(maxsize=2000)
+def _read(host: int, text: str) -> SchedulerRequest:
+    facts = json.loads(text)
+    known = {name: value for name, value in facts["computer"].items() if name in _OF_COMPUTER}
+    return SchedulerRequest(
+        authenticator="",
+        hostid=host,
+        rpc_seqno=0,
+        client=facts["client"],
+        platforms=tuple(facts["platforms"]),
+        wants_work=True,
+        seconds=0,
+        instances=1,
+        code_sign_key="",
+        computer=Computer(**known),
+        no_new_tasks=facts["no_new_tasks"],
+        has_other_projects=facts["has_other_projects"],
+    )

@@ -1,0 +1,161 @@
+"""The jobs that are invited to stay, from their invitation until their client no longer has them.
+
+A *carrier* is such a job, and a *guest* is a result that its worker has got without the client. The row of a
+carrier outlasts its own result, which a program may remove while the worker runs another program's guests.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import sqlite3
+from dataclasses import dataclass, fields
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.statuses import Outcome, State
+from pymw_worker.stay import messages
+
+STAYING = "began IS NOT NULL AND ended IS NULL"  # for rows of `stay`
+
+_HELD = f"""
+SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,
+    result.state = {State.IN_PROGRESS:d} AS is_in_progress,
+    (result.state = {State.IN_PROGRESS:d} OR result.outcome = {Outcome.NO_REPLY:d})
+        AND workunit.error_mask = 0 AS is_needed
+FROM result JOIN workunit ON workunit.id = result.workunit
+    JOIN app_version ON app_version.id = result.app_version"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Carrier:
+    """A row of the table `stay`. Times are unix times, and None until they have come.
+
+    Attributes:
+        name, nonce, app_version: Of its own result.
+        host: The id of its computer.
+        job: The text of its workunit, with the inputs and bounds that the client was told, and no spares.
+        deadline: That the client was told.
+        time_limit: The seconds after which the job that its worker holds is stopped. The client cannot do
+            that, because it knows only the bound of the whole stay.
+        active_time: The computer's Clocks.active_time when it got its own job, or announced its start.
+        started: When its worker has announced that.
+        began, ended: Of its stay.
+        heard: When its worker has last asked, or must ask again at the earliest.
+        address: From which its worker asks.
+        is_lasting: Whether its worker keeps a guest when it has no contact. Browsers and workers of PyMW 1.3
+            don't.
+        guest: The id of the result that its worker has been given, and has neither delivered nor given back.
+        was_interrupted: Whether its worker has signed off in the middle of a guest.
+    """
+
+    name: str
+    nonce: int
+    app_version: int
+    host: int
+    job: str
+    deadline: float
+    time_limit: float
+    active_time: float
+    started: float | None = None
+    began: float | None = None
+    ended: float | None = None
+    heard: float | None = None
+    address: str = ""
+    is_lasting: bool = False
+    guest: int | None = None
+    was_interrupted: bool = False
+
+    @property
+    def workunit(self) -> Workunit:
+        """Its own job."""
+        return jobs.read(self.job)
+
+    @property
+    def is_staying(self) -> bool:
+        """Whether its worker has delivered its own result, and may ask again."""
+        return self.began is not None and self.ended is None
+
+    @property
+    def spares(self) -> dict[str, str]:
+        """The names of its spare outputs, which follow its own, by their logical names."""
+        numbered = enumerate(messages.SPARES, len(self.workunit.outputs))
+        return {logical: jobs.output_name(self.name, self.nonce, position) for position, logical in numbered}
+
+
+@dataclass(frozen=True, slots=True)
+class HeldJob:
+    """The result that a carrier's worker has: its own, or a guest.
+
+    Attributes:
+        sent: Unix time.
+        is_needed: Whether a client would be left to finish it, as it is even after its deadline.
+    """
+
+    id: int
+    name: str
+    nonce: int
+    sent: float
+    workunit: Workunit
+    is_in_progress: bool = True
+    is_needed: bool = True
+
+
+_COLUMNS = [each.name for each in fields(Carrier)]
+_SELECT = f"SELECT {', '.join(_COLUMNS)} FROM stay"
+_ADD = f"INSERT OR REPLACE INTO stay (secret, {', '.join(_COLUMNS)}) VALUES (?{', ?' * len(_COLUMNS)})"
+
+
+def add(db: sqlite3.Connection, carrier: Carrier, secret: str) -> None:
+    """Record an invitation, in place of an earlier one for the same job. Only the secret's hash is kept."""
+    db.execute(_ADD, (_hashed(secret), *(getattr(carrier, column) for column in _COLUMNS)))
+
+
+def change(db: sqlite3.Connection, carrier: Carrier, **values: object) -> None:
+    """Change columns of a carrier's row."""
+    assignments = ", ".join(f"{column} = ?" for column in values)
+    db.execute(f"UPDATE stay SET {assignments} WHERE name = ?", (*values.values(), carrier.name))
+
+
+def with_secret(db: sqlite3.Connection, secret: str) -> Carrier | None:
+    """Return the carrier that has this secret, even if its stay has ended."""
+    return next(iter(where(db, "secret = ?", _hashed(secret))), None)
+
+
+def current(db: sqlite3.Connection, carrier: Carrier) -> Carrier | None:
+    """Return a carrier as it is now; None if its client no longer has it."""
+    return next(iter(where(db, "name = ? AND nonce = ?", carrier.name, carrier.nonce)), None)
+
+
+def where(db: sqlite3.Connection, condition: str, *values: object) -> list[Carrier]:
+    """Return the carriers that meet a condition in SQL."""
+    return [Carrier(**row) for row in db.execute(f"{_SELECT} WHERE {condition}", values).fetchall()]
+
+
+def held(db: sqlite3.Connection, carrier: Carrier) -> HeldJob | None:
+    """Return the job that a carrier's worker has; None if it has none, or if its program has removed it."""
+    if carrier.began is None:
+        row = db.execute(
+            f"{_HELD} WHERE result.name = ? AND nonce = ?", (carrier.name, carrier.nonce)
+        ).fetchone()
+    else:
+        row = db.execute(f"{_HELD} WHERE result.id = ?", (carrier.guest,)).fetchone()
+    if row is None:
+        return None
+    return HeldJob(
+        id=row["id"],
+        name=row["name"],
+        nonce=row["nonce"],
+        sent=row["sent"],
+        workunit=jobs.read(row["job"]).on(row["platform"]),
+        is_in_progress=bool(row["is_in_progress"]),
+        is_needed=bool(row["is_needed"]),
+    )
+
+
+def awaits_spare(db: sqlite3.Connection, result: str, file: str) -> bool:
+    """Return whether a file is a spare output of the carrier `result`, whose worker has a guest."""
+    return any(file in each.spares.values() for each in where(db, "name = ? AND guest IS NOT NULL", result))
+
+
+def _hashed(secret: str) -> bytes:
+    return hashlib.sha256(secret.encode()).digest()

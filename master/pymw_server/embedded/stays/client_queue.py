@@ -1,0 +1,76 @@
+"""Keeps a client's other jobs from waiting for minutes behind its stays.
+
+Those that are known not to have started go back to the project, and mostly return as guests. If any other job
+waits, a stay ends for it.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.statuses import State
+
+from pymw_server.embedded.records import stages, stays
+from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.scheduling.work_choice import may_have_effects
+from pymw_server.embedded.validation import transitions
+
+# Seconds after the beginning of a stay in which the other jobs that run on its computer have announced that.
+SETTLING = 5.0
+
+_JOBS = f"""
+SELECT result.id, result.name, result.sent, result.started, result.app_version, workunit.job,
+    workunit.network, stay.name IS NOT NULL AS is_invited, stay.started IS NOT NULL AS is_announced
+FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN stay ON stay.name = result.name
+WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = '' AND result.card = ''"""
+
+
+def clear(
+    db: sqlite3.Connection, host: int, processors: int, versions: Sequence[AppVersion], now: float
+) -> bool:
+    """Take back the jobs that wait behind a computer's stays; return False if a stay must end for one."""
+    rows = db.execute(_JOBS, (host,)).fetchall()
+    staying = stays.where(db, f"host = ? AND {stays.STAYING}", host) if rows else []
+    if not staying:
+        return True
+    free = processors - sum(carrier.workunit.cores for carrier in staying)
+    waiting = _beyond(rows, free)
+    if not all(_may_go(row, versions) for row in waiting):
+        return False
+    are_all_known = sum(_cores(row) for row in rows if row["is_announced"]) >= free
+    is_settling = any(each.is_lasting and 0 <= now - (each.began or 0) < SETTLING for each in staying)
+    if are_all_known or not is_settling:
+        for row in waiting:
+            transitions.take_back(db, row["id"], now)
+    return True
+
+
+def _beyond(rows: list[sqlite3.Row], free: int) -> list[sqlite3.Row]:
+    """Return the results for which a client has no processor, if so many are free."""
+    waiting = []
+    for row in sorted(rows, key=_start_order):
+        if free <= 0:
+            waiting.append(row)
+        free -= _cores(row)
+    return waiting
+
+
+def _start_order(row: sqlite3.Row) -> tuple[bool, bool, float, str]:
+    """Sort a client's results as it starts them."""
+    return not row["is_announced"], row["started"] is None, row["sent"], stages.order_in_reply(row["name"])
+
+
+def _may_go(row: sqlite3.Row, versions: Sequence[AppVersion]) -> bool:
+    """Return whether a job would have announced its start, and has not.
+
+    One with effects must remain even then, because the client may start it before it hears of the abort.
+    """
+    if row["is_announced"] or not row["is_invited"]:
+        return False
+    return not any(may_have_effects(row, each) for each in versions if each.id == row["app_version"])
+
+
+def _cores(row: sqlite3.Row) -> int:
+    return jobs.read(row["job"]).cores

@@ -1,0 +1,65 @@
+"""Deals with workers that no longer ask.
+
+One that keeps its guest may be suspended, or without a network. Its guest then counts as stalled, and the
+rule for late tasks decides what becomes of it (scheduling/last_tasks.py). Any other silent stay is over.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pymw.boinc.protocol.statuses import State
+from pymw_worker.stay import messages
+
+from pymw_server.embedded.records import stays
+from pymw_server.embedded.stays import guests
+from pymw_server.embedded.validation import transitions
+
+_AWAY_SECONDS = 5.0  # between two looks, after which the server was silent, not the workers
+_FORGET_SECONDS = 3600.0  # after which the invitations of a computer that no longer asks are void
+
+# A time in the future is one from before the clock was set back.
+_IS_SILENT = f"{stays.STAYING} AND heard NOT BETWEEN ? AND ?"
+_KEEPS_GUEST = "is_lasting AND guest IS NOT NULL"
+_STALL = f"""
+UPDATE result SET stalled = (SELECT min(heard, ?) FROM stay WHERE stay.name = result.stay)
+WHERE id IN (SELECT guest FROM stay WHERE {_IS_SILENT} AND {_KEEPS_GUEST})
+    AND state = {State.IN_PROGRESS:d} AND stalled IS NULL"""
+_WITHOUT_CARRIER = f"""
+SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
+    AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""
+_IS_GONE = "(SELECT last_rpc FROM host AS computer WHERE computer.id = host) < :before"
+_FORGET = (
+    f"DELETE FROM stay WHERE guest IS NULL AND coalesce(heard, 0) < :before AND {_IS_GONE}",
+    f"DELETE FROM last_request WHERE host NOT IN (SELECT host FROM stay) AND {_IS_GONE}",
+)
+
+
+class Silence:
+    """Looks for silent workers, while the server could have heard them."""
+
+    def __init__(self) -> None:
+        self._last_look: float | None = None
+        self._listening_since = self._forgot_at = 0.0
+
+    def look(self, db: sqlite3.Connection, now: float, asking: Collection[str]) -> None:
+        """See Exchange.look_after."""
+        if self._last_look is None:  # a server of PyMW 1.3 has kept its stays only in memory
+            for row in db.execute(_WITHOUT_CARRIER).fetchall():
+                transitions.take_back(db, row["id"], now)
+        if self._last_look is None or abs(now - self._last_look) > _AWAY_SECONDS:
+            self._listening_since = now
+        self._last_look = now
+        if now - self._listening_since <= messages.SILENCE:
+            return
+        recent = (now - messages.SILENCE, now + messages.HOLD + messages.SILENCE)
+        db.execute(_STALL, (now, *recent))
+        for carrier in stays.where(db, f"{_IS_SILENT} AND NOT ({_KEEPS_GUEST})", *recent):
+            if carrier.name not in asking:
+                guests.give_back(db, carrier, now)
+                stays.change(db, carrier, ended=now)
+        if now - max(self._forgot_at, self._listening_since) > _FORGET_SECONDS:
+            self._forgot_at = now
+            for statement in _FORGET:
+                db.execute(statement, {"before": now - _FORGET_SECONDS})

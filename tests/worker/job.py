@@ -53,7 +53,7 @@ class Job:
         timeout: Seconds that the task may run.
         live: The messages that its program wants while it runs.
         code: A code bundle to use instead of the one made from `source`.
-        agreement, gpu: As in the arguments.
+        agreement, gpu, keep: As in the arguments.
     """
 
     def __init__(
@@ -72,6 +72,7 @@ class Job:
         code: bytes = b"",
         agreement: str = "",
         gpu: tuple[str, int] | None = None,
+        keep: str = "",
     ) -> None:
         self.slot = folder / "slots" / "0"
         self.project = folder / "projects" / "a test"
@@ -88,7 +89,15 @@ class Job:
         digest = bundle.read(code).digest
         call = pickle.dumps((args, {}), 2)
         facts = arguments.pack(
-            digest, "test", call, network=network, agreement=agreement, timeout=timeout, live=live, gpu=gpu
+            digest,
+            "test",
+            call,
+            network=network,
+            agreement=agreement,
+            timeout=timeout,
+            live=live,
+            gpu=gpu,
+            keep=keep,
         )
         self._put("pymw_arguments", facts)
         if self.client:

@@ -100,15 +100,17 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
                 return tidying.run(slot)
             clock = Clock()
             interruption.listen()
-            starter = environment.starter(interruption, loaded)
+            starter, keeper = environment.starter(interruption, loaded), None
             try:
                 client = clients.connect(slot.folder, clock)
-                stay = _stay(slot, client, clock, task_options, interruption, python)
+                stay, keeper = _stay(slot, client, clock, task_options, interruption, python)
                 supervisor = supervise.Supervisor(
-                    slot, client, clock, task_options, interruption, starter.start, python, stay
+                    slot, client, clock, task_options, interruption, starter.start, python, stay, keeper
                 )
                 return supervisor.run()
             finally:
+                if keeper is not None:
+                    keeper.close()
                 starter.close()
         except (Interrupted, SlotLost):
             raise
@@ -128,29 +130,31 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
 
 
 def _stay(slot, client, clock, task_options, interruption, python):
-    """Return a function that returns the job's Stay; None if the job must not stay."""
+    """Return a function that returns the job's Stay, and its Keeper; both None if the job must not stay."""
     try:
         invitation = invitations.find(slot, task_options)
     except EnvironmentError:  # if the task needs that file too, the supervisor tells the project
         say(messages.NO_STAY + message_of(sys.exc_info()[1]))
-        return None
+        return None, None
     if invitation is None:
-        return None
+        return None, None
     if os.name != "nt":
         from pymw_worker.posix import children
 
         children.keep_zombies()
 
-    made = []
+    from pymw_worker.stay import kept_processes
+
+    made, keeper = [], kept_processes.keeper_of(slot, invitation, client)
 
     def stay():
         if not made:
             from pymw_worker.stay.staying import Stay  # only now: the task may be a fork of this process
 
-            made.append(Stay(invitation, slot, client, clock, task_options, interruption, python))
+            made.append(Stay(invitation, slot, client, clock, task_options, interruption, python, keeper))
         return made[0]
 
-    return stay
+    return stay, keeper
 
 
 def _postpone(slot, seconds, reason):

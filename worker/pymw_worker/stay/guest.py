@@ -59,7 +59,7 @@ class Guest(object):
         self._is_suspended = False
         self._supervisor = None
 
-    def run(self, slot, clock, options, interruption, start, python):
+    def run(self, slot, clock, options, interruption, start, python, keeper):
         """Run it in its slot. The arguments are those of a Supervisor. Raises SlotLost."""
         import io  # novm
 
@@ -68,7 +68,7 @@ class Guest(object):
             try:
                 slot.forget_finish()
                 self._supervisor = supervise.Supervisor(
-                    slot, self, clock, options, interruption, start, python
+                    slot, self, clock, options, interruption, start, python, keeper=keeper
                 )
                 self.cpu = self.earlier_cpu = self._supervisor.state().cpu
                 self.earlier_elapsed = self._supervisor.state().elapsed

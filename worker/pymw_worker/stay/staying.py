@@ -49,7 +49,7 @@ class Stay(object):
         invitation: its Invitation. The others are those of its Supervisor.
     """
 
-    def __init__(self, invitation, slot, client, clock, options, interruption, python):
+    def __init__(self, invitation, slot, client, clock, options, interruption, python, keeper):
         self._slot = slot
         self._client = client
         self._clock = clock
@@ -59,7 +59,8 @@ class Stay(object):
         self._announcement = Announcement(self._contact, client.result_name, clock)
         self._room = GuestRoom(slot, invitation, options)
         self._spares = Spares(invitation.spares)
-        self._starter = warm.starter(self._room, client, lambda: self._attend_guest() is None)
+        self._starter = self._new_starter(self._room)
+        self._keeper = keeper
         self._lease = None
         self._is_open = False  # whether the project knows of the stay
         self._has_signed_off = False
@@ -103,7 +104,11 @@ class Stay(object):
         self._is_open = True
         return self._stay(lambda: self._serve(self._run_guest(job, True)))
 
+    def _new_starter(self, room):
+        return warm.starter(room, self._client, lambda: self._attend_guest() is None)
+
     def _begin(self, state, checkpoint_cpu):
+        self._keeper.make_starter = self._new_starter
         self._cpu = max(state.cpu, self._client.previous_cpu) - _own_cpu()
         elapsed = max(state.elapsed, self._client.previous_elapsed)
         self._lease = Lease(self._client, self._clock, self._contact.settings, checkpoint_cpu, elapsed)
@@ -129,6 +134,7 @@ class Stay(object):
         finally:
             durable.resume_sync()
             self._contact.close()
+            self._keeper.close()
             self._starter.close()
 
     def _end(self):
@@ -234,7 +240,15 @@ class Stay(object):
         except (Unfit, EnvironmentError):
             guest.drop(message_of(sys.exc_info()[1]))
         else:
-            guest.run(slot, self._clock, options, self._interruption, self._starter.start, self._python)
+            guest.run(
+                slot,
+                self._clock,
+                options,
+                self._interruption,
+                self._starter.start,
+                self._python,
+                self._keeper,
+            )
         # The client's report says why it has aborted the job, and that reason is the guest's.
         is_aborted = guest.state == messages.DROPPED and self._lease.ending == clients.ABORT
         if guest.state == messages.SUSPENDED or is_aborted:
@@ -326,7 +340,7 @@ class Stay(object):
     def _total_cpu(self):
         """Return the processor seconds of the job: its task, its guests and the stay itself."""
         of_guest = self._guest.cpu - self._guest.earlier_cpu if self._guest else 0.0
-        return self._cpu + _own_cpu() + self._starter.cpu() + of_guest
+        return self._cpu + _own_cpu() + self._starter.cpu() + self._keeper.cpu() + of_guest
 
     def _close_room(self):
         try:

@@ -1,8 +1,8 @@
 """Linux: starts a stay's tasks as forks of a warm process, which has Python, the sandbox and numpy ready.
 
-task_process/warm_process.py is the other side, and says why a fork computes what a new process would. There
-is one warm process at a time. A guest with other code, another sandbox or another Python gets a new one. In
-any doubt, and on other systems, a task gets a new process.
+task_process/warm_process.py is the other side, and says why a fork computes what a new process would. A
+starter has one warm process at a time. A guest with other code, another sandbox or another Python gets a new
+one. In any doubt, and on other systems, a task gets a new process.
 """
 
 import os
@@ -30,7 +30,7 @@ def starter(room, client, attend):
     """Return the Starter of a stay's tasks.
 
     Args:
-        room: the GuestRoom.
+        room: the GuestRoom, or the KeptFolder, in which the tasks run.
         attend: a function to call ten times a second; it returns False if the guest must end.
     """
     if sys.platform.startswith("linux") and sys.version_info >= OLDEST and children.is_keeping():
@@ -90,13 +90,15 @@ class WarmStarter(object):
             code = _code_of(bundle.read(bundle_path))
         except FormatError:
             return None
-        outside = [path for path in paths[1:] if not self._is_in_room(path)]
+        outside = [_place_of(path) for path in paths[1:] if not self._is_in_room(path)]
         scratch = os.lstat(os.path.join(slot, names.SCRATCH)).st_ino
         return code, python, outside, scratch, arguments.ask_for_network(arguments_path)
 
     def _may_read(self, bundle_path):
         """Return False if the warm process's sandbox hides this bundle, which the client has downloaded."""
-        return self._warm is None or bundle_path == self._warm.bundle_path or self._is_in_room(bundle_path)
+        return (
+            self._warm is None or self._is_in_room(bundle_path) or _place_of(bundle_path) == self._warm.bundle
+        )
 
     def _is_in_room(self, path):
         return os.path.dirname(os.path.realpath(path)) == os.path.realpath(self._room.inputs)
@@ -132,7 +134,7 @@ class WarmProcess(object):
         import subprocess
 
         process.adopt_orphans()
-        self.bundle_path = paths[0]
+        self.bundle = _place_of(paths[0])
         self._variables = variables
         self._cpu = 0.0
         self._guard, self._task_guard = Guard(), Guard()
@@ -220,6 +222,11 @@ class WarmProcess(object):
         except EnvironmentError:
             return False
         return True
+
+
+def _place_of(path):
+    """Return a file's path and identity: a sandbox does not allow a new file under the same path."""
+    return path, os.stat(path).st_ino
 
 
 def _code_of(code):

@@ -10,9 +10,9 @@ from pymw_worker import names
 from pymw_worker.formats import arguments
 from pymw_worker.supervisor import workspace
 from pymw_worker.supervisor.kept_folder import KeptFolder
-from pymw_worker.task_process import keeping
 
 MOST_KEPT = 2  # processes: a program may alternate between two functions
+_OLDEST = (3, 6)  # the oldest Python whose processes are kept
 _SHARE_OF_DISK = 8  # what is kept beside a job may take this part of the disk bound
 _NO_LIMIT = 1e30
 
@@ -43,7 +43,7 @@ class Keeper(object):
 
         A paused process would hold its graphics card. Output files are whole only when a process has ended.
         """
-        if sys.version_info < keeping.OLDEST or options.runtime:
+        if sys.version_info < _OLDEST or options.runtime:
             return ""
         if arguments.gpu(arguments_path) or arguments.ask_for_files(arguments_path):
             return ""

@@ -158,7 +158,10 @@ class KeptFolder(object):
         for name in set(earlier).difference(identities):
             workspace.unplace(folder, name)
         for name, path in data:
-            is_taken = name in earlier or os.path.lexists(paths.below(folder, name))
+            target = paths.below(folder, name)
+            if os.path.islink(target) and not os.path.exists(target):  # as after a power failure
+                workspace.unplace(folder, name)
+            is_taken = name in earlier or os.path.lexists(target)
             # The process may have checked the digest of the file that is there, or may have written it.
             if self.process is not None and is_taken and earlier.get(name) != identities[name]:
                 raise Mismatch()

@@ -119,7 +119,10 @@ class KeptProcess(object):
         if not self._is_waiting() or self._tree.poll() is not None:
             return False
         self._peak = _number_in(os.path.join(self._slot, names.PEAK_MEMORY))
-        self._tree.set_aside()
+        try:
+            self._tree.set_aside()
+        except EnvironmentError:  # there can be no further process to guard it
+            return False
         self.cpu_time()
         self.is_paused = True
         self._note_findings()

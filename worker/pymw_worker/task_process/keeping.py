@@ -9,7 +9,6 @@ A process that is not fit for another job writes no mark, and ends like any othe
 
 import os
 import pickle
-import signal
 import sys
 
 # Taken now, because a task may replace them.
@@ -20,8 +19,6 @@ from pymw_worker import checkpoint, names
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
 from pymw_worker.task_process import leaving
-
-OLDEST = (3, 6)  # the oldest Python whose processes are kept
 
 _POLL_PERIOD = 0.002  # seconds; the process polls only until the supervisor has paused it
 _MOST_POLLS = 30000  # they are counted, because the clock goes on during the pause
@@ -55,20 +52,12 @@ def end_mark(token):
     return ("\0pymw end %s." % token).encode("ascii")
 
 
-def begin(slot):
-    """Return a Keeping for a process that has names.KEEP_VARIABLE, before its task; None if it is too old."""
-    token = os.environ.pop(names.KEEP_VARIABLE)
-    if sys.version_info < OLDEST:
-        return None
-    return Keeping(slot, end_mark(token))
-
-
 class Keeping(object):
-    """What a kept process does between its jobs."""
+    """What a kept process does between its jobs. Create it before any of the program's code runs."""
 
-    def __init__(self, slot, mark):
+    def __init__(self, slot):
         self._slot = slot
-        self._mark = mark
+        self._mark = end_mark(os.environ.pop(names.KEEP_VARIABLE))
         self._pipes = [dup(1), dup(2)]  # the task may redirect or close the originals
         self._identities = self._identities_now()
         self._first_counts = None
@@ -120,7 +109,9 @@ class Keeping(object):
 
 def _has_timer():
     """Return whether an alarm is pending: it would expire during the pause, and hit the next job."""
-    return hasattr(signal, "getitimer") and signal.getitimer(signal.ITIMER_REAL)[0] > 0  # novm
+    import _signal  # the program may have its own module `signal`
+
+    return hasattr(_signal, "getitimer") and _signal.getitimer(_signal.ITIMER_REAL)[0] > 0
 
 
 def _flush_streams_of_c():

@@ -86,7 +86,7 @@ def run(preloaded, card=None, after_job=None):
     if names.KEEP_VARIABLE in os.environ:
         from pymw_worker.task_process import keeping
 
-        kept = keeping.begin(slot)
+        kept = keeping.Keeping(slot)
 
     def load_first(*paths):
         return _load_first(paths, slot, preloaded, card)

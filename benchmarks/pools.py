@@ -38,8 +38,14 @@ class Pool(ABC):
         delay: seconds that the network adds to a round trip between a computer and the server.
     """
 
+    computers, processors = COMPUTERS, PROCESSORS
+
     @abstractmethod
     def __init__(self, folder: Path, running: ExitStack, is_slow: bool, delay: float) -> None: ...
+
+    def public_port(self, port: int, delay: float) -> int:
+        """Return the port by which computers reach the server's."""
+        return _delayed(port, delay)
 
     @abstractmethod
     def connect(self) -> None:
@@ -72,7 +78,7 @@ class Volunteers(Pool):
     def __init__(self, folder: Path, running: ExitStack, is_slow: bool, delay: float) -> None:
         self.lab, self._running = folder / "lab", running
         port = free_port()
-        url = f"http://127.0.0.1:{_delayed(port, delay)}/pymw/"
+        url = f"http://127.0.0.1:{self.public_port(port, delay)}/pymw/"
         with Project.create(self.lab, name="Last value", url=url) as project:
             key = project.volunteer_key()
         platform = pymw_platforms.this_host()
@@ -81,17 +87,17 @@ class Volunteers(Pool):
         recipe = Recipe(platform=platform, version="1.00", trust=trust)
         app_version.build(recipe, self.lab / "apps", Progress())
         serve = ["-m", "pymw.project", "serve", str(self.lab), "--host", "127.0.0.1", "--port", str(port)]
-        _start([sys.executable, *serve], folder / "server.log", running)
+        self.server = _start([sys.executable, *serve], folder / "server.log", running)
         wait_for(lambda: answers(port), "the server", 120)
-        self._clients = []
-        for number in range(COMPUTERS):
+        self.clients = []
+        for number in range(self.computers):
             prefix = (*dies_with_us(), *_NICE) if is_slow and number == 0 else ()
-            client = _client(folder / f"volunteer{number}", url, key, prefix)
+            client = _client(folder / f"volunteer{number}", url, key, self.processors, prefix)
             client.start()
             running.callback(client.stop, 10)
-            self._clients.append(client)
+            self.clients.append(client)
         with Project.open(self.lab) as project:
-            wait_for(lambda: project.counts().hosts == COMPUTERS, "the clients", 120)
+            wait_for(lambda: project.counts().hosts == self.computers, "the clients", 120)
 
     def connect(self) -> None:
         self._master = pymw.Master("boinc", project=self.lab)
@@ -104,14 +110,14 @@ class Volunteers(Pool):
         return self._master.submit(function, argument)
 
     def suspend(self) -> None:
-        self._clients[0].answer("--set_run_mode", "never")
+        self.clients[0].answer("--set_run_mode", "never")
 
     def silence(self) -> None:
-        self._clients[0].answer("--set_network_mode", "never")
+        self.clients[0].answer("--set_network_mode", "never")
         self.suspend()
 
     def kill(self) -> None:
-        self._clients[0].kill()
+        self.clients[0].kill()
 
 
 class Cluster(Pool):
@@ -125,20 +131,21 @@ class Cluster(Pool):
 
         logging.getLogger("distributed").setLevel(logging.CRITICAL)
         self._running, port = running, free_port()
+        self.port = port
         self._address = f"tcp://127.0.0.1:{port}"
         local = ["--host", "127.0.0.1", "--no-dashboard", "--dashboard-address", "127.0.0.1:0"]
         scheduler = [sys.executable, "-m", "distributed.cli.dask_scheduler", "--port", str(port), *local]
         _start(scheduler, folder / "scheduler.log", running)
         wait_for(lambda: answers(port), "the scheduler", 120)
-        address = f"tcp://127.0.0.1:{_delayed(port, delay)}"
+        address = f"tcp://127.0.0.1:{self.public_port(port, delay)}"
         worker = [sys.executable, "-m", "distributed.cli.dask_worker", address, *local, "--no-nanny"]
-        worker += ["--nthreads", str(PROCESSORS), "--local-directory", str(folder)]
+        worker += ["--nthreads", str(self.processors), "--local-directory", str(folder)]
         self._workers = []
-        for number in range(COMPUTERS):
+        for number in range(self.computers):
             prefix = _NICE if is_slow and number == 0 else ()
             self._workers.append(_start([*prefix, *worker], folder / f"worker{number}.log", running))
         with distributed.Client(self._address) as client:
-            client.wait_for_workers(COMPUTERS, 120)
+            client.wait_for_workers(self.computers, 120)
 
     def connect(self) -> None:
         import distributed  # noqa: PLC0415
@@ -162,10 +169,10 @@ class Cluster(Pool):
         os.killpg(self._workers[0].pid, signal.SIGKILL)
 
 
-def _client(folder: Path, url: str, key: str, prefix: tuple[str, ...]) -> ClientProcess:
+def _client(folder: Path, url: str, key: str, processors: int, prefix: tuple[str, ...]) -> ClientProcess:
     """Return a client that differs from a volunteer's only in ignoring this machine's load and priorities."""
     Volunteer(folder, url, key)  # writes the account and the preferences
-    options = f"<ncpus>{PROCESSORS}</ncpus><dont_contact_ref_site>1</dont_contact_ref_site>"
+    options = f"<ncpus>{processors}</ncpus><dont_contact_ref_site>1</dont_contact_ref_site>"
     options += "<no_priority_change>1</no_priority_change>"
     (folder / "cc_config.xml").write_text(f"<cc_config><options>{options}</options></cc_config>\n")
     return ClientProcess(folder, prefix=prefix)

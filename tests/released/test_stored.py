@@ -12,6 +12,7 @@ import platform
 import subprocess
 import sys
 import tarfile
+from functools import partial
 from pathlib import Path
 
 import pymw
@@ -21,6 +22,9 @@ from pymw.boinc.embedded.volunteer import Volunteer
 from pymw.files.task_folder import TaskFolders
 from pymw.programs import code_bundle
 from pymw.programs.bundles import several_calls
+from pymw.programs.large_data import blob_files, blobs
+from pymw.programs.large_data.stored_data import LEAST
+from pymw.programs.notices import Workers
 from pymw.tasks.options import Options
 from pymw_packager.client_process import free_port
 from pymw_worker import names
@@ -108,6 +112,40 @@ def test_its_app_version_runs_jobs_of_several_calls(stored: Path) -> None:
     data = outcome.read(str(slot / names.RESULT)).value_bytes
     values, failures = pickle.loads(data)
     assert (values, failures[2][:2]) == ([1, 2, None], ("ValueError", "-1"))
+
+
+@pytest.mark.parametrize("is_several", [False, True])
+def test_its_app_version_gets_large_data_and_a_partial_beside_the_bundle(
+    stored: Path, is_several: bool
+) -> None:
+    (worker,) = (stored / "lab" / "apps").rglob("pymw_worker_*.zip")
+    function = partial(sum_of_ends, bytearray([2]) * LEAST)
+    single = code_bundle.pickled(function, workers=Workers(gets_blobs=True))
+    code = several_calls.making_one_or_several(single)
+    call = blobs.naming(*blobs.named(code.pack((bytes([4]) * LEAST,)).pickle))
+    if is_several:
+        call = several_calls.pack_several(code, [call, call], None)
+    slot, options = stored / "slot", []
+    slot.mkdir()
+    for number, file in enumerate(blob_files.of_job(code, call)):
+        (slot / str(number)).write_bytes(b"".join(file.pieces(compress=True)))
+        options.append(f"--data={file.name}={number}")
+    (slot / names.BUNDLE).write_bytes(code.unbound().data)
+    (slot / names.ARGUMENTS).write_bytes(
+        code.unbound().arguments_file("job", blob_files.completed(code, call))
+    )
+    command = [sys.executable, "-c", names.START % "__main__", worker, *options]
+    subprocess.run(command, cwd=slot, check=True, timeout=120)
+    found = outcome.read(str(slot / names.RESULT))
+    assert (len(options), found.message) == (3, "")
+    assert pickle.loads(found.value_bytes) == (([7, 7], {}) if is_several else 7)
+
+
+TABLE = bytes([1]) * LEAST
+
+
+def sum_of_ends(weights: bytearray, data: bytes) -> int:
+    return TABLE[-1] + weights.pop() + data[-1] + LEAST - 1 - len(weights)
 
 
 @pytest.mark.parametrize("portable", [True, False])

@@ -16,10 +16,13 @@ import pytest
 from pymw.interfaces.base import Interface
 from pymw.interfaces.pool import call as pool_call
 from pymw.programs import code_bundle
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.large_data import blob_files, blobs
 from pymw.programs.large_data.stored_data import LEAST
 from pymw.programs.notices import Workers
+from pymw.programs.user_function import UserFunction
 from pymw.runs import again
+from pymw.tasks.options import Options
 from pymw_worker.errors import FormatError
 from pymw_worker.task_process import blobs as reader
 
@@ -115,6 +118,24 @@ def test_other_data_than_the_signed_ones_are_refused(code, folder, damage):
         path.write_bytes(whole[:-1] + (bytes([whole[-1] ^ 1]) if damage == "a byte" else b""))
     with pytest.raises(FormatError, match="a data file is not the one that the code bundle names"):
         pickle.loads(call)
+
+
+def test_data_that_differ_in_one_byte_are_different_blobs():
+    data = bytearray(LEAST)
+    kept = [blobs.named(pickle.dumps(data, 5)).blobs]
+    for position in (1, LEAST // 2 + 1, LEAST - 1):
+        data[position] = 1
+        kept.append(blobs.named(pickle.dumps(data, 5)).blobs)
+        assert [blob.data for blob in kept[-1]] == [data]
+    assert blobs.named(pickle.dumps(bytes(LEAST), 5)).blobs == kept[0]
+
+
+def test_the_calls_of_a_chunk_name_the_data_that_they_have_in_common():
+    work = UserFunction(SeveralCalls(look_up, stops=False), Options(), workers=Workers(gets_blobs=True))
+    calls = [work.pack_one(([number], TABLE)) for number in range(3)]
+    _, pickled = work.pack_with_blobs((calls,), {})
+    assert len(pickled) < 10_000
+    assert [blob.data for blob in blobs.of(pickled)] == [TABLE.tobytes()]
 
 
 def test_only_data_that_shrink_are_compressed():

@@ -19,7 +19,6 @@ from pymw.files.publishing import Outgoing
 from pymw.future import Future
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
-from pymw.programs.large_data import blobs
 from pymw.programs.large_data.blob_files import InBundles
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
@@ -64,12 +63,10 @@ class TakesCalls:
         """Return the values for a task's `bundle` and `call`. Raises FunctionError."""
         if self.in_process:
             return None, (args, kwargs)
-        code, call = work.pack(args, kwargs)
         if self.completes_calls:
-            named = blobs.named(call)
-            blobs.count_call(named.blobs)
-            return code, blobs.naming(*named)
-        return self._in_bundles.moved(code, call) if self.shares_arguments else (code, call)
+            return work.pack_with_blobs(args, kwargs)
+        packed = work.pack(args, kwargs)
+        return self._in_bundles.moved(*packed) if self.shares_arguments else packed
 
     @cached_property
     def _in_bundles(self) -> InBundles:

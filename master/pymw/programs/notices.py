@@ -69,6 +69,7 @@ class Workers:
         keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
         inherited: The objects that they share with the program as its forks, by id.
         forked_by: The code that has asked for a pool of forks, which they are not; see settings/forked.py.
+        latest_blobs: Those of the latest bundle. They stay, so that the next round need not hash them again.
         sent_generators: The random generators that were arguments of their tasks, by id and state.
     """
 
@@ -81,6 +82,7 @@ class Workers:
     keeps_changes: bool = False
     inherited: Mapping[int, Any] = field(default_factory=dict)
     forked_by: Mapping[CodeType, str] = field(default_factory=dict)
+    latest_blobs: tuple[object, ...] = ()
     sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)

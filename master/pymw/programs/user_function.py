@@ -21,7 +21,8 @@ from pymw.programs.graph.call_arguments import has_only_atoms
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.pickler import GraphPickler
 from pymw.programs.graph.program import name_of
-from pymw.programs.large_data import mapped_data
+from pymw.programs.large_data import blobs, mapped_data
+from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.map_bundles import MapBundles, RecentMaps
 from pymw.programs.notices import Workers
 from pymw.programs.pickles.qualified_names import is_found_as
@@ -94,6 +95,18 @@ class UserFunction:
         cached, call = self._pack_call(args, kwargs)
         return cached.with_modules(call.modules), call.item
 
+    def pack_with_blobs(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[CodeBundle, bytes]:
+        """Do what `pack` does, but the arguments only name their large data."""
+        of_calls: list[Blob] = []
+        if isinstance(self.function, SeveralCalls):
+            calls, of_calls = _naming_blobs(*args)
+            args = (calls,)
+        code, pickled = self.pack(args, kwargs)
+        named = blobs.named(pickled)
+        call = blobs.naming(named.pickle, [*of_calls, *named.blobs])
+        blobs.count_call(blobs.of(call))
+        return code, call
+
     def pack_one(self, args: tuple[Any, ...]) -> PackedCall:
         """Return the present arguments of one of several calls. Raises ArgumentError.
 
@@ -164,6 +177,21 @@ class UserFunction:
         return cached.with_modules(frozenset(modules)), data
 
 
+def _naming_blobs(calls: list[Any]) -> tuple[list[Any], list[Blob]]:
+    """Return the calls of a SeveralCalls without their large data, and these."""
+    by_id: dict[int, Named] = {}  # calls with the same objects have the same pickle
+    shorter = []
+    for call in calls:
+        if not isinstance(call, PackedCall):
+            shorter.append(call)
+            continue
+        atoms, pickled = call.item
+        if id(pickled) not in by_id:
+            by_id[id(pickled)] = blobs.named(pickled)
+        shorter.append(call._replace(item=[atoms, by_id[id(pickled)].pickle]))
+    return shorter, [blob for named in by_id.values() for blob in named.blobs]
+
+
 class UserFunctions:
     """The functions of one master, so that each is bundled only once for all tasks that call it."""
 
@@ -210,6 +238,7 @@ class UserFunctions:
         with self._lock:
             self._kept.clear()
             self._recent_maps.clear()
+            self.workers.latest_blobs = ()
 
     def _drop_oldest(self) -> None:
         size = sum(function.size for function in self._kept.values())

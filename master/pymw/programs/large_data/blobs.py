@@ -26,6 +26,7 @@ from pymw_worker.task_process import blobs as reader
 from pymw.programs.large_data.stored_data import LEAST
 
 SMALLEST = 1 << 16  # bytes of a blob; a smaller one costs less in each job than one more request does
+_SAMPLED = 64  # bytes of a blob
 PROTOCOL = pickle.PROTO + b"\x05"
 
 
@@ -69,6 +70,8 @@ class Blob:
 
 
 _blobs: WeakValueDictionary[str, Blob] = WeakValueDictionary()  # by SHA-256
+# The latest blob with each size and sample of bytes. Comparing with it is much quicker than hashing.
+_similar: WeakValueDictionary[tuple[int, bytes], Blob] = WeakValueDictionary()
 
 
 class Place(NamedTuple):
@@ -122,9 +125,12 @@ def find(pickled: bytes, least: int = LEAST) -> list[Place]:
     if len(pickled) < least or not pickled.startswith(PROTOCOL):  # for Python 2, bytes are written as text
         return []
     found = list(_large_instructions(pickled))
-    if sum(len(data) for _, _, _, data in found) < least:
+    if sum(size for _, _, _, size in found) < least:
         return []
-    return [Place(start, end, loads_as, _blob_of(data)) for start, end, loads_as, data in found]
+    return [
+        Place(start, end, loads_as, _blob_at(pickled, end - size, end))
+        for start, end, loads_as, size in found
+    ]
 
 
 def blobs_at(places: Iterable[Place]) -> tuple[Blob, ...]:
@@ -168,8 +174,8 @@ def call_of_reader(function: str, *arguments: str | int | bytes) -> bytes:
     return b"".join([*pieces, pickle.TUPLE, pickle.REDUCE])
 
 
-def _large_instructions(pickled: bytes) -> Iterator[tuple[int, int, str, memoryview]]:
-    """Yield the start, the end, the type and the data of each large instruction outside of the frames."""
+def _large_instructions(pickled: bytes) -> Iterator[tuple[int, int, str, int]]:
+    """Yield the start, the end, the type and the size of each large instruction outside of the frames."""
     import pickletools  # noqa: PLC0415  only large data need it
 
     stream = io.BytesIO(pickled)
@@ -182,10 +188,17 @@ def _large_instructions(pickled: bytes) -> Iterator[tuple[int, int, str, memoryv
         data_start = start + 1 + struct.calcsize(instruction.length_format)
         end = stream.seek(data_start + size)
         if size >= SMALLEST and instruction.loads_as:
-            yield start, end, instruction.loads_as, memoryview(pickled)[data_start:end]
+            yield start, end, instruction.loads_as, size
 
 
-def _blob_of(data: memoryview) -> Blob:
-    sha256 = hashlib.sha256(data).hexdigest()
+def _blob_at(pickled: bytes, start: int, end: int) -> Blob:
+    size = end - start
+    sample = size, pickled[start : end : size // _SAMPLED]
+    blob = _similar.get(sample)
+    if blob is not None and pickled.startswith(blob.data, start):
+        return blob
+    sha256 = hashlib.sha256(memoryview(pickled)[start:end]).hexdigest()
     # It gets a copy, because a view would keep the whole pickle alive, with the data of other blobs.
-    return _blobs.get(sha256) or _blobs.setdefault(sha256, Blob(bytes(data), sha256))
+    blob = _blobs.get(sha256) or _blobs.setdefault(sha256, Blob(pickled[start:end], sha256))
+    _similar[sample] = blob
+    return blob

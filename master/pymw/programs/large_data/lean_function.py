@@ -49,6 +49,7 @@ def of(program: Program, function: Any, settings: list[tuple[str, bytes]], worke
         whole, stored = program.pickle_function(function, settings)
         return LeanFunction(whole, stored=stored)
     lean = _lean(program, function, settings)
+    workers.latest_blobs = lean.blobs
     if workers.is_stored and (lean.blobs or lean.bound):
         whole, _ = program.pickle_function(function, settings)
         return lean._replace(whole=whole)

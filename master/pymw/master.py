@@ -138,6 +138,7 @@ class Master(concurrent.futures.Executor):
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:
         interface = self._interface
         interface.label = job_names.label(self._run)
+        interface.has_run = self._run is not None
         if interface.job_seconds and not interface.in_process:
             from pymw.interfaces.packing.packer import Packer  # noqa: PLC0415  few interfaces need it
 

@@ -25,7 +25,17 @@ SETTINGS = Settings(name="Lab", url="http://127.0.0.1:8080/pymw/")
 COUNTED = re.compile(r"SCAN (finished|\w+ USING (COVERING )?INDEX \w+): SELECT count\(\*\) FROM")
 # These indexes hold only results in progress, and undecided exceptions.
 PARTIAL = re.compile(r"SCAN result USING INDEX result_(deadline|raised): .* LIMIT \d+$", re.DOTALL)
-SMALL = ("tally", "app_version", "app_file", "host", "account", "(subquery-1)", "waiting", "json_each")
+SMALL = (
+    "tally",
+    "app_version",
+    "app_file",
+    "host",
+    "account",
+    "(subquery-1)",
+    "waiting",
+    "json_each",
+    "CONSTANT",
+)
 
 
 @pytest.fixture

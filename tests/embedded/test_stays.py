@@ -216,7 +216,8 @@ def test_for_a_job_that_does_not_fit_one_stay_makes_way(
     assert [worker.finish().next for worker in (witness, *workers)] == [NOTHING] * len(own)
     for worker, (kind, about) in zip(workers, kinds.items(), strict=True):
         project.submit([Workunit(name=kind.replace(" ", "_"), **{"inputs": own[0].inputs, **about})])
-        assert (worker.ask().next, witness.ask().next) == (LEAVE, NOTHING), kind
+        assert worker.ask().next == LEAVE, kind
+        assert kind == "cores" or witness.ask().next == NOTHING, kind  # test_turns.py has two stays end
         client.finish(worker.name)
         (task,) = client.ask().tasks()
         client.finish(task.name)

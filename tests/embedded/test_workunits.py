@@ -121,7 +121,7 @@ def test_the_last_results_in_progress_may_still_complete_the_quorum() -> None:
         (11, Fault.HOST),
         (128 + 11, Fault.HOST),
         (194, Fault.HOST),
-        (198, Fault.HOST),
+        (198, Fault.UNFIT),
         (200, Fault.HOST),
         (205, Fault.UNFIT),
         (206, Fault.UNFIT),

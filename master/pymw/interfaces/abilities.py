@@ -6,6 +6,7 @@ an ability, override the members of that class.
 
 from __future__ import annotations
 
+import math
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -130,6 +131,10 @@ class CombinesCalls:
         """Return the target seconds of a job with several calls, and its value's maximum bytes (0: any)."""
         return self.job_seconds, 0
 
+    def turn_seconds(self) -> float:
+        """Return how long a job with several calls should keep a processor from other programs."""
+        return math.inf
+
     def max_input(self) -> int:
         """Return the maximum bytes of the arguments of a job with several calls; 0 for any size."""
         return 0
@@ -232,6 +237,9 @@ class ShowsProgress:
 
     label: str = ""
     """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""
+
+    has_run: bool = False
+    """Whether a later program can collect the values of this one's tasks; set before `open`."""
 
     function_counts: Mapping[str, FunctionCounts] = {}
     """The master's current numbers of tasks, by the name of their function; set before `open`."""

@@ -60,6 +60,7 @@ __all__ = ["BOINCInterface", "Manager"]  # noqa: F822  __getattr__ finds Manager
 _MAX_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
 _STATUS_SECONDS = 2.0  # seconds between checks of who works on what
+_HEARTBEAT_SECONDS = 10.0  # between two signs to an embedded project that the program still runs
 _OUTAGE_SECONDS = 86_400.0  # for which new tasks wait for the network: laptops sleep and travel
 _JOBS_PER_STATUS = 500
 _DEADLINES = 3  # after this many, and a task's time limit, the master itself stops the task
@@ -67,6 +68,8 @@ _OF_SET_BOINC_ARGS = (
     *("target_nresults", "min_quorum", "max_total_results", "max_error_results"),
     *("max_nbytes", "delay_bound", "seconds", "memory", "disk", "cores"),
 )
+_TURN_SECONDS = 10.0
+_JOBS_PER_SECOND = 10  # that end in a large project: a processor is free soon enough, and the server keeps up
 _NOTHING = TaskMessages()
 _JOBS_UNTIL_LATE = 8  # with several calls, that a computer can finish one after the other in time
 
@@ -87,6 +90,7 @@ class BOINCInterface(Interface):
     """The most copies that an overdue job has at a time on a stock server; 0 turns copies off."""
     _processors = 0  # of the project's computers
     _next_count = 0.0  # when they are counted again
+    _next_heartbeat = 0.0
 
     def __init__(
         self,
@@ -204,6 +208,7 @@ class BOINCInterface(Interface):
         """Start the thread that reports volunteers' results."""
         super().open(listener)
         self._jobs.combines_calls = bool(self.job_seconds)
+        self._jobs.is_transient = not self.has_run
         if self.label:
             self._batch = labelled(self.label, self._batch)
             self._batches = {self._batch}
@@ -251,6 +256,12 @@ class BOINCInterface(Interface):
         deadline = options.deadline or self._jobs.demand.delay_bound
         max_nbytes = options.max_result or self._jobs.demand.max_nbytes
         return min(self.job_seconds, deadline / _JOBS_UNTIL_LATE), max_nbytes
+
+    def turn_seconds(self) -> float:
+        """Keep jobs short even while no other program waits: one may come at any time."""
+        if not self._backend.is_embedded:  # a stock server's clients fetch hours of work anyway
+            return super().turn_seconds()
+        return max(_TURN_SECONDS, self.known_processors() / _JOBS_PER_SECOND)
 
     def max_input(self) -> int:
         return self._backend.max_input()
@@ -599,8 +610,9 @@ class BOINCInterface(Interface):
         """Tell the project how far the program is: it sees only jobs, and not the calls that wait for one."""
         # The master's threads change the counts meanwhile.
         counts = {name: copy.copy(each) for name, each in dict(self.function_counts).items()}
-        if counts and counts != self._told and self._backend.note_calls(self._batch, counts):
-            self._told = counts
+        is_due = counts != self._told or time.monotonic() >= self._next_heartbeat
+        if counts and is_due and self._backend.note_calls(self._batch, counts):
+            self._told, self._next_heartbeat = counts, time.monotonic() + _HEARTBEAT_SECONDS
 
     def _compare(self) -> None:
         """Ask the user's functions which results agree."""

@@ -51,6 +51,11 @@ _LAST = 20  # tasks that dominate the mean
 
 log = logging.getLogger("pymw")
 _OVERHEAD = 1 << 20  # bytes of a result file besides its value
+# BOINC's own priority applies to the whole project, so it would take turns from other applications.
+_IGNORED_PRIORITY = (
+    "a stock BOINC server ignores priority=, and starts its tasks in its own order: submit urgent "
+    "tasks first, or use an embedded project"
+)
 _OR_EMBEDDED = "or serve an embedded project with a newer PyMW"
 
 
@@ -95,6 +100,11 @@ class Refusals:
             return None
         remedy = self._upgrade(f"--cores {cores}")
         return InterfaceError(f"the project does not offer cores={cores}: {remedy}, {_OR_EMBEDDED}")
+
+    def warn_of_priority(self, priority: float) -> None:
+        """Warn once if the project ignores a task's priority."""
+        if priority and not self._backend.is_embedded:
+            self._warnings.warn(_IGNORED_PRIORITY)
 
     def of_card(self, options: Options) -> InterfaceError | None:
         """Return why a task cannot have its graphics card; None if it can."""
@@ -210,6 +220,7 @@ class JobMaker:
         blobs: the files with the large data of its jobs.
         announcer: tells the user what volunteers can read.
         key: signs the files; None if the project accepts unsigned ones.
+        is_transient: whether only this program can collect the jobs' values.
     """
 
     def __init__(
@@ -223,6 +234,7 @@ class JobMaker:
         self.blobs = StagedBlobs(backend)
         self.announcer = publishing.Announcer()
         self.key = key
+        self.is_transient = False
         self._backend = backend
         self._arguments = arguments
         self._refusals = Refusals(backend)
@@ -242,6 +254,7 @@ class JobMaker:
         options = task.options
         agreement = options.agreement or self.agreement
         quorum, outputs = self.demand.min_quorum, options.outputs
+        self._refusals.warn_of_priority(options.priority)
         if no_card := self._refusals.of_card(options):
             return no_card
         try:
@@ -318,6 +331,8 @@ class JobMaker:
             function=task.work.name,
             calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
             network=task.options.network,
+            priority=task.options.priority,
+            is_transient=self.is_transient,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
                 demand,

@@ -238,7 +238,7 @@ class Options:
         None, checks.time_limit, Changes.HANDLING, Sharing.OWN_JOB, Interfaces.ALL
     )
     retries: int = _option(0, _count, Changes.HANDLING, Sharing.OWN_TASK, Interfaces.ALL)
-    priority: float = _option(0, checks.number, Changes.HANDLING, Sharing.ANY, Interfaces.ALL)
+    priority: float = _option(0, checks.number, Changes.HANDLING, Sharing.EQUAL, Interfaces.ALL)
     portable: bool = _of_bundle(False, checks.flag, Sharing.OWN_TASK)
     python: str = _of_bundle("", _python)
     modules: tuple[ModuleLike, ...] = _of_bundle((), _modules)

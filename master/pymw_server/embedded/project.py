@@ -48,6 +48,7 @@ from pymw_server.embedded.records import (
     job_queries,
     messages,
     packaging,
+    programs,
     removal,
     submission,
     tallies,
@@ -413,6 +414,7 @@ class Project:
         sums = total(counts.values())
         with self._writing() as db:
             functions.note(db, batch, counts)
+            programs.renew_lease(db, batch, time.time())
             return tallies.note_calls(db, batch, sums.ended, sums.submitted)
 
     def account(self) -> waiting.Account:

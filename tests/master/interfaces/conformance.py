@@ -319,7 +319,6 @@ class OnProject(Transport):
 
     returns_code = False
     trusts = False
-    in_order = False
     has_workers = False
 
     def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:

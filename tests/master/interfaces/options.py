@@ -103,8 +103,6 @@ class EachOption:
     @pytest.mark.sample
     def test_each_option_that_this_interface_supports_has_a_test(self, master: pymw.Master) -> None:
         shown = self._shown_options()
-        if not self.in_order:  # it gets the tasks in this order, and its project decides
-            shown.add("priority")
         for option, folder in SHOWN_ELSEWHERE.items():
             sources = [path.read_text(encoding="utf-8") for path in (TESTS / folder).rglob("test_*.py")]
             if any(f"{option}=" in source for source in sources):

@@ -11,6 +11,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
+import pymw
 import pytest
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.interfaces.base import Interface
@@ -18,6 +19,8 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager.client_process import dies_with_us
 
 from tests.master.interfaces.conformance import OnProject
+from tests.master.interfaces.options import shows
+from tests.master.interfaces.tasks import SOON, same
 from tests.stock.fake_server import FakeServer
 from tests.stock.stock_project import StockProject, install_create_work
 from tests.support.mariadb import MariaDB
@@ -61,6 +64,7 @@ def served(mariadb: MariaDB, tmp_path_factory: pytest.TempPathFactory) -> Iterat
 @pytest.mark.sampled
 class TestStockServer(OnProject):
     many = 12
+    in_order = False
     server: FakeServer
 
     @pytest.fixture
@@ -75,6 +79,17 @@ class TestStockServer(OnProject):
     def make(self, workers: int) -> Interface:
         self.server.active = workers
         return BOINCInterface(self.server.home.folder)
+
+    @pytest.mark.sample
+    @shows("priority")
+    def test_a_priority_is_ignored_with_one_warning(
+        self, master: pymw.Master, caplog: pytest.LogCaptureFixture
+    ) -> None:
+        assert master.submit(same, 0).result(SOON) == 0
+        assert "priority" not in caplog.text
+        futures = [master.options(priority=number).submit(same, number) for number in (1, 2)]
+        assert [future.result(SOON) for future in futures] == [1, 2]
+        assert caplog.text.count("a stock BOINC server ignores priority=") == 1
 
     def release(self, interface: Interface) -> None:
         """The batch leaves nothing behind."""

@@ -160,6 +160,7 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
         jobs = [job for job in list(interface.sent) if isinstance(job, Job)]
         for job in jobs:
             assert {task.options.memory for task in job.tasks.values()} == {job.options.memory}
+            assert {task.options.priority for task in job.tasks.values()} == {job.options.priority}
         interface.finish(master)
 
 

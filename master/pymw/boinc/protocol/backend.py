@@ -17,6 +17,7 @@ from pymw.boinc.protocol import abilities, layer_list
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.jobs import (
+    HIGHEST_PRIORITY,
     MOST_FPOPS,
     RESULT_AND_LOG,
     SNAPSHOTS,
@@ -83,7 +84,7 @@ class Job:
         blobs_size: the bytes in these.
         layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
         layers_disk: bytes that its layers take on a computer.
-        function, calls, network: as in Workunit.
+        function, calls, network, priority, is_transient: as in Workunit.
     """
 
     name: str
@@ -98,6 +99,8 @@ class Job:
     function: str = ""
     calls: int = 1
     network: bool | None = None
+    priority: float = 0.0
+    is_transient: bool = False
     own_data: frozenset[str] = frozenset()
     lifetimes: Mapping[str, int] = field(default_factory=dict)
     blobs_size: int = 0
@@ -146,6 +149,8 @@ class Job:
             function=self.function,
             calls=self.calls,
             network=self.network,
+            priority=float(max(-HIGHEST_PRIORITY, min(self.priority, HIGHEST_PRIORITY))),
+            is_transient=self.is_transient,
         )
 
     def _data_input(self, number: int, file: str) -> Input:

@@ -17,7 +17,7 @@ from pymw_worker.errors import Unloadable
 
 from pymw import results
 from pymw.boinc.protocol.backend import FinishedJob, Replica
-from pymw.boinc.protocol.exit_statuses import CRASHES, DUMPED, EXIT_STATUSES, NOT_STARTED
+from pymw.boinc.protocol.exit_statuses import CRASHES, DUMPED, EXCEEDED_MEMORY, EXIT_STATUSES, NOT_STARTED
 from pymw.boinc.protocol.markup import as_printed
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
@@ -46,6 +46,8 @@ MESSAGE = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): (.+)$", re.MULTI
 # Why a client has not started the launcher (client/app_start.cpp). If execv fails, the exit status is errno.
 _NOT_PREPARED = re.compile(r"couldn(?:'|&apos;)t start app: ([^<\n]*)")
 _NOT_EXECUTED = re.compile(r"^Process creation \([^\n]*\nexecv: ([^<\n]*)", re.MULTILINE)
+# A client's message when it aborts a task for its memory (client/app_control.cpp).
+_RAM_LIMIT = re.compile(r"client RAM limit: (\d{1,9})\.\d\dMB (?:>|&gt;) (\d{1,9})\.\d\dMB")
 _LARGEST_ERRNO = 191  # BOINC's own statuses follow
 _NOT_STARTED = (
     "BOINC could not start PyMW on this computer ({reason}): a virus scanner may have removed or blocked one "
@@ -61,6 +63,7 @@ _MAX_STDERR = 4000  # characters of an attempt's stderr, from its end
 
 # By the exit codes after which PyMW's worker has sent no result.
 _STATUSES = {code: status for status, code in exit_codes.OF_STATUS.items() if code != exit_codes.OK}
+_STATUSES[EXCEEDED_MEMORY] = _STATUSES[exit_codes.OUT_OF_MEMORY]
 # Old workers reject arguments that ask for output files with one of these messages.
 _OLD_WORKER = ("has other contents than it should", "or has other members")
 _SHOWN = 3  # disagreeing results in a message
@@ -161,7 +164,7 @@ def describe(result: str, host: int, outcome: str, exit_status: int | None, stde
 
 def cause(exit_status: int | None, stderr: str) -> str:
     """Explain in one line why an attempt failed: the last message of PyMW, or the last printed line."""
-    if reason := _not_started(exit_status, stderr):
+    if reason := _not_started(exit_status, stderr) or _exceeded_memory(exit_status, stderr):
         return reason
     text = _MARKS.sub("", unwrap_stderr(stderr))
     lines = MESSAGE.findall(text) or [line.strip() for line in text.splitlines() if line.strip()]
@@ -188,6 +191,16 @@ def _not_started(exit_status: int | None, stderr: str) -> str:
     else:
         reasons = _NOT_EXECUTED.findall(stderr) if 0 < (exit_status or 0) <= _LARGEST_ERRNO else []
     return _NOT_STARTED.format(reason=reasons[-1].strip()[:_LONGEST_REASON]) if reasons else ""
+
+
+def _exceeded_memory(exit_status: int | None, stderr: str) -> str:
+    """Explain that a client has aborted a task for its memory; otherwise return ""."""
+    if exit_status != EXCEEDED_MEMORY:
+        return ""
+    sizes = "".join(f" ({used} MB, of {lent} MB)" for used, lent in _RAM_LIMIT.findall(stderr)[-1:])
+    return (
+        f"the task used more memory than the computer lends{sizes}: state its need with memory=, or use less"
+    )
 
 
 def _crash(exit_status: int, stderr: str) -> str:
@@ -293,7 +306,7 @@ def _failed(job: FinishedJob) -> Ending:
     if not job.cancelled and job.exit_status is not None:
         status = _STATUSES.get(job.exit_status, ending.LOST)
     messages = MESSAGE.findall(job.stderr)
-    if reason := _not_started(job.exit_status, job.stderr):
+    if reason := _not_started(job.exit_status, job.stderr) or _exceeded_memory(job.exit_status, job.stderr):
         messages.append(reason)
     kind = unloadable_kind(job.stderr) if status == ending.UNLOADABLE else ""
     if kind == ending.DIED:  # the worker died under every Python of the computer

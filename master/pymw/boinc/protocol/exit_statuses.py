@@ -12,6 +12,7 @@ from pymw_worker.boinc import exit_codes
 
 DOWNLOAD_FAILED = -186
 NOT_STARTED = -185
+EXCEEDED_MEMORY = 198
 UNSTARTED_LATE = 200
 ABORTED_BY_PROJECT = 202
 ABORTED_VIA_GUI = 203
@@ -63,7 +64,7 @@ EXIT_STATUSES = {
     exit_codes.CHILD_FAILED: ExitStatus("the process of the task died", Fault.TASK),
     196: ExitStatus("used too much disk", Fault.TASK),  # the workunit's limit, the same on all computers
     197: ExitStatus("took too long", Fault.TASK),
-    198: ExitStatus("used too much memory", Fault.HOST),  # more than this volunteer allows
+    EXCEEDED_MEMORY: ExitStatus("needed more memory than this computer lends", Fault.UNFIT),
     199: ExitStatus("the client was ending", Fault.HOST),
     UNSTARTED_LATE: ExitStatus("not started before its deadline", Fault.HOST),
     201: ExitStatus("the computer lacks a GPU", Fault.HOST),

@@ -26,6 +26,7 @@ UNKNOWN_FPOPS = 1e12
 SNAPSHOTS = 2
 # A client stops a workunit of unknown run time after this many operations.
 MOST_FPOPS = 1e17
+HIGHEST_PRIORITY = 1e300
 
 VERSION = "version"  # one of the values of Workunit.alike
 
@@ -127,7 +128,9 @@ class Workunit:
         function, calls: the name of the function that it calls, and how often. They are not a part of its
             text.
         network: whether its task may use the network, and so may have effects; None if that is unknown. This
-            is not a part of its text either.
+            is not a part of its text either, nor are the following.
+        priority: workunits with a higher one are sent before the others of their program.
+        is_transient: whether only its running program can collect its value, because that has no run.
     """
 
     name: str
@@ -155,6 +158,8 @@ class Workunit:
     function: str = field(default="", compare=False)
     calls: int = field(default=1, compare=False)
     network: bool | None = field(default=None, compare=False)
+    priority: float = field(default=0.0, compare=False)
+    is_transient: bool = field(default=False, compare=False)
 
     def on(self, platform: str) -> Workunit:
         """Return it with only the inputs for the app version of a platform."""
@@ -199,6 +204,8 @@ class Workunit:
         for name in _BOUNDS:
             if not 0 < getattr(self, name) < 1e30:
                 raise ProjectError(f"the workunit {self.name} has an impossible {name}")
+        if not -HIGHEST_PRIORITY <= self.priority <= HIGHEST_PRIORITY:
+            raise ProjectError(f"the workunit {self.name} has an impossible priority")
         if self.max_error_results < 0:
             raise ProjectError(f"the workunit {self.name} has an impossible max_error_results")
 
@@ -221,7 +228,7 @@ class Workunit:
         """Return the workunit as JSON. Equal workunits have equal texts."""
         fields = asdict(self)
         # Servers of earlier versions could not read these.
-        del fields["function"], fields["calls"], fields["network"]
+        del fields["function"], fields["calls"], fields["network"], fields["priority"], fields["is_transient"]
         for name, usual in _ADDED.items():
             if fields[name] == usual:  # the text stays as it was before the field existed, for resubmissions
                 del fields[name]

@@ -14,7 +14,7 @@ from dataclasses import asdict
 from urllib.parse import quote, unquote
 
 from pymw.boinc.protocol import templates
-from pymw.boinc.protocol.jobs import VERSION, Input, Output, Workunit
+from pymw.boinc.protocol.jobs import HIGHEST_PRIORITY, VERSION, Input, Output, Workunit
 from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements, escape
 from pymw.errors import ProjectError
 from pymw.tasks.counts import FunctionCounts
@@ -53,6 +53,9 @@ def job(workunit: Workunit) -> str:
         _platforms(workunit.platforms),
         function_element(workunit.function) + element("calls", workunit.calls) if workunit.function else "",
         "" if workunit.network is None else element("network", int(workunit.network)),
+        # Not <priority>, with which a stock server would put the job before those of other applications.
+        element("own_priority", repr(workunit.priority)) if workunit.priority else "",
+        "<transient/>\n" if workunit.is_transient else "",
     )
 
 
@@ -92,6 +95,8 @@ def read_job(text: str) -> Workunit:
         function=read_function(job_fields),
         calls=job_fields.integer("calls", 1, 1),
         network=job_fields.integer("network", 1) != 0 if "network" in job_fields else None,
+        priority=job_fields.number("own_priority", 0.0, -HIGHEST_PRIORITY, HIGHEST_PRIORITY),
+        is_transient="transient" in job_fields,
     )
 
 

@@ -38,6 +38,7 @@ _PAUSING = (
 _ORDINALS = {2: "second", 3: "third"}
 _SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
+_NAMED_PROGRAMS = 5
 
 
 _CHECK_PERIOD = 10.0  # seconds between checks, and until the first: a server may still be starting
@@ -131,7 +132,7 @@ class Holder:
         postponed: why the computer cannot start it now, in its own words; "" if it can.
         paused: since when the whole computer is suspended; None if it is not.
         is_silent: whether it has missed several requests, though perhaps not for long.
-        is_displaced: whether another project has the processor.
+        is_displaced: whether it does not run there, although none of the project's tasks is in its way.
         is_copy: whether it got the task because another computer is late with it.
     """
 
@@ -164,6 +165,9 @@ class JobFacts:
         is_unchecked: whether enough results have come, and the project has not compared all of them yet.
         unmet: what it needs and no known computer has, in words; "" if one has it.
         problem: the cause of the last failure, as its computer reports it; "" if that is not known.
+        ahead: the labels of the other programs with which its program takes turns.
+        has_more_urgent: whether tasks of its own program with a higher priority are waiting.
+        is_abandoned: whether no program can collect its value now.
     """
 
     holders: Sequence[Holder] = ()
@@ -176,6 +180,9 @@ class JobFacts:
     is_unchecked: bool = False
     unmet: str = ""
     problem: str = ""
+    ahead: Sequence[str] = ()
+    has_more_urgent: bool = False
+    is_abandoned: bool = False
 
 
 def no_computer(url: str) -> str:
@@ -316,7 +323,7 @@ def _trouble(holder: Holder) -> str:
         return "is suspended"
     if holder.postponed:
         return "has postponed it"
-    return "works for another project" if holder.is_displaced else _SLOW
+    return "does not run it" if holder.is_displaced else _SLOW
 
 
 def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
@@ -339,7 +346,9 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if holder.stage is Stage.DOWNLOADING:
         return Reason("downloading", f"{name} is downloading its packages or data")
     if holder.is_displaced:
-        return Reason("queued-there", f"queued on {name}, which works for another project")
+        return Reason(
+            "queued-there", f"queued on {name}, which works for another project, or lacks memory or a file"
+        )
     if holder.stage is Stage.QUEUED:
         return Reason("queued-there", f"queued on {name}, behind other tasks")
     if holder.stage is Stage.HELD:
@@ -356,11 +365,25 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
         text = f"computer {names} gave it back unstarted, as its clock is wrong: set that clock"
         return Reason("clock", text, True)
     if job.is_untried:
-        return Reason("queue", "a computer gets it when it has room for it")
+        return Reason("queue", _of_queue(job))
     until = "" if job.until is None else f" until {moment(job.until, now)}"
     if job.errors:
         return Reason("failed", f"every computer has failed it; it waits for another one{until}", True)
     return Reason("tried", f"every computer has had it; it waits for another one{until}", True)
+
+
+def _of_queue(job: JobFacts) -> str:
+    """Return what comes before a job that waits only for its turn."""
+    if job.is_abandoned:
+        return "its program no longer runs, or cannot reach the project, so all other tasks come first"
+    ahead = ["this program's tasks with a higher priority"] if job.has_more_urgent else []
+    if job.ahead:
+        names = ", ".join(in_a_line(name) for name in job.ahead[:_NAMED_PROGRAMS])
+        more = f" and {len(job.ahead) - _NAMED_PROGRAMS} more" if len(job.ahead) > _NAMED_PROGRAMS else ""
+        ahead.append(f"tasks of the program{'s' * (len(job.ahead) > 1)} {names}{more}")
+    if not ahead:
+        return "a computer gets it when it has room for it"
+    return f"it waits for its turn, behind {' and '.join(ahead)}"
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,6 +26,7 @@ USUAL_COST = 2.0  # seconds, until a job has ended
 _MEASURED = 9  # jobs, whose median cost counts: a computer's first job also unpacks Python
 # Lengths of jobs, as multiples of the cost. Longer ones would only delay values and lose more in a crash.
 _LONGEST = 300.0
+_LONGEST_IF_SHARED = 20.0  # unless a turn is longer: no running job is stopped for another program
 _WORTHWHILE = 4.0  # shorter ones are made only for processors that would be idle
 _SHORTEST = 0.1  # and below this, more processors would not end the calls sooner
 _PATIENCE = 5.0  # a job may always run for this long before it gives calls back
@@ -59,12 +60,14 @@ class Limits:
         seconds: The longest run time to plan.
         processors: How many work for this program.
         max_result, max_input: The maximum bytes of a job's value and of its arguments; 0 for unlimited.
+        turn: The seconds after which a processor should be free for other programs.
     """
 
     seconds: float
     processors: int
     max_result: int = 0
     max_input: int = 0
+    turn: float = math.inf
 
 
 class Sizes:
@@ -99,7 +102,8 @@ class Sizes:
         share = math.ceil(waiting / (_PARTS * processors))
         worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
         wanted = max(share, worthwhile, pace.calls_in(_SHORTEST * self.cost))
-        most = min(self._most, pace.calls_in(min(limits.seconds, _LONGEST * self.cost)))
+        longest = min(limits.seconds, _LONGEST * self.cost, max(limits.turn, _LONGEST_IF_SHARED * self.cost))
+        most = min(self._most, pace.calls_in(longest))
         most = min(most, max(pace.most, pace.calls_in(_SHORT)))
         if limits.max_result:
             most = min(most, int(limits.max_result / 2 / max(1.0, pace.size)))
@@ -250,9 +254,13 @@ class Group:
         self._failed.clear()
         return tasks
 
-    def divide(self, tasks: list[Task]) -> None:
-        """Queue the calls of a failed job for smaller ones."""
+    def divide(self, tasks: list[Task], faulty: Task | None) -> None:
+        """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""
         self.sizes.note_failure(len(tasks))
+        if faulty is not None:
+            self._failed.append([faulty])
+            self.give_back([task for task in tasks if task is not faulty])
+            return
         rest = iter(tasks)
         while piece := list(islice(rest, -(-len(tasks) // _PIECES))):
             self._failed.append(piece)

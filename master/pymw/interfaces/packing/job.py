@@ -21,6 +21,7 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 _TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
+_DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
 
 
 class PackedJob(Future[Any]):
@@ -48,6 +49,11 @@ class PackedJob(Future[Any]):
     def seconds(self, estimated: float | None) -> float | None:
         """Return its run time on a typical computer, as measured or from the user's estimate for a call."""
         return (self.each or estimated or 0.0) * len(self.tasks) or None
+
+    def faulty(self, end: Ending) -> Task | None:
+        """Return the task during whose call the job's process died; None if the worker does not say."""
+        match = _DIED_IN.search(end.message or "")
+        return self.tasks.get(int(match[1]) - 1) if match else None
 
     def endings(
         self, end: Ending, read: Callable[[bytes], Any], to_keep: bool

@@ -12,6 +12,7 @@ import re
 import threading
 import time
 import weakref
+from bisect import insort
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import Any
@@ -66,7 +67,7 @@ class Packer(Interface):
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
         self._groups = weakref.WeakKeyDictionary()
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
-        self._single: deque[Task] = deque()  # waiting for a separate job
+        self._single: deque[Task] = deque()  # waiting for a separate job, the most urgent first
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
         self._groups_of: dict[Task, Group] = {}  # by job
         # By the interface's handle, while the interface has the job.
@@ -96,7 +97,7 @@ class Packer(Interface):
                 if _may_share(task):
                     self._group(task).add(task)
                 else:
-                    self._single.append(task)
+                    insort(self._single, task, key=_urgency)
         self._send()
 
     def no_task(self) -> bool:
@@ -319,7 +320,7 @@ class Packer(Interface):
         if single := [task for task in single if not task.done()]:
             self._start(None, single)
         room -= len(single)
-        for group in groups:
+        for group in sorted(groups, key=_urgency):
             if group in filling:
                 continue
             limits = self._limits(group.options)
@@ -345,6 +346,7 @@ class Packer(Interface):
             processors=self._interface.known_processors() or guess,
             max_result=max_result,
             max_input=self._interface.max_input(),
+            turn=self._interface.turn_seconds(),
         )
 
     def _room(self) -> int:
@@ -435,8 +437,12 @@ class Packer(Interface):
                 len(tasks),
                 end.message or end.error,
             )
-            group.divide(tasks)
+            group.divide(tasks, job.faulty(end) if isinstance(job, PackedJob) else None)
         return []
+
+
+def _urgency(waiting: Task | Group) -> float:
+    return -waiting.options.priority
 
 
 def _concerns_all_calls(end: Ending) -> bool:

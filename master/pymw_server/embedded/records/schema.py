@@ -400,6 +400,60 @@ CREATE TRIGGER stays_gone AFTER DELETE ON host BEGIN
     DELETE FROM last_request WHERE host = OLD.id;
 END;
 """
+# The order of the queue (records/programs.py, scheduling/turns.py). A result repeats its workunit's program
+# and priority for the index. It adds `charged` to its program's `used`, and while it is in progress `advance`
+# to its program's. `width` is the number of its processors.
+# A computer that lends at most `too_little_memory` does not get the workunit (validation/causes.py).
+_PLACE_IN_QUEUE = f"""(program, priority) = (
+    SELECT {program_of("workunit")}, priority FROM workunit WHERE id = result.workunit)"""
+_TURNS = f"""
+ALTER TABLE workunit ADD COLUMN priority REAL NOT NULL DEFAULT 0;
+ALTER TABLE workunit ADD COLUMN too_little_memory REAL NOT NULL DEFAULT 0;
+ALTER TABLE result ADD COLUMN program TEXT NOT NULL DEFAULT '';
+ALTER TABLE result ADD COLUMN priority REAL NOT NULL DEFAULT 0;
+ALTER TABLE result ADD COLUMN width INTEGER NOT NULL DEFAULT 1;
+ALTER TABLE result ADD COLUMN charged REAL NOT NULL DEFAULT 0;
+ALTER TABLE result ADD COLUMN advance REAL NOT NULL DEFAULT 0;
+CREATE TABLE program (
+    id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, used REAL NOT NULL DEFAULT 0, lease REAL,
+    advance REAL NOT NULL DEFAULT 0, lowest_priority REAL NOT NULL DEFAULT 0,
+    overtaking INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX program_lease ON program (lease) WHERE lease IS NOT NULL;
+INSERT INTO program (name) SELECT program FROM function_tally GROUP BY program ORDER BY min(created);
+DROP INDEX result_queue;
+UPDATE result SET {_PLACE_IN_QUEUE} WHERE {_UNSENT} OR {_RUNNING};
+CREATE INDEX result_turn ON result (card, program, retry, priority DESC, id) WHERE {_UNSENT};
+CREATE TRIGGER result_in_turn AFTER INSERT ON result BEGIN
+    UPDATE result SET {_PLACE_IN_QUEUE} WHERE id = NEW.id;
+    INSERT INTO program (name, lowest_priority) SELECT program, priority FROM result WHERE id = NEW.id
+    ON CONFLICT (name) DO UPDATE SET
+        overtaking = CASE WHEN excluded.lowest_priority != lowest_priority THEN NEW.id ELSE overtaking END,
+        lowest_priority = min(lowest_priority, excluded.lowest_priority);
+END;
+CREATE TRIGGER result_advanced AFTER UPDATE OF state ON result WHEN NEW.advance > 0 BEGIN
+    UPDATE program SET advance = advance + NEW.advance * ((NEW.{_RUNNING}) - (OLD.{_RUNNING}))
+    WHERE name = NEW.program;
+END;
+CREATE TRIGGER result_withdrawn AFTER DELETE ON result WHEN OLD.{_RUNNING} BEGIN
+    UPDATE program SET advance = advance - OLD.advance WHERE name = OLD.program;
+END;
+CREATE TRIGGER result_worked AFTER UPDATE OF worked ON result
+WHEN NEW.worked > OLD.worked AND NEW.received IS NULL BEGIN
+    UPDATE result SET charged = charged + width * (NEW.worked - OLD.worked) WHERE id = NEW.id;
+END;
+CREATE TRIGGER result_settled AFTER UPDATE OF received ON result
+WHEN NEW.received IS NOT NULL AND OLD.received IS NULL AND NEW.sent IS NOT NULL BEGIN
+    UPDATE result SET charged = width * max(0, min(elapsed, received - sent)) WHERE id = NEW.id;
+END;
+CREATE TRIGGER result_charged AFTER UPDATE OF charged ON result BEGIN
+    UPDATE program SET used = used + NEW.charged - OLD.charged WHERE name = NEW.program;
+END;
+CREATE TRIGGER program_gone AFTER DELETE ON function_tally
+WHEN NOT EXISTS (SELECT 1 FROM function_tally WHERE program = OLD.program) BEGIN
+    DELETE FROM program WHERE name = OLD.program;
+END;
+"""
 # The name of something that exists after an addition (for a column TABLE.COLUMN), and its statements.
 ADDED = {
     "host_seen": _TALLIES,
@@ -462,6 +516,7 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     "function_time": _TIME_LEFT,
     "stays_gone": _STAYS,
     "run_time": _RUN_TIMES,
+    "result_turn": _TURNS,
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

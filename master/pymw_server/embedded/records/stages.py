@@ -1,10 +1,10 @@
 """Records what a computer does with each result that it holds: it downloads, queues or computes it.
 
 Clients don't report that. But each request lists the large files that have arrived, and a client computes
-its tasks in the order in which it got them, one on each processor (BOINC's client/cpu_sched.cpp). Only a
-client that also works for other projects may give the processor to a task of theirs. Such a client is asked
-for its estimates of the remaining times, which change only while a task runs. A job that is invited to stay
-announces its start.
+its tasks in the order in which it got them, one on each processor (BOINC's client/cpu_sched.cpp). But it may
+give the processor to another project's task, or a task may wait for memory or for a small file whose download
+has failed. So clients are asked for their estimates of the remaining times, which change only while a task
+runs. A job that is invited to stay announces its start.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
         started = stalled = None
         if stage in _ACTIVE:
             started = now if _starts_again(row, client) else row["started"] or now
-        elif stage is Stage.QUEUED and has_place and not row["is_paused"]:  # another project has that place
+        elif stage is Stage.QUEUED and has_place and not row["is_paused"]:  # it should run, and does not
             stalled = row["stalled"] or now - client.attendance.seconds
         if started is not None or stalled is not None:
             free[row["card"]] -= 1 if row["card"] else workunit.cores

@@ -13,14 +13,14 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectConflict
 
-from pymw_server.embedded.records import input_files
+from pymw_server.embedded.records import input_files, programs
 from pymw_server.embedded.scheduling import homogeneous
 from pymw_server.embedded.validation import transitions
 
 _INSERT = """
 INSERT INTO workunit (name, batch, content, job, created, target_nresults, min_quorum, max_error_results,
-    max_total_results, delay_bound, memory_bound, function, calls, network)
-VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+    max_total_results, delay_bound, memory_bound, function, calls, network, priority)
+VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT (name) DO NOTHING"""
 _PORTION = "SELECT id FROM workunit WHERE batch = ? AND id > ? ORDER BY id LIMIT 200"
 _IN = "IN (SELECT value FROM json_each(?))"
@@ -44,7 +44,7 @@ def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: f
         *(workunit.name, workunit.batch, digest, workunit.text(), now),
         *(workunit.target_nresults, workunit.min_quorum, workunit.max_error_results),
         *(workunit.max_total_results, workunit.delay_bound, workunit.memory_bound),
-        *(workunit.function, workunit.calls, workunit.network),
+        *(workunit.function, workunit.calls, workunit.network, workunit.priority),
     )
     inserted = db.execute(_INSERT, row)
     if not inserted.rowcount:
@@ -69,6 +69,8 @@ def _submit(db: sqlite3.Connection, workunit: Workunit, staged: set[str], now: f
     transitions.make_results(
         db, identity, workunit.name, 0, workunit.target_nresults, workunit.target_nresults, now
     )
+    if workunit.is_transient:
+        programs.begin_lease(db, identity, now)
     return 1
 
 

@@ -5,11 +5,12 @@ from __future__ import annotations
 import dataclasses
 import math
 import sqlite3
-from collections.abc import Iterable, Sequence
-from functools import partial
+from collections.abc import Callable, Iterable, Sequence
+from functools import cache, partial
 
 from pymw.boinc.protocol import jobs, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
+from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
 from pymw_packager import names
@@ -26,6 +27,7 @@ from pymw_server.embedded.records import (
     messages,
     packaging,
     problems,
+    programs,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.scheduling import pauses, workload
@@ -41,12 +43,15 @@ SELECT result.*, host.last_rpc, host.period, host.paused_since, {load_pauses.IS_
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT reason FROM postponement WHERE result = result.id) AS postponed
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
+_FIRST_UNSENT = f"""
+SELECT card, program, priority FROM result INDEXED BY result_workunit
+WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up
 _OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
 _HELD = f"""{_OPEN} AND id IN (
     SELECT workunit FROM result WHERE state = {State.IN_PROGRESS:d} AND NOT ({functions.IS_RUNNING}))"""
-# Retries are sent first, and so are the oldest jobs: the sample takes both ends of the queue.
+# Retries and old jobs tend to be sent first: the sample takes both ends of the queue.
 _UNSENT = f"""{_OPEN} AND id IN (
     SELECT workunit FROM (SELECT workunit FROM result INDEXED BY result_unsent
         WHERE state = {State.UNSENT:d} ORDER BY retry, id LIMIT {_SAMPLE})
@@ -131,11 +136,13 @@ def of_workunits(
 ) -> dict[str, Reason]:
     """Return why workunits have not ended, by name; those that have are left out."""
     situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
+    with_work = cache(partial(programs.with_work, db, now=now))
     for name in names:
         row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
         if row is not None:
             for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
-            reasons[name] = waiting_reasons.of_job(for_runtime, _job(db, settings, row, now), now)
+            job = _with_turn(db, _job(db, settings, row, now), row["id"], with_work, now)
+            reasons[name] = waiting_reasons.of_job(for_runtime, job, now)
         elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
             reasons[name] = waiting_reasons.of_job(situation, None, now)
     return reasons
@@ -190,6 +197,23 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
             (row["problem"] for row in reversed(rows) if row["outcome"] in _ERRORS and row["problem"]), ""
         ),
         unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
+    )
+
+
+def _with_turn(
+    db: sqlite3.Connection, job: JobFacts, workunit: int, with_work: Callable[[str], list[str]], now: float
+) -> JobFacts:
+    """Add what comes before a workunit in the queue; `with_work` is programs.with_work, for a queue."""
+    result = None if job.holders else db.execute(_FIRST_UNSENT, (workunit,)).fetchone()
+    if result is None:
+        return job
+    return dataclasses.replace(
+        job,
+        ahead=[
+            label_of(name) or "(unnamed)" for name in with_work(result["card"]) if name != result["program"]
+        ],
+        has_more_urgent=programs.has_more_urgent(db, result),
+        is_abandoned=any(program.is_abandoned for program in programs.named(db, [result["program"]], now)),
     )
 
 

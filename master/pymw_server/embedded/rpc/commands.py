@@ -14,7 +14,7 @@ from pymw.boinc.protocol.markup import Fields, element, elements
 from pymw.errors import ProjectError
 from pymw_packager.names import APP
 
-from pymw_server.embedded.records import functions, removal, submission, tallies
+from pymw_server.embedded.records import functions, programs, removal, submission, tallies
 from pymw_server.embedded.records.removal import Leftovers
 from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.rpc.batches import BatchState
@@ -111,6 +111,7 @@ def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str
     exists = tallies.note_calls(db, batch, ended, calls)
     # A program's first batch is PROGRAM_1.
     functions.note(db, batch.removesuffix("_1"), rpc_format.read_counts(fields.get("functions", "")))
+    programs.renew_lease(db, batch.removesuffix("_1"), now)
     return element("success", int(exists)), Leftovers()
 
 

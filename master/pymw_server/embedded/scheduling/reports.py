@@ -93,7 +93,10 @@ def take(
         row = rows.pop(report.name, None)
         if row is None:
             continue
-        if _is_awaited(row, report):
+        if row["state"] == State.IN_PROGRESS and report.exit_status == ABORTED_BY_PROJECT:  # overtaken.py
+            transitions.take_back(db, row["id"], now)
+            db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
+        elif _is_awaited(row, report):
             successes += _take(db, row, host, report, digests, request.authenticator, now)
         elif row["outcome"] == Outcome.DIDNT_NEED and row["received"] is None:
             db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
@@ -180,6 +183,7 @@ def _note_cause(db: sqlite3.Connection, row: sqlite3.Row, host: int, report: Rep
     """Record why a result has failed, and have the files replaced that it found damaged."""
     cause = causes.of(db, row, report.exit_status, report.stderr)
     db.execute("UPDATE result SET cause = ? WHERE id = ?", (cause.value, row["id"]))
+    causes.note_lack_of_memory(db, row, report.exit_status)
     if cause == Cause.DAMAGED:
         volunteer_disk.note_damage(db, host, causes.damaged_inputs(jobs.read(row["job"]), report.stderr))
     if report.exit_status == DOWNLOAD_FAILED:

@@ -46,6 +46,7 @@ from pymw_server.embedded.records import (
     load_pauses,
     messages,
     problems,
+    programs,
     stages,
     tallies,
 )
@@ -58,6 +59,7 @@ from pymw_server.embedded.scheduling import (
     installation,
     key_delivery,
     learning,
+    overtaken,
     pauses,
     replies,
     reports,
@@ -68,8 +70,22 @@ from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
-from pymw_server.embedded.scheduling.work_choice import Assignment, ResultQueue, StayingWorker, WorkRequest
-from pymw_server.embedded.scheduling.workload import Share, Task, Workload, share_of, width
+from pymw_server.embedded.scheduling.work_choice import (
+    Assignment,
+    MakeWay,
+    ResultQueue,
+    StayingWorker,
+    Work,
+    WorkRequest,
+)
+from pymw_server.embedded.scheduling.workload import (
+    Share,
+    Task,
+    Workload,
+    share_of,
+    until_next_request,
+    width,
+)
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays.carriers import Carriers
 from pymw_server.embedded.validation import transitions
@@ -98,7 +114,7 @@ _REMOVED = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
 _IN_PROGRESS = f"""
 SELECT result.id, result.name, result.nonce, result.workunit, result.deadline, result.card, result.stay,
-    workunit.job, workunit.error_mask, workunit.canonical
+    result.program, workunit.job, workunit.error_mask, workunit.canonical
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
 
@@ -202,7 +218,7 @@ class Scheduler:
         fits: Callable[[jobs.Workunit, AppVersion], bool],
         now: float,
         stay: str,
-    ) -> Assignment | None:
+    ) -> Assignment | MakeWay | None:
         """Return the job for one idle processor, whose worker asks itself. Call it in a transaction.
 
         Other computers' tasks become late as time passes, so call it again while the worker waits.
@@ -224,13 +240,14 @@ class Scheduler:
             versions=app_versions.choose(self.all_versions(db), request.platforms),
             limit=1,
             workload=Workload(request.computer.processors),
-            share=Share(tasks=1, processors=1, soon=0),
+            share=Share(tasks=1, soon=0),
             estimates=Estimates(db, host),
             speculation=self._speculations.get(db, now),
             latency=_WORKER_LATENCY,
             receiver=StayingWorker(stay, fits),
         )
-        return next(iter(self._take(db, wanted, now)), None)
+        work = self._take(db, wanted, now)
+        return MakeWay() if work.is_reserved else next(iter(work.assignments), None)
 
     def refusal(self, text: str, seconds: float = REFUSED_SECONDS) -> str:
         """Return the reply to a client that gets nothing for `seconds`."""
@@ -254,7 +271,7 @@ class Scheduler:
         parts = [self._head(), element("next_rpc_delay", f"{pause.maximum:g}")]
         if pause.minimum:  # the last one counts, so a longer one may follow
             parts.append(element("request_delay", f"{pause.minimum:g}"))
-        if request.has_other_projects and request.remaining is None:  # see stages.py
+        if request.remaining is None:  # see stages.py
             parts.append("<send_full_workload/>\n")
         parts.append(_client_identity(account, host))
         load_pauses.note(db, host.id, request, now)
@@ -326,11 +343,16 @@ class Scheduler:
         pause: float,
         now: float,
     ) -> tuple[list[Assignment], str]:
-        """Return the lost and new results that a client gets, and the messages for its log."""
+        """Return the lost and new results that a client gets, and the reply's other elements about them."""
         rows = db.execute(_IN_PROGRESS, (host.id,)).fetchall()
         estimates = Estimates(db, host)
         resent = self._resend_lost(db, request, rows, versions, estimates, now)
         log_lines = "".join(message(f"Resent lost task {assignment.name}") for assignment in resent)
+        soon = until_next_request(self.settings.next_rpc_delay, pause)
+        is_contested = programs.is_contested(db, {row["program"] for row in rows}, now)
+        if is_contested:
+            surplus = overtaken.surplus(db, host, request.computer, versions, soon)
+            log_lines += named("result_abort_if_not_started", surplus)
         if not request.wants_work:
             return resent, log_lines
         assigned, notes = list(resent), set[str]()
@@ -349,7 +371,7 @@ class Scheduler:
                 continue
             processors = cards.number if cards else request.computer.processors
             workload = _workload(request, processors, held, resent, host, estimates, now)
-            share = share_of(db, host, workload, self.settings.next_rpc_delay, pause, now)
+            share = 0.0 if is_contested else share_of(db, host, workload, self.settings.next_rpc_delay, now)
             is_occupied = request.has_other_projects and not asked.instances
             wanted = WorkRequest(
                 request=request,
@@ -357,24 +379,24 @@ class Scheduler:
                 versions=versions,
                 limit=limit,
                 workload=workload,
-                share=share,
+                share=Share(share, soon),
                 estimates=estimates,
                 speculation=self._speculations.get(db, now),
                 latency=pause + (_BUSY_LATENCY if is_occupied else _CLIENT_LATENCY),
                 receiver=disk,
                 cards=cards,
             )
-            assigned += (new := self._take(db, wanted, now))
+            assigned += (new := self._take(db, wanted, now).assignments)
             if not new and workload.lacking:
                 notes.add(workload.lacking)
         log_lines += "".join(map(message, sorted(notes)))
         return assigned, log_lines
 
-    def _take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
-        new = self._queue.take(db, wanted, now)
-        if new:
-            hosts.count_sent(db, wanted.host.id, len(new), now)
-        return new
+    def _take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
+        work = self._queue.take(db, wanted, now)
+        if work.assignments:
+            hosts.count_sent(db, wanted.host.id, len(work.assignments), now)
+        return work
 
     def _resend_lost(
         self,

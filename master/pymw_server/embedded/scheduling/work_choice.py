@@ -1,61 +1,60 @@
 """Chooses results for a computer that asks for work.
 
-Results wait in the order of their creation, retries before all others. A computer never gets two results of a
-workunit. So the queue remembers for each computer the position up to which nothing is left for it: a request
-costs as much as it hands out, however long the queue is.
+Programs take turns (turns.py), and each offers its results in the order of their priority (program_queue.py).
+A result whose turn has come is not overtaken for ever: a computer that is too busy for it takes little else,
+and one whose processors are taken by stays makes room (reservations.py).
 
-It gets only what it can finish before the deadline, after what it has already; and while there is little
-work, only its share. Before and after the queue, it may take over other computers' tasks (last_tasks.py).
+A computer gets only what it can finish before the deadline, after what it has already; and while there is
+little work, only its share. It may also take over other computers' tasks (last_tasks.py).
 """
 
 from __future__ import annotations
 
 import sqlite3
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import islice
+from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.protocol.waiting_reasons import Stage
 
+from pymw_server.embedded.records import programs
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
-from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
 from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function
 from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
+from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, Positions, ProgramQueue
 from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.scheduling.reservations import SWITCH_COST, Reservations
+from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, Line, Turns
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
 from pymw_server.embedded.validation import causes, deadlines, transitions
 
-_FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
-_MAX_EXAMINED = 2000  # results in one request
+# Results that one request may skip. Each program gets its part, so that none can hide the others.
+_MAX_SKIPPED, _LEAST_PART = 2000, 8
 # Tasks of unknown run time for each processor: a client never learns the run time afterwards.
 _UNKNOWN = 4
 _MAX_INPUT = 50e6  # bytes of the tasks' own input files that a computer gets in advance, for each processor
-# Results that a computer may skip because it is too busy, before the search ends.
-_MAX_POSTPONED = 64
 _MAX_TAKEOVERS = 64  # other computers' results that are examined at once
 # After this time a computer looks at the whole queue again: it may have more memory now.
 _REMEMBER_SECONDS = 600.0
 _HOSTS = 100_000  # whose position in the queue is remembered
 
-_RESULTS = f"""
-SELECT result.id, result.name, result.nonce, result.workunit, result.created, result.stage, workunit.job,
-    workunit.function, workunit.calls, workunit.network, {program_of("workunit")} AS program, alike.kind
-FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"""
-_QUEUE = f"""{_RESULTS}
-WHERE result.state = {State.UNSENT:d} AND result.card = ? AND result.retry = ? AND result.id > ?
-ORDER BY result.id LIMIT ?"""
-_STILL_NEEDED = f"""{_RESULTS}
-WHERE result.id = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0"""
+# No processor is spent twice on a task whose value cannot be collected.
+_STILL_NEEDED = f"""
+SELECT {COLUMNS} FROM result {JOINS}
+WHERE result.id = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0
+    AND NOT EXISTS (SELECT 1 FROM program WHERE program.name = result.program AND lease < ?)"""
 _HAD_BY_HOST = (
     f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.BARS} LIMIT 1"
 )
@@ -65,7 +64,7 @@ LIMIT 1"""
 _INPUT_BYTES = "SELECT total(nbytes) FROM input_file WHERE name = ?"
 _SEND = f"""
 UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
-    deadline = ?, card = ? WHERE id = ?"""
+    deadline = ?, card = ?, width = ?, advance = ? WHERE id = ?"""
 _STAY = f"UPDATE result SET stay = ?, stage = '{Stage.COMPUTING.value}', started = sent WHERE id = ?"
 
 
@@ -87,6 +86,21 @@ class Assignment:
     version: AppVersion
     card: str = ""
     id: int = 0
+
+
+class Work(NamedTuple):
+    """What a request gets.
+
+    Attributes:
+        is_reserved: whether its processor must stay free for a result that it cannot take now.
+    """
+
+    assignments: list[Assignment]
+    is_reserved: bool
+
+
+class MakeWay:
+    """Tells a worker to end its stay, because its client must fetch a job."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,7 +151,9 @@ class _Choice(Enum):
     """Why a computer does not get a result."""
 
     UNSUITABLE = auto()  # the computer's position in the queue passes it
-    LATER = auto()  # the computer is too busy or too full now, and looks at it again
+    FOR_OTHERS = auto()  # they would finish it sooner
+    LATER = auto()  # the computer is too busy or too full now
+    NEEDS_ROOM = auto()  # the computer can run it when enough of its stays have ended
 
 
 @dataclass(frozen=True, slots=True)
@@ -151,6 +167,11 @@ class _Offer:
     is_alike: bool
     calls: int
 
+    @property
+    def advance(self) -> float:
+        """The processor seconds that its program is charged when it is sent."""
+        return self.task.cores * min(self.task.seconds, LONGEST_ADVANCE)
+
 
 class _Search:
     """One request's way through the queue.
@@ -158,44 +179,34 @@ class _Search:
     Attributes:
         wanted: what it is for.
         card: the type of the graphics cards that it is for; "" for the processors.
+        queue: the value of `card` in the unsent results for them.
         kind: the kind of computer, for workunits whose results must come from alike ones.
         taken: the results so far.
         seconds, cores: their processor time, and the cores that they use.
-        examined, postponed: how many results it has looked at, and left for later.
+        is_too_busy: whether it has left a result for later, because the computer has too much.
+        is_reserved: as in Work.
     """
 
     def __init__(self, wanted: WorkRequest) -> None:
         self.wanted = wanted
         self.card = wanted.cards.type if wanted.cards else ""
+        self.queue = ANY if wanted.cards else ""
         native_version = wanted.versions[""].id if "" in wanted.versions else 0
         self.kind = homogeneous.kind_of(wanted.request, native_version, wanted.cards)
         self.taken: list[Assignment] = []
         self.seconds = 0.0
         self.cores = 0
-        self.examined = 0
-        self.postponed = 0
+        self.is_too_busy = False
+        self.is_reserved = False
         self._left: set[Function] = set()  # those whose results are for faster computers
-
-    def unsent(self, db: sqlite3.Connection, retry: int, position: int) -> Iterator[sqlite3.Row]:
-        """Yield the results after a position, until too many were examined."""
-        queue = ANY if self.wanted.cards else ""
-        window = _FIRST_WINDOW
-        while self.examined < _MAX_EXAMINED:
-            rows = db.execute(_QUEUE, (queue, retry, position, window)).fetchall()
-            yield from rows
-            if len(rows) < window:
-                return
-            position = rows[-1]["id"]
-            window = min(2 * window, _MAX_WINDOW)
 
     def is_over(self) -> bool:
         """Return whether the computer has all that it asked for or may get, or is too busy for more."""
-        wanted = self.wanted
-        if not self._has_free(1) or not wanted.share.allows_more(
-            wanted.workload.cores, wanted.workload.seconds
-        ):
+        workload = self.wanted.workload
+        if self.is_reserved or not self.has_free(1) or not self.wanted.share.allows_more(workload):
             return True
-        return self._has_all() or self.postponed >= _MAX_POSTPONED
+        # If later results kept it just as busy, it would never have room for the one that it has left.
+        return self._has_all() or (self.is_too_busy and workload.cores >= 2 * workload.processors)
 
     def _has_all(self) -> bool:
         asked = self.wanted.cards or self.wanted.request
@@ -205,7 +216,7 @@ class _Search:
     def is_busy(self) -> bool:
         """Return whether the computer has a task for each processor, or all that it asked for or may get."""
         workload = self.wanted.workload
-        return workload.cores >= workload.processors or self._has_all()
+        return self.is_reserved or workload.cores >= workload.processors or self._has_all()
 
     def leaves(self, db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer) -> bool:
         """Return whether an unsent result is left to computers that would finish it clearly sooner."""
@@ -225,110 +236,136 @@ class _Search:
         workload, is_unknown = self.wanted.workload, learning.is_unknown(offer.workunit)
         if is_unknown and workload.unknown >= _UNKNOWN * workload.processors:
             return False
-        if not self._has_free(offer.task.cores) or not workload.add(offer.task):
+        if not workload.add(offer.task):
             return False
         workload.unknown += is_unknown
         self.seconds += offer.task.seconds * offer.task.cores
         self.cores += offer.task.cores
         return True
 
-    def _has_free(self, cores: int) -> bool:
+    def has_free(self, cores: int) -> bool:
         """Return False if another task would wait in the client's queue, behind a job that stays."""
         free = self.wanted.request.free_processors
         return free is None or bool(self.card) or self.cores + cores <= free
 
 
 class ResultQueue:
-    """Remembers each computer's position in the queue. Everything else is in the database."""
+    """Remembers whose turn it is, and each computer's position in the queue. All else is in the database."""
 
     def __init__(self, one_result_per_account: bool) -> None:
         self._per_account = one_result_per_account
-        self._positions: dict[int, dict[tuple[str, int], int]] = {}  # by computer, type of card, retry
+        self._turns = defaultdict[str, Turns](Turns)  # by queue
+        self._reservations = Reservations()
+        self._positions: dict[int, dict[str, Positions]] = {}  # by computer and type of card
         self._cleared_at = time.monotonic()
 
-    def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> list[Assignment]:
+    def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         search = _Search(wanted)
-        host, workload, on_card = wanted.host.id, wanted.workload, bool(wanted.cards)
-        stuck = wanted.speculation.stuck(host, on_card, wanted.latency + workload.next_start)
-        self._take_over(db, search, stuck, search.is_over, now)
-        self._take_unsent(db, search, now)
+        self._take_in_turns(db, search, now)
         if not search.is_busy():
-            late = wanted.speculation.late(host, on_card, wanted.latency)
-            self._take_over(db, search, late, search.is_busy, now)
-        return search.taken
-
-    def _take_unsent(self, db: sqlite3.Connection, search: _Search, now: float) -> None:
-        positions = self._positions_of(search.wanted.host.id)
-        for retry in (1, 0):
-            position = positions.get((search.card, retry), 0)
-            later: int | None = None  # the position before the first result that is for later
-            is_over = False
-            for row in search.unsent(db, retry, position):
-                if is_over := search.is_over():
+            late = wanted.speculation.late(wanted.host.id, bool(wanted.cards), wanted.latency)
+            for candidate in _still_needed(db, late, now):
+                offer = self._offer(db, search, candidate, now)
+                if isinstance(offer, _Offer) and search.adds(offer):
+                    self._send(db, search, candidate, offer, now)
+                if search.is_busy():
                     break
-                search.examined += 1
-                offer = self._offer(db, search, row, bool(retry), now)
-                if isinstance(offer, _Offer) and not search.leaves(db, row, offer) and search.adds(offer):
-                    self._send(db, search, row, offer, now)
-                elif offer is not _Choice.UNSUITABLE:
-                    search.postponed += 1
-                    if later is None:
-                        later = position
-                position = row["id"]
-            positions[search.card, retry] = position if later is None else later
-            if is_over:
-                break
+        return Work(search.taken, search.is_reserved)
 
-    def _take_over(
-        self,
-        db: sqlite3.Connection,
-        search: _Search,
-        takeovers: Iterable[Takeover],
-        has_enough: Callable[[], bool],
-        now: float,
+    def _take_in_turns(self, db: sqlite3.Connection, search: _Search, now: float) -> None:
+        """Take unsent results, and those that are stuck on other computers."""
+        wanted = search.wanted
+        start = wanted.latency + wanted.workload.next_start
+        stuck = defaultdict(list)
+        for candidate in _still_needed(
+            db, wanted.speculation.stuck(wanted.host.id, bool(search.card), start), now
+        ):
+            stuck[candidate.row["program"]].append(candidate)
+        waiting = programs.waiting(db, search.queue, now)
+        waiting += programs.named(db, stuck.keys() - {program.name for program in waiting}, now)
+        line = self._turns[search.queue].line(waiting)
+        positions = self._positions_of(wanted.host.id).setdefault(search.card, {})
+        part = max(_LEAST_PART, _MAX_SKIPPED // max(1, len(waiting)))
+        queues: dict[int, ProgramQueue] = {}
+        while line and not search.is_over():
+            program = line.first
+            if program.id not in queues:
+                queues[program.id] = ProgramQueue(
+                    db, search.queue, program, stuck[program.name], positions, part
+                )
+            self._step(db, search, line, queues[program.id], now)
+
+    def _step(
+        self, db: sqlite3.Connection, search: _Search, line: Line, queue: ProgramQueue, now: float
     ) -> None:
-        """Move or copy other computers' results to this one, as far as it can run them."""
-        for takeover in islice(takeovers, _MAX_TAKEOVERS):
-            if has_enough():
-                return
-            expected = takeover.projection.row
-            row = db.execute(_STILL_NEEDED, (expected["id"],)).fetchone()
-            if row is None or row["stage"] != expected["stage"]:  # the forecast is out of date
-                continue
-            offer = self._offer(db, search, row, True, now)
-            if not isinstance(offer, _Offer):
-                continue
-            is_costly = may_have_effects(row, offer.version) or _repeats_download(row, offer, search.wanted)
-            if is_costly and not takeover.has_stalled_for_long:
-                continue
-            if search.adds(offer):
-                substitute = transitions.make_substitute(db, row["id"], takeover.is_move, now)
-                self._send(db, search, substitute, offer, now)
-                search.wanted.speculation.note_taken(takeover)
+        """Deal with the next result of the program whose turn it is."""
+        candidate = queue.head
+        if candidate is None:
+            line.drop()
+            return
+        offer = self._offer(db, search, candidate, now)
+        if isinstance(offer, _Offer) and search.adds(offer):
+            self._send(db, search, candidate, offer, now)
+            was_reserved = self._reservations.release(candidate.row["id"])
+            line.serve(offer.advance, SWITCH_COST if was_reserved else 0.0)
+            queue.pop()
+        elif offer is _Choice.UNSUITABLE:
+            queue.skip()
+        elif offer is _Choice.NEEDS_ROOM:
+            if not self._lets_others_go_first(search, line, candidate.row, now):
+                search.is_reserved = self._reserves(search, line, candidate.row, now)
+                queue.postpone()
+        else:
+            search.is_too_busy |= offer is not _Choice.FOR_OTHERS
+            queue.postpone()
+
+    def _lets_others_go_first(self, search: _Search, line: Line, row: sqlite3.Row, now: float) -> bool:
+        """Return whether a result's program must fall further behind before more stays end for it."""
+        if self._reservations.has(row["id"], search.wanted.host.id):
+            return False
+        return line.defer(SWITCH_COST * (1 + self._reservations.count(line.first.id, now)))
+
+    def _reserves(self, search: _Search, line: Line, row: sqlite3.Row, now: float) -> bool:
+        """Return whether the processor that asks stays free for a result that needs room."""
+        wanted, result = search.wanted, row["id"]
+        if not self._reservations.reserve(result, line.first.id, wanted.host.id, now):
+            return False
+        if isinstance(wanted.receiver, StayingWorker):
+            return self._reservations.end_stay(result, wanted.host.id, jobs.read(row["job"]).cores, now)
+        # If nothing is going to end, the client may use fewer processors than we know.
+        return wanted.workload.cores > 0 or self._reservations.has_ended_stay(result, wanted.host.id, now)
 
     def _offer(
-        self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, is_retry: bool, now: float
+        self, db: sqlite3.Connection, search: _Search, candidate: Candidate, now: float
     ) -> _Offer | _Choice:
-        """Return how the computer would run a result's workunit, or why it cannot."""
-        wanted = search.wanted
-        if not self._suits(db, row, wanted.host, search.kind, now):
+        """Return how the computer would run a result's workunit now, or why it does not."""
+        (row, takeover), wanted = candidate, search.wanted
+        offer = self._as_offer(db, search, row, takeover is not None or bool(row["retry"]), now)
+        if offer is None:
             return _Choice.UNSUITABLE
+        obstacle = _obstacle(db, search, row, offer)
+        if takeover is not None:
+            is_worth_it = takeover.has_stalled_for_long or not _is_costly(db, row, offer, wanted)
+            return offer if obstacle is None and is_worth_it else _Choice.FOR_OTHERS
+        if obstacle is not _Choice.UNSUITABLE and search.leaves(db, row, offer):
+            return _Choice.FOR_OTHERS
+        return obstacle or offer
+
+    def _as_offer(
+        self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, is_retry: bool, now: float
+    ) -> _Offer | None:
+        """Return how the computer would run a result's workunit; None if it must not, or is too slow."""
+        wanted = search.wanted
+        if 0 < wanted.request.computer.lent_memory <= row["too_little_memory"]:
+            return None
+        if not self._suits(db, row, wanted.host, search.kind, now):
+            return None
         workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
         version = _version(db, row, wanted.versions, workunit, is_retry)
-        run_time = workunit.seconds_on(wanted.host.fpops)
-        if version is None or run_time > workunit.delay_bound:
-            return _Choice.UNSUITABLE
-        if isinstance(wanted.receiver, StayingWorker):
-            if not wanted.receiver.fits(workunit, version):
-                return _Choice.LATER
-        elif _waits_for_disk(wanted, wanted.receiver, workunit):
-            return _Choice.LATER
-        elif _lacks(wanted, wanted.receiver, workunit):
-            return _Choice.UNSUITABLE
-        if _has_enough_input(db, wanted.workload, workunit):
-            return _Choice.LATER
-        task = Task(workunit.delay_bound, run_time, width(workunit))
+        task = Task(workunit.delay_bound, workunit.seconds_on(wanted.host.fpops), width(workunit))
+        if version is None or not wanted.workload.could_finish(task):
+            return None
         is_alike = row["kind"] is not None
         return _Offer(row["workunit"], workunit, version, task, is_alike=is_alike, calls=row["calls"])
 
@@ -336,7 +373,7 @@ class ResultQueue:
         """Forget a computer's position in the queue, because its assignments were rolled back."""
         self._positions.pop(host, None)
 
-    def _positions_of(self, host: int) -> dict[tuple[str, int], int]:
+    def _positions_of(self, host: int) -> dict[str, Positions]:
         if time.monotonic() - self._cleared_at > _REMEMBER_SECONDS or len(self._positions) > _HOSTS:
             self._positions.clear()
             self._cleared_at = time.monotonic()
@@ -349,14 +386,29 @@ class ResultQueue:
         return db.execute(_HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST, values).fetchone() is None
 
     def _send(
-        self, db: sqlite3.Connection, search: _Search, result: sqlite3.Row, offer: _Offer, now: float
+        self, db: sqlite3.Connection, search: _Search, candidate: Candidate, offer: _Offer, now: float
     ) -> None:
-        """Give the computer an unsent result, of which the id, name and nonce are known."""
+        """Give the computer an unsent result, or a substitute for another computer's."""
+        result, takeover = candidate
+        if takeover is not None:
+            causes.note_if_postponed(db, result["id"])
+            result = transitions.make_substitute(db, result["id"], takeover.is_move, now)
+            search.wanted.speculation.note_taken(takeover)
         host, version, receiver = search.wanted.host, offer.version, search.wanted.receiver
         if offer.is_alike:
             homogeneous.bind(db, offer.workunit_id, search.kind)
         deadline = now + offer.workunit.delay_bound
-        db.execute(_SEND, (host.id, host.account, version.id, now, deadline, search.card, result["id"]))
+        values = (
+            host.id,
+            host.account,
+            version.id,
+            now,
+            deadline,
+            search.card,
+            offer.task.cores,
+            offer.advance,
+        )
+        db.execute(_SEND, (*values, result["id"]))
         if isinstance(receiver, StayingWorker):
             db.execute(_STAY, (receiver.stay, result["id"]))
         workunit = offer.workunit.on(version.platform)
@@ -364,6 +416,43 @@ class ResultQueue:
             workunit = splitting.marked(workunit)
         name, nonce = result["name"], result["nonce"]
         search.taken.append(Assignment(name, nonce, deadline, workunit, version, search.card, result["id"]))
+
+
+def _still_needed(db: sqlite3.Connection, takeovers: Iterable[Takeover], now: float) -> Iterator[Candidate]:
+    """Yield the first of these results, unless the forecast is out of date for them."""
+    for takeover in islice(takeovers, _MAX_TAKEOVERS):
+        expected = takeover.projection.row
+        row = db.execute(_STILL_NEEDED, (expected["id"], now)).fetchone()
+        if row is not None and row["stage"] == expected["stage"]:
+            yield Candidate(row, takeover)
+
+
+def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: _Offer) -> _Choice | None:
+    """Return why a computer cannot take a result now, though it may have one; None if it can."""
+    wanted, workunit = search.wanted, offer.workunit
+    if isinstance(wanted.receiver, StayingWorker):
+        if lacking(wanted.request.computer, workunit, present=workunit.disk_bound):
+            return _Choice.UNSUITABLE
+        return None if wanted.receiver.fits(workunit, offer.version) else _Choice.NEEDS_ROOM
+    if _waits_for_disk(wanted, wanted.receiver, workunit):
+        return _Choice.LATER
+    if _lacks(wanted, wanted.receiver, workunit):
+        return _Choice.UNSUITABLE
+    if _has_enough_input(db, wanted.workload, workunit):
+        return _Choice.LATER
+    # It could not be withdrawn for a task whose turn comes meanwhile (overtaken.py).
+    if row["network"] and wanted.workload.lasts(wanted.share.soon):
+        return _Choice.LATER
+    return None if search.has_free(offer.task.cores) else _Choice.NEEDS_ROOM
+
+
+def _is_costly(db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer, wanted: WorkRequest) -> bool:
+    """Return whether taking a task over would repeat its effects, a long download, or its own fault."""
+    return (
+        may_have_effects(row, offer.version)
+        or _repeats_download(row, offer, wanted)
+        or causes.is_postponed_again(db, row["id"], row["workunit"])
+    )
 
 
 def _is_to_split(db: sqlite3.Connection, offer: _Offer, wanted: WorkRequest) -> bool:

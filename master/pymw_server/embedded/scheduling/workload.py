@@ -63,7 +63,7 @@ class Workload:
     """The tasks of a computer, which is taken to begin them in the order of their deadlines, as clients do.
 
     Attributes:
-        cores, seconds: of all tasks; where one uses several processors, its seconds count for each.
+        cores: of all tasks.
         unknown: how many tasks have an unknown run time.
         lacking: what the computer lacks for a task that it did not get, in a sentence.
     """
@@ -76,7 +76,6 @@ class Workload:
         self._stretch = 1 / on_fraction
         self._tasks = sorted(tasks)
         self.cores = sum(task.cores for task in self._tasks)
-        self.seconds = sum(task.seconds * task.cores for task in self._tasks)
         self._free, self._late = self._schedule(self._tasks)
 
     def add(self, task: Task) -> bool:
@@ -96,13 +95,26 @@ class Workload:
                 return False
             self._tasks, self._free = tasks, free
         self.cores += task.cores
-        self.seconds += task.seconds * task.cores
         return True
 
     @property
     def next_start(self) -> float:
         """The seconds until a processor is free."""
         return self._free[0]
+
+    def could_finish(self, task: Task) -> bool:
+        """Return whether a task would end in time if the computer had no others."""
+        return self._stretch * task.seconds <= task.deadline
+
+    def lasts(self, seconds: float) -> bool:
+        """Return whether the computer has enough work if it asks again after this many seconds.
+
+        If its tasks are short, it also needs a spare one for each processor, which would otherwise be idle
+        during the next transfer.
+        """
+        if self.cores < self.processors:
+            return False
+        return self.next_start >= seconds * (_SHORT if self.cores < 2 * self.processors else 1)
 
     def _schedule(self, tasks: Iterable[Task]) -> tuple[list[float], int]:
         """Return when each processor is free again, and how many tasks are late."""
@@ -137,26 +149,21 @@ class Share:
     """A computer's share of the waiting work.
 
     Attributes:
-        tasks: the number of tasks that it may have.
-        processors: the number that it lends.
+        tasks: the number of tasks that it may have; one that uses several processors counts once for each.
         soon: seconds until it asks again.
     """
 
     tasks: float
-    processors: int
     soon: float
 
-    def allows_more(self, tasks: int, seconds: float) -> bool:
-        """Return whether a computer with this many tasks, and this much run time, may have another one.
+    def allows_more(self, workload: Workload) -> bool:
+        """Return whether a computer may have another task. It may always have enough to stay busy."""
+        return workload.cores < self.tasks or not workload.lasts(self.soon)
 
-        A task that uses several processors counts once for each. Whatever its share, a computer may have
-        enough to stay busy until its next request. If its tasks are short, it may also have a spare one for
-        each processor, which would otherwise be idle during the next transfer.
-        """
-        if tasks < max(self.tasks, self.processors):
-            return True
-        enough = self.soon * (_SHORT if tasks < 2 * self.processors else 1)
-        return seconds < self.processors * enough
+
+def until_next_request(next_rpc_delay: float, pause: float) -> float:
+    """Return the seconds after which a client that must wait `pause` seconds has surely got more work."""
+    return 2 * next_rpc_delay + _TRANSFERS + pause
 
 
 def share(waiting: int, held: int, part: float) -> float:
@@ -171,14 +178,13 @@ def share(waiting: int, held: int, part: float) -> float:
 
 
 def share_of(
-    db: sqlite3.Connection, host: Host, workload: Workload, next_rpc_delay: float, pause: float, now: float
-) -> Share:
-    """Return the share of a computer that must wait `pause` seconds until its next request."""
+    db: sqlite3.Connection, host: Host, workload: Workload, next_rpc_delay: float, now: float
+) -> float:
+    """Return how many tasks a computer may have."""
     since = now - max(_PRESENT, _PERIODS * next_rpc_delay)
     computers, power = db.execute(_POWER, (since,)).fetchone()
     part = min(1.0, host.ncpus * host.fpops / power) if computers > 1 and power else 1.0
-    soon = 2 * next_rpc_delay + _TRANSFERS + pause
-    return Share(share(tallies.tally(db).unsent, workload.cores, part), workload.processors, soon)
+    return share(tallies.tally(db).unsent, workload.cores, part)
 
 
 def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None, present: float = 0) -> str:

@@ -7,7 +7,6 @@ guest gets that guest again. It gives one back only by saying so, or by signing 
 from __future__ import annotations
 
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
@@ -30,14 +29,13 @@ from pymw_server.embedded.scheduling.request import (
     UploadedFile,
 )
 from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.work_choice import MakeWay
 from pymw_server.embedded.stays import client_queue, fitting, guests
 from pymw_server.embedded.stays.silence import Silence
 from pymw_server.embedded.validation.transitions import Role
 
 MAX_STAYS = 2000  # each has a connection, and clients need the others
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
-_MAKE_WAY_SECONDS = 20.0  # that a client takes to get a job after a stay has ended for it
-_REMEMBERED = 10_000  # workunits for which a stay has ended
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
 
 _RETURNS = f"""
@@ -88,7 +86,6 @@ class Exchange:
         self._scheduler = scheduler
         self._settings = scheduler.settings
         self._silence = Silence()
-        self._made_way = OrderedDict[str, float]()  # by workunit: when a stay has ended for it
 
     def answer(
         self,
@@ -162,30 +159,20 @@ class Exchange:
         return _Worker(carrier, host, request)
 
     def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
-        carrier, host, for_client = worker.carrier, worker.host, list[str]()
+        carrier, host = worker.carrier, worker.host
 
         def fits(workunit: Workunit, version: AppVersion) -> bool:
-            if for_client:
-                return False
             may_be_guest = db.execute(_RETURNS, (workunit.name,)).fetchone()[0] < _MAX_RETURNS
-            if may_be_guest and fitting.fits(db, carrier, workunit, version, host.fpops):
-                return True
-            # It needs a processor that the client fills. One stay ends for it, not all.
-            if not 0 <= now - self._made_way.get(workunit.name, 0) < _MAKE_WAY_SECONDS:
-                for_client.append(workunit.name)
-            return False
+            return may_be_guest and fitting.fits(db, carrier, workunit, version, host.fpops)
 
         guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
-        if guest is not None:
-            time_limit = fitting.time_limit(guest.workunit, host.fpops)
-            stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
-            return Next(wire.JOB, HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit))
-        if not for_client:
+        if isinstance(guest, MakeWay):
+            return self._leave(db, carrier, now)
+        if guest is None:
             return NOTHING
-        self._made_way[for_client[0]] = now
-        if len(self._made_way) > _REMEMBERED:
-            self._made_way.popitem(last=False)
-        return self._leave(db, carrier, now)
+        time_limit = fitting.time_limit(guest.workunit, host.fpops)
+        stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
+        return Next(wire.JOB, HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit))
 
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier = worker.carrier

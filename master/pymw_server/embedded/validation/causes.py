@@ -4,7 +4,8 @@
         import tabulat      # a typo
 
 Every computer with the same app version would fail in the same way, so they are not asked. A computer whose
-disk was full, or whose copy of a file was damaged, may well succeed later, so it is asked again.
+disk was full, or whose copy of a file was damaged, may well succeed later, so it is asked again. But a
+fault that follows a task to a second computer is the task's, and is not carried on to all others.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import sqlite3
 from enum import Enum
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED
+from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED, EXCEEDED_MEMORY
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
@@ -27,6 +28,7 @@ class Cause(Enum):
     PLATFORM = "platform"  # the app version lacks a module
     BUSY = "busy"  # the computer has postponed the task several times, and has given it back
     DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
+    POSTPONED = "postponed"  # another computer took the task over while this one had postponed it
     INSTALLATION = "installation"  # the same for its copy of the app version, so that the task never started
 
 
@@ -47,6 +49,19 @@ SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.I
 _LACKING = f"""
 SELECT app_version FROM result WHERE workunit = :workunit AND cause = '{Cause.PLATFORM.value}'
 GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE id = :workunit)"""
+
+_IS_POSTPONED = "EXISTS (SELECT 1 FROM postponement WHERE result = :result)"
+_NOTE_POSTPONED = (
+    f"UPDATE result SET cause = '{Cause.POSTPONED.value}' WHERE id = :result AND {_IS_POSTPONED}"
+)
+_POSTPONED_AGAIN = f"""
+SELECT 1 FROM result WHERE workunit = :workunit AND cause = '{Cause.POSTPONED.value}' AND {_IS_POSTPONED}"""
+_SHORT_OF_MEMORY = f"""
+SELECT lent_memory FROM host WHERE id IN (
+    SELECT host FROM result
+    WHERE workunit = ? AND exit_status IN ({EXCEEDED_MEMORY}, {exit_codes.OUT_OF_MEMORY}))
+ORDER BY lent_memory DESC LIMIT 1 OFFSET ?"""
+_TOO_LITTLE = "UPDATE workunit SET too_little_memory = max(too_little_memory, ?) WHERE id = ?"
 
 
 def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
@@ -70,6 +85,36 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
         has_python = db.execute(_HAS_PYTHON, (result["app_version"],)).fetchone()
         return Cause.PLATFORM if has_python else Cause.OTHER
     return Cause.OTHER
+
+
+def note_if_postponed(db: sqlite3.Connection, result: int) -> None:
+    """Record it if a result that is taken over was postponed: the postponement itself ends with it."""
+    db.execute(_NOTE_POSTPONED, {"result": result})
+
+
+def is_postponed_again(db: sqlite3.Connection, result: int, workunit: int) -> bool:
+    """Return whether a result is postponed, and its workunit was taken over for that reason before.
+
+    A client with a postponed job asks for no work, so each further copy would stop another computer.
+    """
+    return db.execute(_POSTPONED_AGAIN, {"result": result, "workunit": workunit}).fetchone() is not None
+
+
+def note_lack_of_memory(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int) -> None:
+    """Keep a workunit from computers that lend no more memory than those on which it has lacked it.
+
+    A client has measured the task. A kill or a MemoryError may also be due to other programs, so it must
+    happen twice. And as many computers must have said so as must agree on a result: a single one may lie.
+
+    Args:
+        result: A recorded failure's row, with `workunit` and `min_quorum`.
+    """
+    if exit_status not in (EXCEEDED_MEMORY, exit_codes.OUT_OF_MEMORY):
+        return
+    witnesses = max(result["min_quorum"], 1 if exit_status == EXCEEDED_MEMORY else 2)
+    row = db.execute(_SHORT_OF_MEMORY, (result["workunit"], witnesses - 1)).fetchone()
+    if row is not None:
+        db.execute(_TOO_LITTLE, (row["lent_memory"], result["workunit"]))
 
 
 def failing_versions(db: sqlite3.Connection, workunit: int) -> set[int]:

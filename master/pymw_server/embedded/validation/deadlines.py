@@ -77,7 +77,9 @@ WHERE outcome = {Outcome.SUCCESS:d} AND validity = 0 AND problem != '' AND EXIST
 ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
 SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
-FROM host WHERE last_rpc > :now - :recent AND id NOT IN (
+FROM host WHERE last_rpc > :now - :recent
+AND (lent_memory = 0 OR lent_memory > (SELECT too_little_memory FROM workunit WHERE id = :workunit))
+AND id NOT IN (
     SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
 _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
@@ -123,8 +125,8 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
 def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
     """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
 
-    Only computers count that could get it: with an app version in which it has not failed for good, and with
-    a graphics card if it needs one.
+    Only computers count that could get it: with an app version in which it has not failed for good, with
+    more memory than it has lacked, and with a graphics card if it needs one.
     """
     job = jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
     with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None

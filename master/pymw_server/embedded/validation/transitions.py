@@ -39,8 +39,10 @@ _CLAIMS = """
 SELECT result.id, result.host, result.account, result.credit, result.elapsed, host.fpops,
     result.received - result.sent AS away
 FROM result JOIN host ON host.id = result.host WHERE result.id IN ({})"""
+# A job of several calls is not repeated after a crash: its program sends the other calls out again at once.
 _WORKUNIT = """
-SELECT name, target_nresults, min_quorum, max_error_results, max_total_results, error_mask, canonical
+SELECT name, target_nresults, min_quorum, max_total_results, error_mask, canonical,
+    CASE WHEN calls > 1 THEN 0 ELSE max_error_results END AS max_error_results
 FROM workunit WHERE id = ?"""
 _RESULTS = f"""
 SELECT id, state, outcome, validity, fault, digest, role, cause, problem != '' AS has_raised,

@@ -1,0 +1,137 @@
+"""Reads one program's waiting results in their order: by priority, then retries first, then by age.
+
+A computer never gets two results of a workunit, and cannot run some. So its position in each program's queue
+is remembered, up to which nothing is left for it: a request costs as much as it hands out, however long the
+queue is.
+"""
+
+from __future__ import annotations
+
+import heapq
+import sqlite3
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from pymw.boinc.protocol.jobs import HIGHEST_PRIORITY
+from pymw.boinc.protocol.statuses import State
+
+from pymw_server.embedded.records.programs import Program
+from pymw_server.embedded.scheduling.last_tasks import Takeover
+
+_FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
+# Results that a computer may skip because it is too busy, before it gives up on the program.
+_MAX_POSTPONED = 64
+
+COLUMNS = """
+result.id, result.name, result.nonce, result.workunit, result.created, result.stage, result.program,
+result.priority, result.retry, workunit.job, workunit.function, workunit.calls, workunit.network,
+workunit.too_little_memory, alike.kind"""
+JOINS = "CROSS JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"
+_UNSENT = f"""
+SELECT {COLUMNS} FROM result INDEXED BY result_turn {JOINS}
+WHERE result.state = {State.UNSENT:d} AND result.card = ? AND result.program = ? AND result.retry = ?"""
+# Two statements, because SQLite would read all results of the position's priority for a single one.
+_SAME_PRIORITY = f"{_UNSENT} AND result.priority = ? AND result.id > ? ORDER BY result.id LIMIT ?"
+_LOWER_PRIORITY = f"{_UNSENT} AND result.priority < ? ORDER BY result.priority DESC, result.id LIMIT ?"
+
+
+class Position(NamedTuple):
+    """The last result that a computer has skipped for good.
+
+    Attributes:
+        overtaking: The program's at that time. If it changes, a new result may be before the position.
+    """
+
+    priority: float
+    id: int
+    overtaking: int
+
+
+Positions = dict[tuple[int, int], Position]  # of a computer's processors or cards, by program and retry
+_START = Position(2 * HIGHEST_PRIORITY, 0, 0)
+
+
+class Candidate(NamedTuple):
+    """An unsent result, or with a `takeover` one that another computer has."""
+
+    row: sqlite3.Row
+    takeover: Takeover | None = None
+
+
+class ProgramQueue:
+    """One request's way through the results of one program.
+
+    Attributes:
+        head: The next result; None at the end, or when too many were examined.
+    """
+
+    def __init__(
+        self,
+        db: sqlite3.Connection,
+        queue: str,
+        program: Program,
+        stuck: Sequence[Candidate],
+        positions: Positions,
+        most: int,
+    ) -> None:
+        """Start at a computer's positions, which this updates.
+
+        Args:
+            queue: "" for processors, cards.ANY for cards.
+            stuck: The program's results that have stalled elsewhere. They come first within their priority.
+            most: How many results may be skipped.
+        """
+        self._db, self._queue, self._program = db, queue, program
+        self._positions = positions
+        self._skips_left = most
+        self._postponements_left = _MAX_POSTPONED
+        self._has_postponed: set[int] = set()  # values of `retry`
+        sources = sorted(stuck, key=_urgency), self._unsent(retry=1), self._unsent(retry=0)
+        self._candidates = heapq.merge(*sources, key=_urgency)
+        self.head: Candidate | None = next(self._candidates, None)
+
+    def pop(self) -> None:
+        """Move on, because the head was sent."""
+        has_budget = self._skips_left > 0 and self._postponements_left > 0
+        self.head = next(self._candidates, None) if has_budget else None
+
+    def skip(self) -> None:
+        """Move on, because the computer cannot run the head."""
+        assert self.head is not None
+        row = self.head.row
+        if self.head.takeover is None and row["retry"] not in self._has_postponed:
+            position = Position(row["priority"], row["id"], self._program.overtaking)
+            self._positions[self._program.id, row["retry"]] = position
+        self._skips_left -= 1
+        self.pop()
+
+    def postpone(self) -> None:
+        """Move on, but look at the head again in the next request."""
+        assert self.head is not None
+        if self.head.takeover is None:
+            self._has_postponed.add(self.head.row["retry"])
+            self._postponements_left -= 1
+        self._skips_left -= 1
+        self.pop()
+
+    def _unsent(self, retry: int) -> Iterator[Candidate]:
+        position = self._positions.get((self._program.id, retry), _START)
+        if position.overtaking != self._program.overtaking:
+            position = _START
+        priority, last, window = position.priority, position.id, _FIRST_WINDOW
+        where = self._queue, self._program.name, retry
+        while True:
+            rows = (
+                self._db.execute(_SAME_PRIORITY, (*where, priority, last, window)).fetchall() if last else []
+            )
+            if len(rows) < window:
+                rows += self._db.execute(_LOWER_PRIORITY, (*where, priority, window - len(rows))).fetchall()
+            yield from map(Candidate, rows)
+            if len(rows) < window:
+                return
+            priority, last = rows[-1]["priority"], rows[-1]["id"]
+            window = min(2 * window, _MAX_WINDOW)
+
+
+def _urgency(candidate: Candidate) -> float:
+    return float(-candidate.row["priority"])

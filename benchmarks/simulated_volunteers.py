@@ -38,7 +38,7 @@ def main() -> None:
             models = volunteers(COMPUTERS, seed)
             with tempfile.TemporaryDirectory() as folder:
                 settings = {"next_rpc_delay": period, "copy_late_tasks": not options.no_copies}
-                run = Simulation(Path(folder), models, **settings).run([seconds] * count)
+                run = Simulation(Path(folder), models, is_checked=False, **settings).run([seconds] * count)
             ratios.append(run.seconds / optimum(models, count, seconds))
             wastes.append(run.waste)
             counts = f"{run.roles['copy']} copies, {run.roles['moved']} moves"

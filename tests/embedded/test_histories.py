@@ -1,236 +1,330 @@
-"""Random histories of a project: whatever computers do, in whatever order, its records are correct."""
+"""Random histories of a project: whatever computers, workers and the server do, its records are correct.
+
+ServerCore checks the whole database after each step (invariants.py). What needs the computers' own knowledge
+is checked here.
+"""
 
 import hashlib
 import itertools
 import shutil
 import tempfile
-from collections import Counter
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
-from pymw.boinc.protocol.jobs import Output, Workunit
-from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
+from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Output, Workunit
+from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, submission
 from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.validation import deadlines
+from pymw_worker.stay import messages
+from pymw_worker.stay.messages import Ask
 
-from tests.embedded.fake_volunteer import Reply
+from tests.embedded.server_core import INPUTS, KEY, Given, ServerCore, empty_project, given_in
+from tests.support.soak import rounds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 HOSTS = 5
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1/pymw/", deadline_grace=1, max_in_progress=3)
 SECRET = b"secret"
+FPOPS = 1e9
+# Run times that are unknown, short, and too long for a guest; with their deadlines.
+LENGTHS = [(UNKNOWN_FPOPS, 100), (FPOPS, 100), (30 * FPOPS, 100), (400 * FPOPS, 1000)]
+HOST = st.integers(0, HOSTS - 1)
+VALUE = st.sampled_from("aab")
 
 
-def empty_project(folder: Path) -> Path:
-    """A database with an account and an application."""
-    path = folder / "project.sqlite"
-    database.create(path)
-    db = database.connect(path)
-    db.execute("INSERT INTO account VALUES (1, 'a@b', 'owner', '', 0, 0)")
-    db.execute("INSERT INTO authenticator VALUES (?, 1)", (hashlib.sha256(b"0" * 32).digest(),))
-    db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
-    db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
-    db.close()
-    return path
+@dataclass
+class Job:
+    """A job that a client has.
+
+    Attributes:
+        held: What its worker has: its own result, a guest, or nothing.
+        is_lasting: Whether that worker is of this release.
+    """
+
+    host: int
+    own: Given
+    held: Given | None
+    is_lasting: bool
 
 
 class History(RuleBasedStateMachine):
-    """Five computers, each of which may do anything at any time."""
+    """Five computers, each of which may do anything at any time. The last one has the worker of PyMW 1.3."""
 
     def __init__(self) -> None:
         super().__init__()
         self.folder = Path(tempfile.mkdtemp())
-        self.db = database.connect(empty_project(self.folder))
-        self.scheduler = Scheduler(SETTINGS, "key", SECRET, str)
+        self.server = ServerCore(self.folder, SETTINGS)
         self.now, self.names = 1000.0, itertools.count()
         self.hostid = [0] * HOSTS
         self.seqno = [0] * HOSTS
-        self.has: list[dict[str, list[str]]] = [{} for _ in range(HOSTS)]
+        self.jobs: list[Job] = []
         self.reports: list[list[ReportedResult]] = [[] for _ in range(HOSTS)]
+        self.spares: list[list[Ask]] = [[] for _ in range(HOSTS)]
         self.found: dict[str, Digest] = {}
-        self.sent: list[SchedulerRequest] = []
+        self.requests: list[SchedulerRequest] = []
+        self.asks: list[Ask] = []
         self.news: list[int] = []
 
     def teardown(self) -> None:
-        self.finish_everything()
-        self.db.close()
-        shutil.rmtree(self.folder)
+        try:
+            self.finish_everything()
+        finally:
+            self.server.close()
+            shutil.rmtree(self.folder)
 
-    @rule(quorum=st.integers(1, 3), more=st.integers(0, 2), errors=st.integers(0, 2), total=st.integers(3, 6))
-    def submit(self, quorum: int, more: int, errors: int, total: int) -> None:
+    @initialize(hosts=st.lists(HOST, min_size=1, max_size=3))
+    def begin_with_guests(self, hosts: list[int]) -> None:
+        """Few random histories would come as far."""
+        for host in hosts:
+            self.submit(quorum=1, more=0, errors=1, total=4)
+            self.ask(host, 1, lose=False)
+            self.submit(quorum=1, more=0, errors=1, total=4)
+            for job in self.workers():
+                if job.host == host and job.held == job.own:
+                    self.deliver(job, "a", lose=False)
+
+    # Programs.
+
+    @rule(
+        quorum=st.integers(1, 3),
+        more=st.integers(0, 2),
+        errors=st.integers(0, 2),
+        total=st.integers(3, 6),
+        length=st.sampled_from(LENGTHS),
+    )
+    def submit(
+        self, quorum: int, more: int, errors: int, total: int, length: tuple[float, float] = LENGTHS[0]
+    ) -> None:
         workunit = Workunit(
             name=f"wu{next(self.names)}",
-            inputs=(),
+            inputs=INPUTS,
             outputs=(Output("out"),),
             min_quorum=quorum,
             target_nresults=quorum + more,
             max_error_results=errors,
             max_total_results=max(total, quorum + more),
-            delay_bound=100,
+            rsc_fpops_est=length[0],
+            delay_bound=length[1],
         )
-        with database.transaction(self.db):
-            assert submission.submit(self.db, [workunit], self.now) == 1
-            assert submission.submit(self.db, [workunit], self.now) == 0
+        assert self.server.submit([workunit], self.now) == 1
+        assert self.server.submit([workunit], self.now) == 0
 
-    @rule(host=st.integers(0, HOSTS - 1), seconds=st.sampled_from([0, 1, 1e9]), lose=st.booleans())
+    @rule(number=st.integers(0, 9))
+    def cancel(self, number: int) -> None:
+        self.server.cancel(f"wu{number}")
+
+    # Clients.
+
+    @rule(host=HOST, seconds=st.sampled_from([0, 1, 1e9]), lose=st.booleans())
     def ask(self, host: int, seconds: float, lose: bool) -> None:
+        own = {job.own.name: job for job in self.jobs if job.host == host}
+        processors = 1 + host % 2
         request = SchedulerRequest(
-            authenticator="0" * 32,
-            hostid=self.hostid[host],
-            rpc_seqno=self.seqno[host],
-            client="7",
-            platforms=("p",),
-            wants_work=seconds > 0,
-            seconds=seconds,
-            instances=1,
-            code_sign_key="key",
-            computer=Computer(f"cpid{host}", "", "", 1, 1e9, 1e9),
+            *(KEY, self.hostid[host], self.seqno[host], "7", ("p",), seconds > 0, seconds, 1, "key"),
+            computer=Computer(f"cpid{host}", "", "", processors, FPOPS, 1e9, processors=processors),
             reports=list(self.reports[host]),
-            others=set(self.has[host]),
+            others=set(own),
         )
-        self.sent.append(request)
+        self.requests.append(request)
         self.seqno[host] += self.hostid[host] > 0
-        reply = self.answer(request)
+        for spare in self.spares[host]:
+            self.take_value(spare)
+        needed = self.needed_guests()
+        reply = self.server.answer(request, self.found, self.now)
+        for name, job in own.items():
+            if job.held and needed.get(job.held.name) == name and job.held.name in self.needed_guests():
+                assert name not in reply.names("result_abort") + reply.names("result_ack")
         if lose:
             return
         if hostid := reply.value("hostid"):
             self.hostid[host], self.seqno[host] = int(hostid), 0
-        acknowledged = reply.names("result_ack")
-        assert acknowledged == [report.name for report in request.reports]
-        self.reports[host] = []
-        for task in reply.tasks():
-            self.has[host].setdefault(task.name, list(task.outputs))
+        assert reply.names("result_ack") == [report.name for report in request.reports]
+        self.reports[host], self.spares[host] = [], []
+        is_lasting = host != HOSTS - 1
+        self.jobs += [
+            Job(host, given, given, is_lasting) for given in given_in(reply) if given.name not in own
+        ]
         for name in reply.names("result_abort"):
-            self.has[host].pop(name, None)
+            self.jobs.remove(own[name])
 
-    def answer(self, request: SchedulerRequest) -> Reply:
-        with database.transaction(self.db):
-            return Reply(self.scheduler.answer(self.db, request, self.found, "", self.now))
-
-    @precondition(lambda self: any(self.has))
-    @rule(data=st.data(), value=st.sampled_from("aab"))
+    @precondition(lambda self: self.jobs)
+    @rule(data=st.data(), value=VALUE)
     def succeed(self, data: st.DataObject, value: str) -> None:
-        host = data.draw(st.sampled_from([host for host in range(HOSTS) if self.has[host]]))
-        name = data.draw(st.sampled_from(sorted(self.has[host])))
-        files = {}
-        for output in self.has[host].pop(name):
-            content = value.encode()
-            self.found.setdefault(output, Digest(1, value, hashlib.sha256(content).digest()))
-            files[output] = UploadedFile(1, value, False)
-        self.reports[host].append(ReportedResult(name, 0, 5, 1.0, 1.0, "", files))
+        self.end(data.draw(st.sampled_from(self.jobs)), value)
 
-    @precondition(lambda self: any(self.has))
+    def end(self, job: Job, value: str) -> None:
+        """A job ends without contact to the project. The client uploads its result, and that of a guest."""
+        self.jobs.remove(job)
+        if job.held not in (None, job.own) and job.is_lasting:
+            self.upload(job.held, value)
+            self.spares[job.host].append(self.about(job, messages.DONE))
+        files = {job.own.output: UploadedFile(1, self.upload(job.own, value).md5, False)}
+        self.reports[job.host].append(ReportedResult(job.own.name, 0, 5, 1.0, 1.0, "", files))
+
+    def upload(self, result: Given, value: str) -> Digest:
+        return self.found.setdefault(result.output, Digest(1, value, hashlib.sha256(value.encode()).digest()))
+
+    @precondition(lambda self: self.jobs)
     @rule(data=st.data(), status=st.sampled_from([1, 195, -186, 203, 0]))
     def fail(self, data: st.DataObject, status: int) -> None:
-        host = data.draw(st.sampled_from([host for host in range(HOSTS) if self.has[host]]))
-        name = data.draw(st.sampled_from(sorted(self.has[host])))
-        del self.has[host][name]
-        self.reports[host].append(ReportedResult(name, status, 3, 1.0, 1.0, "", {}))
+        job = data.draw(st.sampled_from(self.jobs))
+        self.jobs.remove(job)
+        self.reports[job.host].append(ReportedResult(job.own.name, status, 3, 1.0, 1.0, "", {}))
 
-    @precondition(lambda self: self.sent)
+    @precondition(lambda self: self.requests)
     @rule(data=st.data())
     def replay(self, data: st.DataObject) -> None:
         """A message is repeated, however old it is; the reply is not read."""
-        self.answer(data.draw(st.sampled_from(self.sent)))
+        self.server.answer(data.draw(st.sampled_from(self.requests)), self.found, self.now)
 
-    @rule(host=st.integers(0, HOSTS - 1))
+    @rule(host=HOST)
     def reset(self, host: int) -> None:
         """The volunteer removes the project and adds it again."""
         self.hostid[host], self.seqno[host] = 0, 0
-        self.has[host], self.reports[host] = {}, []
+        self.jobs = [job for job in self.jobs if job.host != host]
+        self.reports[host], self.spares[host] = [], []
 
-    @rule(seconds=st.sampled_from([1, 60, 300]))
+    # Workers that stay.
+
+    def workers(self) -> list[Job]:
+        return [job for job in self.jobs if job.own.secret]
+
+    @precondition(lambda self: self.workers())
+    @rule(data=st.data(), value=VALUE, lose=st.booleans())
+    def ask_for_guest(self, data: st.DataObject, value: str, lose: bool) -> None:
+        self.deliver(data.draw(st.sampled_from(self.workers())), value, lose)
+
+    def deliver(self, job: Job, value: str, lose: bool) -> None:
+        if job.held:
+            self.upload(job.held, value)
+        self.send(job, self.about(job, messages.DONE if job.held else "", left=100), lose)
+
+    @precondition(lambda self: self.workers())
+    @rule(data=st.data(), state=st.sampled_from([messages.RUNNING, messages.SUSPENDED]))
+    def beat(self, data: st.DataObject, state: str) -> None:
+        job = data.draw(st.sampled_from(self.workers()))
+        if job.held == job.own and job.is_lasting:
+            self.send(job, self.about(job, messages.STARTED), lose=True)
+        elif job.held not in (None, job.own):
+            is_needed = job.held.name in self.needed_guests()
+            step = self.send(job, self.about(job, state, left=100), lose=True)
+            assert step == messages.NOTHING or not is_needed
+
+    @precondition(lambda self: self.workers())
+    @rule(data=st.data(), left=st.sampled_from([0, 100]), lose=st.booleans())
+    def give_back(self, data: st.DataObject, left: float, lose: bool) -> None:
+        job = data.draw(st.sampled_from(self.workers()))
+        if job.held != job.own:
+            ask = self.about(job, messages.DROPPED if job.held else "", left)
+            job.held = None
+            self.send(job, ask, lose)
+
+    @precondition(lambda self: self.asks)
+    @rule(data=st.data())
+    def replay_ask(self, data: st.DataObject) -> None:
+        ask = data.draw(st.sampled_from(self.asks))
+        needed = self.needed_guests()
+        self.server.answer_worker(ask, self.found, self.now)
+        if ask.is_lasting and ask.left:  # only a sign-off concerns guests that it does not name
+            self.assert_not_lost(needed.keys() - {ask.job})
+
+    def about(self, job: Job, state: str, left: float = 0) -> Ask:
+        ask = Ask(job.own.secret, job.held.name if job.held else "", state)
+        ask.is_lasting, ask.left, ask.elapsed = job.is_lasting, left, 1.0
+        return ask
+
+    def send(self, job: Job, ask: Ask, lose: bool) -> str:
+        """Send an ask, and obey the answer unless it is lost; return the next step."""
+        self.asks.append(ask)
+        started = self.names_of(f"""
+            SELECT name FROM result JOIN stay USING (name, host) WHERE stay.started IS NOT NULL
+                AND role != 'moved' AND host = (SELECT host FROM stay WHERE name = '{job.own.name}')""")
+        step, guest = self.take_value(ask)
+        assert not started & self.names_of("SELECT name FROM result WHERE role = 'moved'")
+        if not lose:
+            job.held = guest
+        return step
+
+    def take_value(self, ask: Ask) -> tuple[str, Given | None]:
+        """Give the server an ask. If that has a value which the project needs, the value must count."""
+        is_needed = ask.state == messages.DONE and ask.job in self.needed_guests()
+        outputs = {name: digest for name, digest in self.found.items() if name.startswith(f"{ask.job}_r")}
+        answer = self.server.answer_worker(ask, outputs, self.now)
+        if is_needed:
+            assert ask.job in self.names_of(f"SELECT name FROM result WHERE outcome = {Outcome.SUCCESS:d}")
+        return answer
+
+    def needed_guests(self) -> dict[str, str]:
+        """Return the carriers of the guests in progress that lasting workers have for open workunits."""
+        rows = self.server.db.execute(f"""
+            SELECT result.name, result.stay FROM result JOIN workunit ON workunit.id = result.workunit
+                JOIN stay ON stay.name = result.stay
+            WHERE state = {State.IN_PROGRESS:d} AND is_lasting AND canonical IS NULL AND error_mask = 0""")
+        return dict(rows.fetchall())
+
+    def assert_not_lost(self, guests: set[str]) -> None:
+        """Of these guests, a computer that is merely silent or suspended has lost none."""
+        lost = f"""
+            SELECT result.name FROM result JOIN workunit ON workunit.id = result.workunit
+            WHERE outcome = {Outcome.DIDNT_NEED:d} AND canonical IS NULL AND error_mask = 0
+                AND NOT EXISTS (SELECT 1 FROM result AS later WHERE later.workunit = result.workunit
+                    AND later.id > result.id AND later.sent = {self.now})"""
+        assert not guests & self.names_of(lost)
+
+    # The server.
+
+    @rule()
+    def restart(self) -> None:
+        needed = self.needed_guests()
+        self.server.restart()
+        self.server.look_after_stays(self.now)
+        assert self.needed_guests() == needed
+
+    @rule(seconds=st.sampled_from([1, 20, 60, 300]))
     def wait(self, seconds: int) -> None:
-        self.now += seconds
-        self.tidy()
+        needed, until = self.needed_guests(), self.now + seconds
+        for _ in range(0, min(seconds, 20), 4):  # long enough to find every silent worker
+            self.server.look_after_stays(self.now)
+            self.now = min(until, self.now + 4)
+        assert self.needed_guests() == needed
+        self.now = until
+        self.server.tidy(self.now)
 
-    def tidy(self) -> None:
-        with database.transaction(self.db):
-            deadlines.tidy(self.db, SETTINGS, uptime=1e6, now=self.now)
-
-    @rule(number=st.integers(0, 5))
-    def cancel(self, number: int) -> None:
-        with database.transaction(self.db):
-            submission.cancel(self.db, [f"wu{number}"])
-
-    def rows(self, text: str) -> list[dict[str, object]]:
-        return [dict(row) for row in self.db.execute(text)]
+    def names_of(self, query: str) -> set[str]:
+        return {name for (name,) in self.server.db.execute(query)}
 
     @invariant()
-    def no_computer_has_two_results_of_a_workunit(self) -> None:
-        """A result that was moved away from a computer does not count."""
-        counted = "host IS NOT NULL AND role != 'moved'"
-        pairs = [(row["workunit"], row["host"]) for row in self.rows(f"SELECT * FROM result WHERE {counted}")]
-        assert max(Counter(pairs).values(), default=1) == 1
-
-    @invariant()
-    def a_canonical_result_is_one_of_a_quorum(self) -> None:
-        for workunit in self.rows("SELECT * FROM workunit WHERE canonical IS NOT NULL"):
-            assert workunit["error_mask"] == ErrorMask.NONE
-            results = self.rows(f"SELECT * FROM result WHERE workunit = {workunit['id']}")
-            (canonical,) = [row for row in results if row["id"] == workunit["canonical"]]
-            valid = [row for row in results if row["validity"] == Validity.VALID]
-            assert len({row["host"] for row in valid}) >= int(str(workunit["min_quorum"]))
-            assert {row["digest"] for row in valid} == {canonical["digest"]}
-
-    @invariant()
-    def news_come_once_in_order_and_never_change(self) -> None:
-        news = [int(str(row["workunit"])) for row in self.rows("SELECT * FROM finished ORDER BY sequence")]
+    def news_never_change(self) -> None:
+        news = [row[0] for row in self.server.db.execute("SELECT workunit FROM finished ORDER BY sequence")]
         assert news[: len(self.news)] == self.news
-        assert len(set(news)) == len(news)
-        over = self.rows("SELECT id FROM workunit WHERE canonical IS NOT NULL OR error_mask != 0")
-        assert {row["id"] for row in over} == set(news)
         self.news = news
 
-    @invariant()
-    def the_books_add_up(self) -> None:
-        for workunit in self.rows("SELECT * FROM workunit"):
-            results = self.rows(f"SELECT * FROM result WHERE workunit = {workunit['id']}")
-            attempts = [row for row in results if row["role"] == ""]
-            assert len(attempts) <= int(str(workunit["max_total_results"]))
-            open_ones = [row for row in results if row["state"] != State.OVER]
-            over = workunit["canonical"] is not None or workunit["error_mask"] != 0
-            assert over or open_ones
-            if over:
-                assert not [row for row in results if row["state"] == State.UNSENT]
-            for row in results:
-                assert (row["state"] == State.OVER) == (row["outcome"] != Outcome.NONE)
-                assert row["outcome"] == Outcome.SUCCESS or row["validity"] == Validity.INIT
-        (total,) = self.rows("SELECT sum(credit) AS credit FROM result")
-        for table in ("host", "account"):
-            (same,) = self.rows(f"SELECT sum(credit) AS credit FROM {table}")
-            assert float(str(same["credit"] or 0)) == pytest.approx(float(str(total["credit"] or 0)))
-
     def finish_everything(self) -> None:
-        """From any state, all workunits end once the computers behave."""
+        """From any state, all workunits and stays end once the computers behave."""
         for _ in range(60):
             for host in range(HOSTS):
                 self.ask(host, 1e9, False)
-                for name in sorted(self.has[host]):
-                    files = {}
-                    for output in self.has[host].pop(name):
-                        digest = self.found.setdefault(output, Digest(1, "a", b"a"))
-                        files[output] = UploadedFile(1, digest.md5, False)
-                    self.reports[host].append(ReportedResult(name, 0, 5, 1.0, 1.0, "", files))
-            self.now += 50
-            self.tidy()
-            open_ones = self.rows("SELECT id FROM workunit WHERE canonical IS NULL AND error_mask = 0")
-            if not open_ones:
+            for job in list(self.jobs):
+                self.end(job, "a")
+            self.wait(50)
+            left = self.names_of("SELECT name FROM workunit WHERE canonical IS NULL AND error_mask = 0")
+            known = ", ".join(map(str, self.hostid))
+            left |= self.names_of(f"SELECT name FROM stay WHERE host IN ({known})")
+            if not left:
                 return
-        raise AssertionError(f"workunits never end: {open_ones}")
+        raise AssertionError(f"these never end: {left}")
 
 
 TestHistories = History.TestCase
-TestHistories.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
+TestHistories.settings = settings(max_examples=rounds(60, 1000), stateful_step_count=40, deadline=None)
 
 
 def test_results_that_a_computer_may_not_have_are_scanned_only_once(tmp_path: Path) -> None:

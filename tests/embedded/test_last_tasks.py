@@ -21,7 +21,7 @@ from pymw_server.embedded.web import display, timeline
 from pymw_worker import names
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 
 STEP = 10  # seconds between a client's requests
 CRASHED = 195

@@ -23,7 +23,7 @@ from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_worker.formats import log
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 
 DAY = 86_400.0
 GB = 1_000_000_000

@@ -17,7 +17,7 @@ from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.web import figures
 
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1:8080/pymw/")
 # What may be read whole: an index (or a table as small) to be counted; what has few rows, the last of which

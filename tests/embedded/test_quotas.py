@@ -16,7 +16,7 @@ from pymw_server.embedded.validation import transitions
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 from tests.support.packages import Packages
 
 DAY = 86_400

@@ -19,7 +19,7 @@ from pymw_server.embedded.scheduling.workload import share
 from pymw_server.embedded.settings import Settings
 
 from tests.embedded.fake_volunteer import Reply
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 
 pytestmark = pytest.mark.slow
 

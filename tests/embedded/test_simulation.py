@@ -1,14 +1,16 @@
 """The time to the last value and the wasted computing, in small simulations of the real scheduler.
 
-Each simulation also checks that every task ends once, and that no computer has two copies of one.
+Each simulation also checks the whole database after each step, and that every task ends once.
 """
 
+import math
 import random
+from statistics import mean, stdev
 
 import pytest
 
 from tests.embedded.simulation import HOUR, Mode, Model, Simulation, optimum, volunteers
-from tests.support.soak import more
+from tests.support.soak import more, rounds
 
 pytestmark = pytest.mark.slow
 
@@ -78,3 +80,64 @@ def test_a_task_that_faster_computers_do_not_take_is_not_left_to_them(tmp_path):
     models = [Model(0.3, 0.3, processors=2), Model(2, 2)]
     run = Simulation(tmp_path, models, next_rpc_delay=60).run([600], cores=2)
     assert run.seconds < 600 / 0.3 + 300
+
+
+def mixed_sizes(chance):
+    """A few short calls, and then short ones with some long ones among them."""
+    later = [chance.uniform(100, 400) if chance.random() < 0.08 else chance.uniform(1, 10) for _ in range(70)]
+    return [chance.uniform(1, 3) for _ in range(10)] + later
+
+
+def troubled_computer(chance):
+    """It is suspended or switched off every few minutes, for seconds or for minutes."""
+    changes, time = [], 0.0
+    while (time := time + chance.expovariate(1 / 200)) < HOUR:
+        changes.append((time, chance.choice([Mode.SUSPENDED, Mode.SILENT, Mode.OFF])))
+        time += chance.choice([3, 10, 35, 120])
+        changes.append((time, Mode.COMPUTING))
+    return Model(processors=2, changes=changes)
+
+
+@pytest.mark.parametrize("saves_every", [20, *more(math.inf)])
+def test_stays_waste_no_more_and_end_no_later_than_ordinary_jobs(tmp_path_factory, saves_every):
+    def run(seed, **settings):
+        chance = random.Random(seed)
+        models, sizes = [troubled_computer(chance) for _ in range(3)], mixed_sizes(chance)
+        outages = [(start + chance.uniform(0, 50), chance.choice([1, 20, 140])) for start in (30, 230, 430)]
+        folder = tmp_path_factory.mktemp("project")
+        return Simulation(folder, models, outages, saves_every, **settings).run(sizes)
+
+    seeds = range(rounds(5, 100))
+    staying, ordinary = [run(seed) for seed in seeds], [run(seed, stay_seconds=0) for seed in seeds]
+    assert mean(each.guests for each in staying) > 30
+    for figure in ("waste", "seconds"):
+        # Which task a fault hits is chance, so only what chance cannot explain counts.
+        excess = [
+            getattr(one, figure) - getattr(other, figure)
+            for one, other in zip(staying, ordinary, strict=True)
+        ]
+        assert mean(excess) <= 2 * stdev(excess) / math.sqrt(len(excess)), figure
+
+
+@pytest.mark.parametrize(
+    ("changes", "outages"),
+    [
+        ([(200, Mode.SUSPENDED), (203, Mode.COMPUTING)], []),
+        ([(200, Mode.SILENT), (235, Mode.COMPUTING)], []),
+        ([(200, Mode.OFF), (203, Mode.COMPUTING)], []),
+        ([], [(200, 20)]),
+        ([], [(200, 900)]),
+    ],
+    ids=["suspended", "silent", "restarted", "server-restarted", "server-away-at-the-end"],
+)
+def test_a_fault_costs_a_long_guest_at_most_its_last_checkpoint(tmp_path, changes, outages):
+    run = Simulation(tmp_path, [Model(changes=changes)], outages, saves_every=10).run([1] * 6 + [600])
+    assert run.guests == 6
+    assert run.waste < 10 / 606
+
+
+def test_a_guest_that_has_begun_again_is_not_taken_for_a_paused_one(tmp_path):
+    restarted = Model(changes=[(200, Mode.OFF), (203, Mode.COMPUTING)])
+    idle = Model(changes=[(-5, Mode.OFF), (150, Mode.COMPUTING)])
+    run = Simulation(tmp_path, [restarted, idle]).run([1] * 6 + [600])
+    assert (run.guests, run.roles["copy"]) == (6, 0)

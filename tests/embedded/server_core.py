@@ -1,0 +1,126 @@
+"""A project's real scheduler, stays and database, without HTTP or files, at the times that a test says."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import re
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from pathlib import Path
+from typing import NamedTuple
+
+from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.records import database, stays, submission
+from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.settings import Settings
+from pymw_server.embedded.stays.exchange import Exchange
+from pymw_server.embedded.validation import deadlines
+from pymw_worker import names
+from pymw_worker.stay import messages
+from pymw_worker.stay.messages import Ask
+
+from tests.embedded import invariants
+from tests.embedded.fake_volunteer import Reply
+
+KEY = "0" * 32  # of the only account
+INPUTS = (Input("bundle", names.BUNDLE, sticky=True),)  # with which a workunit may stay
+
+
+def empty_project(folder: Path) -> Path:
+    """A database with an account and an application."""
+    path = folder / "project.sqlite"
+    database.create(path)
+    with closing(database.connect(path)) as db:
+        db.execute("INSERT INTO account VALUES (1, 'a@b', 'owner', '', 0, 0)")
+        db.execute("INSERT INTO authenticator VALUES (?, 1)", (hashlib.sha256(KEY.encode()).digest(),))
+        db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
+        db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
+    return path
+
+
+class Given(NamedTuple):
+    """A result that a computer has got.
+
+    Attributes:
+        output: The name of its first output file.
+        secret: With which its worker may stay; "" if it is not invited.
+    """
+
+    name: str
+    output: str
+    secret: str = ""
+
+
+def given_in(reply: Reply) -> list[Given]:
+    """Return the new jobs in a scheduler's reply."""
+    secrets = {}
+    for text in reply.blocks("workunit"):
+        if invitation := re.search("<open_name>pymw_stay_([0-9a-f]{32})<", text):
+            secrets[Reply(text).value("name")] = invitation[1]
+    results = (Reply(text) for text in reply.blocks("result"))
+    return [
+        Given(result.value("name"), result.value("file_name"), secrets.get(workunit, ""))
+        for result in results
+        if (workunit := result.value("wu_name"))  # the others only get a new deadline
+    ]
+
+
+class ServerCore:
+    """Each of its methods is one transaction of the server, after which it checks the whole database.
+
+    Args:
+        is_checked: False leaves those checks out, for measurements with large projects.
+    """
+
+    def __init__(self, folder: Path, settings: Settings, is_checked: bool = True) -> None:
+        self.settings = settings
+        self._is_checked = is_checked
+        self.db = database.connect(empty_project(folder))
+        self.db.execute("PRAGMA synchronous = OFF")
+        self.db.execute("INSERT INTO input_file (name, nbytes, md5, created) VALUES ('bundle', 1, '', 0)")
+        self.restart()
+
+    def restart(self) -> None:
+        """Lose all that is not in the database."""
+        self._scheduler = Scheduler(self.settings, "key", b"secret", str)
+        self._exchange = Exchange(self._scheduler)
+
+    def submit(self, workunits: Sequence[Workunit], now: float) -> int:
+        return self._step(submission.submit, workunits, now)
+
+    def cancel(self, name: str) -> None:
+        self._step(submission.cancel, [name])
+
+    def answer(self, request: SchedulerRequest, digests: Mapping[str, Digest], now: float) -> Reply:
+        """Answer a client."""
+        return Reply(self._step(self._scheduler.answer, request, digests, "", now))
+
+    def answer_worker(self, ask: Ask, digests: Mapping[str, Digest], now: float) -> tuple[str, Given | None]:
+        """Take a worker's ask, or one from a spare output; return its next step, and its guest if any."""
+        carrier = stays.with_secret(self.db, ask.secret)
+        if carrier is None or carrier.ended is not None:
+            return messages.LEAVE, None
+        step = self._step(self._exchange.answer, carrier, ask, digests, ask.secret, now)
+        guest = step.guest
+        return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
+
+    def look_after_stays(self, now: float) -> None:
+        self._step(self._exchange.look_after, now)
+
+    def tidy(self, now: float) -> None:
+        self._step(deadlines.tidy, self.settings, math.inf, now)
+
+    def close(self) -> None:
+        self.db.close()
+
+    def _step(self, function, *arguments):
+        changes = self.db.total_changes
+        with database.transaction(self.db):
+            outcome = function(self.db, *arguments)
+        if self._is_checked and self.db.total_changes != changes:
+            invariants.check(self.db)
+        return outcome

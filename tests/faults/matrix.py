@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.faults.catalogue import Catalogue
 
-PLACES = ("native", "32-bit", "Wine", "real client")
+PLACES = ("native", "32-bit", "Wine", "real client", "guest")
 INTRODUCTION = """\
 # The fault matrix
 
@@ -28,6 +28,7 @@ The column "where" names the systems on which a fault was caused:
 * *32-bit* is a 32-bit Linux, or an empty root directory that has only our app version.
 * *Wine* is 32-bit Windows under Wine.
 * *real client* is an unmodified BOINC client. The other tests use an imitation of it.
+* *guest* is a task that a [worker that stays](embedded-project.md#workers-that-stay) has got by itself.
 """
 
 

@@ -26,6 +26,7 @@ PLACES = {
     "boinc_client": {"real client"},
     "volunteer_64": {"real client"},
     "trusting": {"real client"},
+    "as_guest": {"guest"},
 }
 
 

@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import tempfile
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import pymw
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import stays
+from pymw_worker.stay import lease
 
 from tests.embedded.conftest import certificate, served
+from tests.master.interfaces.tasks import SOON, wait_for_file
 from tests.remote.volunteers import Client, volunteers
 from tests.support.packages import Packages
+from tests.support.waiting import wait_for
 
 __all__ = ["certificate"]
 
@@ -31,6 +38,29 @@ class Site:
     def key(self) -> str:
         """The owner's account key."""
         return self.project.owner_key()
+
+    def begin_stays(self) -> None:
+        """Let a worker wait for guests on each computer, so that the next tasks are guests."""
+        if self._waiting_workers() == len(self.clients):
+            return
+        for client in self.clients:
+            client.tell("<quit/>")
+        wait_for(lambda: not any(client.tasks for client in self.clients), "earlier stays to end", SOON)
+        with tempfile.TemporaryDirectory() as folder, pymw.Master("boinc", self.project.folder) as master:
+            go = Path(folder, "go")
+            for _ in self.clients:
+                master.submit(wait_for_file, go)
+            try:
+                wait_for(lambda: all(client.running for client in self.clients), "a job everywhere", SOON)
+            finally:
+                go.touch()
+        wait_for(lambda: self._waiting_workers() == len(self.clients), "the workers to stay", SOON)
+
+    def _waiting_workers(self) -> int:
+        """Count the idle stays that are far from their end, which may come after a third of their length."""
+        with self.project._reading() as db:
+            young = f"{stays.STAYING} AND guest IS NULL AND began > ?"
+            return len(stays.where(db, young, time.time() - lease.LENGTH / 6))
 
 
 @contextmanager

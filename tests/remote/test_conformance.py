@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import ClassVar
 
 import pymw
@@ -12,11 +11,11 @@ from pymw.boinc.remote.account_key import VARIABLE
 from pymw.interfaces.base import Interface
 from pymw.interfaces.boinc import BOINCInterface
 
+from tests.embedded import books
 from tests.master.interfaces.conformance import OnProject, Shared
-from tests.master.interfaces.tasks import SOON, wait_for_file
+from tests.master.interfaces.tasks import SOON
 from tests.remote.conftest import Site, opened, quick
 from tests.support.packages import Packages
-from tests.support.waiting import wait_for
 
 
 class OnRemoteProject(Shared, OnProject):
@@ -52,21 +51,16 @@ class TestGuests(OnRemoteProject):
     can_stay = True
 
     @pytest.fixture(autouse=True)
-    def staying(self, request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> None:
-        """Let a worker stay on each volunteer's computer, so that the test's tasks are guests."""
-        workers = 1 if "narrow" in request.fixturenames else 2
-        clients = self.sites[workers].clients
-        if all(client.running for client in clients):
-            return
-        go: Path = tmp_path_factory.mktemp("carriers") / "go"
-        with pymw.Master(self.make(workers)) as master:
-            futures = [master.submit(wait_for_file, go) for _ in clients]
-            try:
-                wait_for(lambda: all(client.running for client in clients), "a job on each computer", SOON)
-            finally:
-                go.touch()
-            for future in futures:
-                future.result(SOON)
+    def as_guest(self, request: pytest.FixtureRequest) -> None:
+        self.sites[1 if "narrow" in request.fixturenames else 2].begin_stays()
+
+    def test_the_tasks_of_this_class_are_guests(self, master: pymw.Master) -> None:
+        site = self.sites[2]
+        started, made = sum(client.started for client in site.clients), books.made(site.project)["result"]
+        for number in range(10):
+            assert master.submit(abs, -number).result(SOON) == number
+        assert books.made(site.project)["result"] >= made + 10
+        assert sum(client.started for client in site.clients) == started
 
 
 @pytest.mark.sampled

@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import httpx
+from pymw.boinc.protocol.exit_statuses import ABORTED_VIA_GUI
 from pymw_packager import worker_archive
 from pymw_worker import names
 from pymw_worker.boinc.client import TRICKLE_UP_FILE
@@ -22,6 +23,7 @@ from pymw_worker.boinc.slot import FINISH_FILE, STDERR_FILE
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.support.fake_client import FakeClient
+from tests.support.waiting import wait_for
 
 _PAUSE = 0.05  # seconds between requests
 _STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task
@@ -38,11 +40,13 @@ class Client(FakeVolunteer):
     Attributes:
         running: The name of the job in its slot; "" for none.
         started: How many jobs it has started itself. Guests are not among them.
+        lock: Held during each step.
     """
 
     def __init__(self, http: httpx.Client, key: str, number: int, folder: Path, can_stay: bool) -> None:
         super().__init__(http, key, f"{number:032x}")
         self.running, self.started = "", 0
+        self.lock = threading.Lock()
         self._folder = folder / f"client{number}"
         url = str(http.base_url.join(self.path))
         self._project = self._folder / "projects" / re.sub(r"[^\w.-]", "_", url.partition("://")[2][:-1])
@@ -68,6 +72,27 @@ class Client(FakeVolunteer):
             self._end("<abort/>")
         if self.tasks and not self.running:
             self._begin(next(iter(self.tasks)))
+
+    def tell(self, request: str) -> None:
+        """Send the running worker, if any, a request such as "<suspend/>". Any thread may call it."""
+
+        def offer() -> bool:
+            with self.lock:
+                return not self.running or self._slot._offer(request)
+
+        wait_for(offer, "the worker to read the last request")
+
+    def signal_worker(self, number: int) -> None:
+        """Send the running worker a signal. Any thread may call it."""
+        with self.lock:
+            self._worker.send_signal(number)
+
+    def abort(self) -> None:
+        """Abort the running job, as its volunteer may. Any thread may call it."""
+        with self.lock:
+            name = self.running
+            self._end("<abort/>")
+            self.fail(name, ABORTED_VIA_GUI)
 
     def stop(self) -> None:
         """Stop the volunteer and its job."""
@@ -184,7 +209,8 @@ def volunteers(url: str, key: str, count: int, folder: Path, can_stay: bool = Tr
             try:
                 try:
                     while not stopping.wait(_PAUSE):
-                        client.step()
+                        with client.lock:
+                            client.step()
                 finally:
                     client.stop()
             except BaseException as error:

@@ -103,3 +103,21 @@ def test_any_bytes_are_a_table_or_an_error(content: bytes, tmp_path_factory: pyt
     except ArgumentError:
         return
     assert all(row["x"] for row in rows)
+
+
+@pytest.mark.parametrize(
+    ("rows", "is_named"),
+    [
+        ("a,20.25,1000.5\nb,28,2042.25\nTotal,48.25,3042.75", True),
+        ("a,1,7\nb,2,9\nSumme,3,8", True),
+        ("a,0.33,10\nb,0.33,20\nc,0.33,40\n,1.00,70", True),
+        ("a,1,5\nb,2,5\nc,3,5", False),
+        ("a,0,0\nb,0,0\nc,0,0\nd,0,0", False),
+        ("a,1,2\nb,2,3\nTotal protein,4,4", False),
+    ],
+)
+def test_a_last_row_with_the_sums_of_the_others_is_named(tmp_path: Path, rows: str, is_named: bool) -> None:
+    (tmp_path / "table.csv").write_text(f"name,x,y\n{rows}")
+    table = table_file.read(tmp_path / "table.csv", ["x"])
+    assert len(table.rows) == rows.count("\n") + 1
+    assert (f"line {len(table.rows) + 1} of" in table.note) == is_named

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import csv
+import math
 import re
 import unicodedata
 from collections.abc import Collection, Sequence
@@ -25,6 +26,7 @@ _EITHER = re.compile(r"[+-]?\d+([.,]\d+)?([eE][+-]?\d+)?")
 # Thousands as French and Swiss spreadsheets write them: with some kind of space, or an apostrophe.
 _GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([\s'\u2019])\d{3}(\1\d{3})*([.,]\d+)?")
 _ASCII = {0x2212: "-"} | {0xFEE0 + ord(sign): sign for sign in "+-.0123456789"}  # minus, full-width forms
+_TOTAL = re.compile(r"\b(total|sum|gesamt|somm|insgesamt)", re.IGNORECASE)
 GUESSED = "{} is not UTF-8, and was read as Windows-1252: set --encoding if that is wrong"
 
 
@@ -68,7 +70,9 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
         name: _plain(path, name, _column(path, name, key, header, lines), sure, delimiter)
         for name, key in keys.items()
     }
-    return Table(_rows(path, columns, lines), note + _notes_on_text(path, columns))
+    return Table(
+        _rows(path, columns, lines), note + _notes_on_text(path, columns) + _note_on_sums(path, lines)
+    )
 
 
 def _notes_on_text(path: Path, columns: dict[str, list[str]]) -> str:
@@ -79,6 +83,36 @@ def _notes_on_text(path: Path, columns: dict[str, list[str]]) -> str:
             text = next((cell for cell in column if cell and not _marks([cell])), number)
             note += f"\nthe column {name} of {path} has {text}, so it counts as text: {number} stays as it is"
     return note
+
+
+def _note_on_sums(path: Path, lines: Sequence[_Line]) -> str:
+    """Return a line if the last row has the sums of the others, as that of a spreadsheet often does."""
+    if len(lines) < 3:
+        return ""
+    columns = zip_longest(*[line.cells for line in lines], fillvalue="")
+    are_sums = [_ends_with_sum(column) for column in columns if column[-1] and _marks(column)]
+    has_label = any(map(_TOTAL.search, lines[-1].cells))
+    # Without a label, the column 1, 2, 3 is more likely a series.
+    is_unlikely = sum(are_sums) > 1 or len(lines) > 3
+    if not (any(are_sums) and (has_label or (is_unlikely and 2 * sum(are_sums) >= len(are_sums)))):
+        return ""
+    return (
+        f"\nline {lines[-1].number} of {path} has the sums of the lines above it, and runs as a task, too: "
+        "remove it if it is a total"
+    )
+
+
+def _ends_with_sum(column: Sequence[str]) -> bool:
+    """Return whether the last of some numbers is the sum of the others, apart from their rounding."""
+    cells = [cell for cell in _ungrouped(column) if cell]
+    for mark in _marks(column):
+        thousands = "." if mark == "," else ","
+        *others, last = [float(cell.replace(thousands, "").replace(mark, ".")) for cell in cells]
+        decimals = len(cells[-1].partition(mark)[2])
+        rounding = len(cells) * 0.5 / 10**decimals if decimals else 0
+        if last and math.isclose(sum(others), last, abs_tol=min(rounding, abs(last) / 100)):
+            return True
+    return False
 
 
 def _rows(path: Path, columns: dict[str, list[str]], lines: Sequence[_Line]) -> list[dict[str, str]]:

@@ -113,7 +113,8 @@ def task():
 
 
 def test_no_other_error_names_it(jobs: Jobs) -> None:
-    for source in ("def task():\n    open('/etc/passwd')\n", "def task():\n    {}['x']\n"):
+    like_h5py = "def task():\n    raise OSError(13, \"Unable to open file (name = 'a.h5', errno = 13)\")\n"
+    for source in ("def task():\n    open('/etc/passwd')\n", "def task():\n    {}['x']\n", like_h5py):
         job = jobs(source)
         job.run()
         assert "network" not in job.outcome().message + job.log().traceback

@@ -156,7 +156,10 @@ def _is_refusal(error):
         return True
     if type(error).__module__ not in ("builtins", "exceptions", "socket", "_socket"):
         return False
-    return isinstance(error, EnvironmentError) and error.errno in _REFUSALS and error.filename is None
+    if not isinstance(error, EnvironmentError) or error.errno not in _REFUSALS or error.filename is not None:
+        return False
+    # The sandbox refuses files with the same numbers. h5py then names the file only in its own words.
+    return error.errno == errno.ENETUNREACH or str(error.strerror).startswith(os.strerror(error.errno))
 
 
 def _add_hint(error):

@@ -184,6 +184,8 @@ class Master(concurrent.futures.Executor):
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
     ) -> Future[Any]:
         """Return a task that is not submitted yet. Raises FunctionError."""
+        if True in options.outputs:
+            options = options.changed(in_place=True)
         if isinstance(fn, Command) and not self._interface.in_process:
             return self._create_of_command(fn, args, kwargs, options)
         in_place = options.sends_named_files and self._runs_in_place(options)
@@ -335,7 +337,7 @@ class Master(concurrent.futures.Executor):
 
     def _expect_files(self, fn: Callable[..., Any], iterables: tuple[Any, ...], star: bool) -> None:
         if self._options.sends_named_files:
-            written = self._options.outputs if self._options.in_place else ()
+            written = self._options.outputs_in_place
             self._named_files.expect(fn, calls_of_map(iterables, star), written, self._dispatcher.is_output)
 
     def _map(

@@ -2,6 +2,7 @@
 
 import logging
 import pickle
+import struct
 from pathlib import Path
 
 import pymw
@@ -107,8 +108,8 @@ def test_the_advice_brings_back_the_files_of_all_calls_and_not_only_of_this_one(
         Path(bytes.fromhex("612e6c6f67").decode()).write_text("")  # a.log
 
     master.submit(fit, 1).result(SOON)
-    assert "workers, set outputs=['results/'], in_place" in caplog.text
-    assert "to get them, set outputs=['*.log', 'results/'], in_place" in caplog.text
+    assert "workers, set outputs=[True, 'results/*.pkl']\n" in caplog.text
+    assert "to get them, set outputs=[True, '*.log']\n" in caplog.text
 
 
 def test_tasks_that_share_a_scratch_file_succeed_as_before(master):
@@ -142,6 +143,10 @@ def test_a_run_keeps_its_keys_and_repeats_only_the_task_whose_output_is_gone():
         ("out/run", b"#!/bin/sh\n", withheld.CODE),
         ("out/tool", b"\x7fELF", withheld.CODE),
         *(("out/a.dat", pickle.dumps(Path(), protocol), withheld.CODE) for protocol in (0, 2, 5)),
+        ("out/frame.raw", struct.pack("<HH", 640, 480) + bytes(999), ""),
+        ("out/frame.raw", struct.pack("<II", 640, 360) + bytes(999), ""),
+        ("out/a.dat", pickle.dumps([bytes(999), Path()], 4), withheld.CODE),
+        ("out/a.dat", b"\x80\x02cos\nsystem\n\xff", withheld.CODE),
         ("out/fit.pkl.gz", b"\x1f\x8b", withheld.CODE),
         ("out/table.csv.gz", b"\x1f\x8b", ""),
         ("out/a.npy", b"\x93NUMPY\x01\x00v\x00{'descr': '|O', 'shape': (1,)}", withheld.CODE),

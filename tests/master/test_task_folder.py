@@ -130,20 +130,22 @@ def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(maste
 
 def test_outputs_may_be_named_by_absolute_paths_in_the_program_s_folder(home):
     assert Options().changed(outputs=[home / "figures", home / "*.csv"]).outputs == ("figures", "*.csv")
-    with pytest.raises(ValueError, match="in the task's directory"):
-        Options().changed(outputs=home.parent / "up")
+    assert Options(outputs=home.parent / "up").outputs == Options(outputs="../up/").outputs
+    for anywhere in ("..", "../**", "../*/a.txt", "../*", home.parent):
+        with pytest.raises(ValueError, match="anywhere around"):
+            Options(outputs=anywhere)
 
 
 def test_a_stranger_can_write_only_what_outputs_names(home):
     files = OutputFiles(home / "pymw_files")
-    options = Options().changed(outputs=["*.csv", "*/config"], in_place=True)
+    options = Options().changed(outputs=["*.csv", "*/config", "*/*.txt", "../up/"], in_place=True)
     task = Future(SimpleNamespace(name="write"), None, None, options, Owner())
     files.count(task)
-    for name in ("good.csv", "program.py", ".git/config", "pymw_runs/config"):
+    for name in ("good.csv", "program.py", ".git/config", "pymw_runs/config", "pymw_parent/evil.txt"):
         (files.place(task) / "files" / name).parent.mkdir(parents=True, exist_ok=True)
         (files.place(task) / "files" / name).touch()
     end = files.keep(task, ending.Ending(ending.VALUE), FileReport())
-    assert end.files == {"good.csv": home / "good.csv"}
+    assert end.files == {"good.csv": home / "good.csv"} and not (home.parent / "evil.txt").exists()
     files.close()
     assert {path.name for path in Path("pymw_files").rglob("*") if path.is_file()} == {"config.untrusted"}
     shutil.rmtree("pymw_files")

@@ -20,6 +20,7 @@ call's job, and names a place in `areas` for its output. Six rules hold:
    nothing by that, and causes nothing to be sent. Formats that span files arrive whole, or with a warning.
 5. With `files=True`, outputs come back to the places that the call or the function names by rule 1, except
    code and anything else that a tool would run. A warning names whatever else a task has created or changed.
+   Outside of the program's folder, only what `files=` and `outputs=` list is read or written.
 6. A file is replaced only by a task that succeeded, and that either had its contents or wrote it anew.
    Otherwise both versions are kept.
 

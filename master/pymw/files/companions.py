@@ -92,8 +92,8 @@ def linked(path: Path) -> list[Path]:
     for text in _texts_before_hdf5_endings(path, data_files.stamp(path)):
         # The bytes before a name may look like text, too.
         candidates = (os.path.join(path.parent, text[start:]) for start in range(len(text)))  # noqa: PTH118
-        if found := next(filter(os.path.isfile, candidates), None):
-            others.add(Path(os.path.normpath(found)))
+        if existing := next(filter(os.path.isfile, candidates), None):
+            others.add(Path(os.path.normpath(existing)))
     return sorted(others - {path})
 
 

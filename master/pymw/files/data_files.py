@@ -119,18 +119,12 @@ class DataFiles:
 
 def read(files: Files) -> DataFiles:
     """Read data files, and all files in given folders. Raises FunctionError."""
-    paths_by_name = files if isinstance(files, Mapping) else {Path(path).name: path for path in files}
     contents = {}
     large = []
     executables = []
     times = []
     links = []
-    entries = []
-    for given_name, given_path in paths_by_name.items():
-        try:
-            entries += _entries(given_name, Path(given_path))
-        except OSError as error:
-            raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
+    entries = _all_entries(files)
     spool = _spool_for(entries)
     for name, path, same_as, is_cached in entries:
         if same_as:
@@ -160,6 +154,15 @@ def read(files: Files) -> DataFiles:
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
+
+
+def _all_entries(files: Files) -> list[_Entry]:
+    """Return the given files, and those of the given folders. Raises FunctionError."""
+    paths_by_name = files if isinstance(files, Mapping) else {Path(path).name: path for path in files}
+    try:
+        return [entry for name, path in paths_by_name.items() for entry in _entries(name, Path(path))]
+    except OSError as error:
+        raise FunctionError(f"the data file {error.filename} cannot be read: {error.strerror}") from error
 
 
 def _spool_for(entries: list[_Entry]) -> Spool | None:

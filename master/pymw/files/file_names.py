@@ -6,9 +6,11 @@ import hashlib
 import os
 import re
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 
 SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
+PARENT = "pymw_parent"  # stands for ".." in the names of outputs
 
 
 def spellings(folder: Path) -> list[Path]:
@@ -67,6 +69,56 @@ def relative_name(path: str) -> str | None:
     for absolute in (os.path.abspath, os.path.realpath):
         if home in (resolved := Path(absolute(path))).parents:
             return resolved.relative_to(home).as_posix()
+    return None
+
+
+def name_outside(path: str) -> str:
+    """Return the name in the task of an output that is not below the current folder. Raises ValueError."""
+    absolute = Path(os.path.abspath(path))  # noqa: PTH100  a link keeps its own place
+    for folder, name in program_folders().items():
+        if name == SCRIPT_FOLDER and folder in absolute.parents:
+            return f"{name}/{absolute.relative_to(folder).as_posix()}"
+    return "/".join(PARENT if part == ".." else part for part in Path(os.path.relpath(absolute)).parts)
+
+
+def is_outside(name: str) -> bool:
+    """Return whether a name or a pattern in a task's folder stands for a place outside of the current one."""
+    return name.partition("/")[0] in (PARENT, SCRIPT_FOLDER)
+
+
+def outside_folders(patterns: Iterable[str]) -> list[str]:
+    """Return the part without wildcards of each output pattern that `is_outside`."""
+    return [re.sub(r"/[^/]*[*?[].*", "", pattern) for pattern in patterns if is_outside(pattern)]
+
+
+def path_of(name: str, home: Path) -> Path:
+    """Return the program's path for a name in a task's folder, given its current folder."""
+    first, _, rest = name.partition("/")
+    if first == PARENT:
+        return path_of(rest, home.parent if home.is_absolute() else home / "..")
+    if first == SCRIPT_FOLDER:
+        for folder, folder_name in program_folders().items():
+            if folder_name == SCRIPT_FOLDER:
+                return folder / rest
+    return home / name
+
+
+def as_typed(name: str) -> str:
+    """Return a name or a pattern in a task's folder as the user would write it."""
+    if not is_outside(name):
+        return name
+    return Path(os.path.relpath(path_of(name, Path()))).as_posix() + "/" * name.endswith("/")
+
+
+def second_name(name: str, path: str, patterns: Iterable[str]) -> str | None:
+    """Return the name that a listed file or folder must also have in a task with these outputs, if any."""
+    if relative := relative_name(path):
+        return relative if is_short(name, path) else None
+    absolute = Path(os.path.abspath(path))  # noqa: PTH100  a link keeps its own place
+    for folder in outside_folders(patterns):  # the task reads where it writes
+        written = path_of(folder, Path.cwd())
+        if absolute.is_relative_to(written) or written.is_relative_to(absolute):
+            return name_outside(path)
     return None
 
 

@@ -35,7 +35,7 @@ from pymw.files.guesses import Consent
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
 from pymw.files.publishing import Outgoing
-from pymw.files.returning import implied_outputs
+from pymw.files.returning import file_hints, implied_outputs
 from pymw.files.search import NamedPath, Search, endings_among
 from pymw.files.uses.reading import CallUses, FunctionUses
 from pymw.files.uses.record import Use
@@ -138,6 +138,7 @@ class _Function:
         strings: The strings of its code and variables.
         endings: Those that may complete an argument.
         modules: The program's modules that they name.
+        in_objects: The strings in the libraries' objects that it has, with the class of each object.
         uses: What it does with paths, whatever its arguments are.
         shared: The files that its latest calls have in common with others, by the uses that name them.
         with_modules: The bundle with more modules, by their names.
@@ -149,6 +150,7 @@ class _Function:
     strings: set[str]
     endings: set[str]
     modules: frozenset[str]
+    in_objects: dict[str, str]
     uses: FunctionUses
     shared: dict[tuple[frozenset[Use], bool], _Shared] = field(default_factory=dict)
     with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
@@ -202,7 +204,7 @@ class NamedFiles:
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written, is_output=is_output)
-        self._publish(_find(search, self._reader.among_arguments(function, calls, search)))
+        self._publish(_find(search, self._reader.of_map(function, calls, search)))
 
     def add_to(
         self,
@@ -243,7 +245,29 @@ class NamedFiles:
                 task.bundle = self._bundle(code, function, shared, of_call)
                 self._add_parcels(task, self._parcels_of(of_call))
                 self._expect_outputs(task, uses, search)
+                held = function.in_objects | strings.in_library_objects(arguments)
+                self._warn_of_objects(
+                    task, held, search, [shared.names, *task.carried, *(each.large for each in of_call)]
+                )
         return fingerprint.of_parts(keys) if keys else b""
+
+    def _warn_of_objects(
+        self, task: Task, held: Mapping[str, str], search: Search, sent: list[Iterable[str]]
+    ) -> None:
+        """Warn of the paths in libraries' objects. Zarr, for one, takes missing files for zeros."""
+        listed = [Path(path) for _, path in task.options.listed_files]
+        for text, class_name in held.items():
+            named = search.of_argument(text) if strings.looks_like_path(text) else None
+            if named is None or named.path.suffix == ".py" or file_hints.is_among(named.path, listed):
+                continue
+            if any(f"{name}/".startswith(f"{named.name}/") for names in sent for name in names):
+                continue
+            advice = file_hints.advice_for_path(named.path, task.options)
+            message = (
+                f"{task.work.name} gets a {class_name} that has the path {named.name}, but files=True "
+                f"sends no files for a library's object. {advice}"
+            )
+            self._warnings.warn(terminal.visible(message), topic=(task.work.name, class_name))
 
     def _expect_outputs(self, task: Task, uses: CallUses, search: Search) -> None:
         every_use = uses.shared | uses.own
@@ -283,8 +307,9 @@ class NamedFiles:
             texts = strings.of_function(code)
             present = set(bundle.read(code.data).inputs())
             modules = named_modules.find(texts, (), code.mentions)
+            in_objects = strings.in_library_objects(strings.values_of(code))
             uses = self._reader.of_function(work.function, code)
-            function = _Function(code.digest, present, texts, endings_among(texts), modules, uses)
+            function = _Function(code.digest, present, texts, endings_among(texts), modules, in_objects, uses)
             self._functions[work] = function
         return function
 
@@ -431,8 +456,8 @@ class NamedFiles:
 
 
 def calls_of_map(iterables: Sequence[Any], star: bool) -> Iterator[tuple[Any, ...]]:
-    """Return the arguments of a map's calls as far as they can be seen in advance, if any has a string."""
-    if not any(strings.in_values(filter(strings.is_collection, iterables))):
+    """Return the arguments of a map's calls as far as they can be seen in advance."""
+    if not any(map(strings.is_collection, iterables)):
         return iter(())
     if star:
         return (tuple(args) for args in iterables[0] if strings.is_collection(args))
@@ -458,8 +483,8 @@ def _with_guesses(known: list[NamedPath], by_strings: list[NamedPath]) -> list[N
 
 
 def _search_for(options: Options, is_output: Callable[[str], bool]) -> Search:
-    written = options.outputs if options.in_place else ()
-    return Search(written, listed=[path for _, path in options.listed_files], is_output=is_output)
+    listed = [path for _, path in options.listed_files]
+    return Search(options.outputs_in_place, listed, is_output)
 
 
 def _find(search: Search, named_paths: list[NamedPath], in_place: bool = False) -> _Found:
@@ -532,5 +557,5 @@ def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: boo
     try:
         larger = code.changed(members, facts)
     except FormatError as error:
-        raise FunctionError(f"the files of {code.entry} cannot be sent: {error}") from error
+        raise FunctionError(f"the files of {code.shown_name} cannot be sent: {error}") from error
     return replace(larger, large=code.large + added.large, without_arguments=code.without_arguments or code)

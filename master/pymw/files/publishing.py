@@ -36,6 +36,7 @@ from pymw.tasks.options import Options
 _SHOWN = 6  # names in a line
 _HASH_OF_FOLDER = re.compile(r"^[0-9a-f]{8}/")  # of file_names.name_inside; it tells the user nothing
 _NUMBER = re.compile(r"\d+")
+_LISTED = "the option files or the command names it, or its directory"
 _GROWTH = 10  # the user is told again when the files have grown this many times
 
 
@@ -45,7 +46,7 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     Raises ArgumentError.
     """
     box = container.read(code.data, bundle.KIND)
-    refuse_own_keys(box.read("function"), f"the variables of {code.entry}")
+    refuse_own_keys(box.read("function"), f"the variables of {code.shown_name}")
     reasons = _reasons_to_keep(box, code, options)
     _warn_of_partial_formats(code, options, warnings)
     if not reasons:
@@ -199,7 +200,7 @@ class Announcer:
         """List once what a bundle makes public, if that is more than its function and public packages."""
         with self._lock:
             for name, nbytes in _sizes_of_files(code).items():
-                self._count(name, nbytes, "the option files or the command names it, or its directory")
+                self._count(name, nbytes, _LISTED)
             entries = set(_entries_about_code(code, plan)) - self._listed_code
             self._listed_code |= entries
             self._list.add(sorted(entries))
@@ -208,7 +209,9 @@ class Announcer:
             self._announced_code.add(tuple(lines))
             news = self._news_of_files()
             if news or has_new_code:
-                heading = f"pymw: volunteers {self._can} read {code.entry} with its variables and arguments"
+                heading = (
+                    f"pymw: volunteers {self._can} read {code.shown_name} with its variables and arguments"
+                )
                 say(f"{heading}, and also", *lines, *news, f"  {self._list.whereabouts}")
 
     def announce_additions(self) -> None:
@@ -237,6 +240,7 @@ class Announcer:
         names = [name for name in reasons if _series_of(name) not in self._announced_series]
         guesses = [name for name in guesses if _series_of(name) not in self._announced_series]
         self._announced_series.update(map(_series_of, names))
+        has_series = any(_NUMBER.search(_shown(name)) and reasons[name] != _LISTED for name in names)
         is_first = len(reasons) == len(self._sizes)
         if is_first or self._total > _GROWTH * self._announced_total:
             self._announced_total = self._total
@@ -246,6 +250,8 @@ class Announcer:
         lines = [f"  files: {_shortened(described)}; {_amount(self._total)} in all"] if described else []
         if guesses:
             lines.append(f"  of which PyMW has guessed: {_shortened(sorted(map(_shown, guesses)))}")
+        if has_series:
+            lines.append("  later calls may add files with other numbers to the list, without a message")
         return lines
 
 

@@ -19,6 +19,7 @@ import sys
 from collections import deque
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
+from enum import Enum
 from pathlib import PurePath
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
@@ -34,6 +35,7 @@ from pymw.programs.settings import handles
 _WITHOUT_STRINGS = frozenset([type(None), bool, int, float, complex, bytes, bytearray, range])
 # Modules whose classes only hold the program's values.
 _OF_HOLDERS = frozenset(["argparse", "joblib", "pymw", "types"])
+_MAX_OBJECTS = 10_000  # that are searched for libraries' objects with paths
 _ARRAYS = (("numpy", "ndarray"), ("pandas", "Series"), ("pandas", "Index"))
 # Code with these names starts programs, so each word of a string may be a path: "./sim -i input.dat".
 _STARTS_PROGRAMS = frozenset(["subprocess", "system", "popen", "Popen", "check_call", "check_output"])
@@ -46,12 +48,8 @@ def of_function(code: CodeBundle) -> set[str]:
     if code.program is None:
         strings.update(_literals(contents.function(), with_functions=True))
     else:
-        snapshot = code.program.snapshot
-        values = [reached.code for reached in snapshot.reached.codes]
-        for variable, value in code.program.sent.items():
-            if variable in snapshot.variables.readable and variable.name != "__file__":
-                values.append(value)
-        strings.update(in_values([code.function, *values]))
+        codes = [reached.code for reached in code.program.snapshot.reached.codes]
+        strings.update(in_values([*values_of(code), *codes]))
     for path in contents.modules():
         module = path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
         if module in code.modules:  # the worker imports it, and may read files then
@@ -60,6 +58,18 @@ def of_function(code: CodeBundle) -> set[str]:
         words = [word for string in strings for word in string.replace("=", " ").split()]
         strings.update(filter(looks_like_path, words))
     return strings
+
+
+def values_of(code: CodeBundle) -> list[Any]:
+    """Return a pickled function, and the values of the variables that it can read."""
+    if code.program is None:
+        return []
+    readable = code.program.snapshot.variables.readable
+    sent = code.program.sent.items()
+    return [
+        code.function,
+        *(value for variable, value in sent if variable in readable and variable.name != "__file__"),
+    ]
 
 
 def starts_programs(code: CodeBundle) -> bool:
@@ -229,10 +239,53 @@ def _attributes(value: Any) -> list[Any]:
     """Return the attributes of an instance of the program's classes, or of a class that only holds values."""
     if not holds_values(value):
         return []
+    if _chooses_its_state(value):
+        return _state_of(value)
     attributes = list(getattr(value, "__dict__", {}).values())
     for cls in type(value).__mro__:
         attributes += [getattr(value, name, None) for name in vars(cls).get("__slots__", ())]
     return attributes
+
+
+def _chooses_its_state(value: Any) -> bool:
+    """Return whether a class decides what is pickled of its objects, as one does that drops its pool."""
+    methods = ("__getstate__", "__reduce__", "__reduce_ex__")
+    has_own = any(name in vars(cls) for cls in type(value).__mro__[:-1] for name in methods)
+    return has_own and not isinstance(value, Enum)  # a member's pickle may have only its name
+
+
+def _state_of(value: Any) -> list[Any]:
+    """Return what a pickle has of an object: the arguments that create it, and its state."""
+    reduction = value.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
+    parts = [] if isinstance(reduction, str) else list(reduction[1:3])
+    # The keys of a state are the names of attributes.
+    return [list(part.values()) if isinstance(part, dict) else part for part in parts]
+
+
+def in_library_objects(values: Iterable[Any]) -> dict[str, str]:
+    """Return the strings that libraries' objects in these values travel with, and the class that has each."""
+    classes = {}
+    pending = [(value, "") for value in values]
+    seen: dict[int, Any] = {}  # keeping the objects reserves their ids
+    while pending and len(seen) < _MAX_OBJECTS:
+        value, holder = pending.pop()
+        if isinstance(value, str) and holder:
+            classes[value] = holder
+        if type(value) in _WITHOUT_STRINGS or isinstance(value, str) or id(value) in seen:
+            continue
+        seen[id(value)] = value
+        with suppress(Exception):  # an object's own code may raise anything
+            if _is_library_object(value):
+                pending += [(part, type(value).__name__) for part in _state_of(value)]
+            elif not isinstance(value, FunctionType):
+                pending += [(part, holder) for part in _parts(value)]
+    return classes
+
+
+def _is_library_object(value: Any) -> bool:
+    package = top_of(type(value).__module__)
+    is_known = package in sys.stdlib_module_names or package in ("numpy", "pandas")
+    return not (is_known or isinstance(value, type) or holds_values(value))
 
 
 def looks_like_path(string: str) -> bool:

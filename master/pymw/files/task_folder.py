@@ -28,7 +28,16 @@ from pymw_worker.formats import bundle, container
 
 from pymw.errors import FunctionError
 from pymw.files import data_files, strings
-from pymw.files.file_names import is_short, name_in_home, program_folders, relative_name, spellings
+from pymw.files.file_names import (
+    is_outside,
+    name_in_home,
+    outside_folders,
+    path_of,
+    program_folders,
+    relative_name,
+    second_name,
+    spellings,
+)
 from pymw.programs.bundles.older_workers import calling_builtin, worker_source
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own, top_of
@@ -100,12 +109,14 @@ class ImpliedOutputs(NamedTuple):
         certain: Those that the code is known to write; it hands the others to a library or a program.
         folders: The program's folders that the task needs, and that its inputs do not bring.
         room: The bytes that they may have together.
+        listed: The patterns that the user has added, as in `outputs=[True, "*.pkl"]`.
     """
 
     patterns: tuple[str, ...] = ()
     certain: tuple[str, ...] = ()
     folders: tuple[str, ...] = ()
     room: int = 0
+    listed: tuple[str, ...] = ()
 
 
 class _Layout(NamedTuple):
@@ -138,7 +149,7 @@ class TaskFolders:
 
         The tasks of one group, such as a map, get the same folders, so that they keep sharing their bundle.
         """
-        patterns = options.outputs if options.in_place else ()
+        patterns = options.outputs_in_place
         # A library may look for its data in the user's home, and raise any exception if it is not there.
         may_miss_home = self._has_worker and not options.runtime and _libraries(code)
         if not (options.files or patterns or may_miss_home or self._looks_for_files(code)):
@@ -153,7 +164,7 @@ class TaskFolders:
             folders = tuple(sorted({*folders, *self._folders_of_call(wanted.home, implied, group)}))
             if implied.patterns:  # these differ from call to call, and the calls must share their bundle
                 wanted, room = _Outputs(wanted.home, ("**",)), implied.room
-        key = code.digest, options.files, wanted, folders, room
+        key = code.digest, options.files, options.outputs, wanted, folders, room
         wrapped = self._bundles.get(key)
         if wrapped is None:
             layout = _layout(code, options, wanted, folders)._replace(room=room)
@@ -226,34 +237,60 @@ def _links_in_folders(code: CodeBundle) -> list[tuple[str, str]]:
 
 
 def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple[str, ...]) -> _Layout:
-    links = _links_in_folders(code)
-    in_home = []
-    roots = {}
+    layout = _Layout(_links_in_folders(code), {}, [], folders, [], wanted.patterns, [], [], None)
+    layout.homes.extend(spelling.as_posix() for spelling in spellings(wanted.home))
     known_folders = set(folders)
-    for name_in_bundle, path in dict(options.listed_files).items():
-        name = name_in_bundle
-        relative_path = relative_name(path)
-        if relative_path and relative_path != name and is_short(name, path):
-            links.append((name, relative_path))
-            name = relative_path
-        # The program's own folder is often in the home folder, but libraries don't look there.
-        if (home_path := name_in_home(path)) and (not relative_path or relative_path == home_path):
-            in_home.append((name, home_path))
-        if name == relative_path:
-            known_folders.update(_parents(name))
-        for spelling in (os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)):  # noqa: PTH100
-            roots[spelling.replace("\\", "/")] = name
+    for name, path in dict(options.listed_files).items():
+        known_folders.update(_add_listed(layout, name, path, options))
     if options.sends_named_files:
-        roots.update(_roots_of_program(wanted.home))
+        layout.roots.update(_roots_of_program(wanted.home))
     for pattern in wanted.patterns:  # the task may create these folders
         known_folders.update(_parents(pattern))
-    if options.files or wanted.patterns:
+    layout = _with_outputs_outside(layout, options, wanted.home)
+    if options.files or layout.outputs:
         known_folders.add(".")
-    homes = [spelling.as_posix() for spelling in spellings(wanted.home)]
-    modules = sorted(_libraries(code).intersection(_COMPILED)) if roots or wanted.patterns else []
-    return _Layout(
-        links, roots, homes, folders, sorted(known_folders), wanted.patterns, in_home, modules, None
-    )
+    layout.known.extend(sorted(known_folders))
+    if layout.roots or layout.outputs:
+        layout.modules.extend(sorted(_libraries(code).intersection(_COMPILED)))
+    return layout
+
+
+def _add_listed(layout: _Layout, name: str, path: str, options: Options) -> list[str]:
+    """Give a listed file or folder its places; return the program's folders that it is in."""
+    relative_path = relative_name(path)
+    other_name = second_name(name, path, options.listed_outputs)
+    if other_name and other_name != name:
+        layout.links.append((name, other_name))
+        name = other_name
+    # The program's own folder is often in the home folder, but libraries don't look there.
+    if (home_path := name_in_home(path)) and (not relative_path or relative_path == home_path):
+        layout.in_home.append((name, home_path))
+    layout.roots.update(dict.fromkeys(_spellings_of(path), name))
+    return _parents(name) if name == relative_path else []
+
+
+def _with_outputs_outside(layout: _Layout, options: Options, home: Path) -> _Layout:
+    """Return a layout in which the task's folder has the places outside that `outputs` lists."""
+    patterns = tuple(filter(is_outside, options.listed_outputs))
+    folders = set(layout.folders)
+    for name in outside_folders(patterns):
+        path = path_of(name, home)
+        layout.roots.update(dict.fromkeys(_spellings_of(str(path)), name))
+        # os.makedirs asks for the folders above it first.
+        for parent in _parents(name)[:-1]:
+            for spelling in _spellings_of(str(path_of(parent, home))):
+                layout.roots.setdefault(spelling, parent)
+        folders.update(each for each in (name, *_parents(name)[:-1]) if path_of(each, home).is_dir())
+    return layout._replace(folders=tuple(sorted(folders)), outputs=(*layout.outputs, *patterns))
+
+
+def _spellings_of(path: str) -> list[str]:
+    """Return the paths by which a program may name a file that is listed."""
+    paths = [os.path.abspath(path), os.path.realpath(path), os.path.normpath(path)]  # noqa: PTH100
+    if not relative_name(path):
+        with suppress(ValueError):  # it is on another drive of Windows
+            paths.append(os.path.relpath(path))
+    return [each.replace("\\", "/") for each in paths]
 
 
 def _roots_of_program(current: Path) -> dict[str, str]:
@@ -276,10 +313,10 @@ def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
     if not patterns:
         return ()
     folders: list[str] = []
-    prefixes = [""]
+    prefixes = ["", *(f"{name}/" for name in outside_folders(patterns))]
     while prefixes:
         prefix = prefixes.pop()
-        for name in _subfolders(home / prefix):
+        for name in _subfolders(path_of(prefix, home)):
             folder = prefix + name
             if not any(_may_hold(folder, pattern) for pattern in patterns) or is_hidden(folder, patterns):
                 continue
@@ -287,10 +324,10 @@ def _output_folders(wanted: _Outputs) -> tuple[str, ...]:
                 raise FunctionError(
                     f"outputs matches more than {_MAX_FOLDERS:,} directories here: name fewer"
                 )
-            if (home / folder / "pyvenv.cfg").exists():
+            if (path_of(folder, home) / "pyvenv.cfg").exists():
                 continue
             folders.append(folder)
-            if not (home / folder).is_symlink():
+            if not path_of(folder, home).is_symlink():
                 prefixes.append(f"{folder}/")
     return tuple(sorted(folders))
 

@@ -21,6 +21,9 @@ from pymw.programs.user_function import shown_name
 
 WITHOUT_SOURCE = "PyMW cannot read all of the code, and a string has its name"
 
+_READ_AHEAD = 100  # calls of a map that are read in advance, whatever their arguments are
+_MAX_IDLE = 3
+
 _HAS_ENDING = re.compile(r"[^\s:]*[^\s:/]\.[a-z]\w{0,7}")
 _UNKNOWN_PARTS = re.compile(f"[{ANY}{DIGITS}]+")
 _GUESSES = {
@@ -85,27 +88,30 @@ class Reader:
         )
         self._warnings.warn(terminal.in_a_line(message), topic=name)
 
-    def among_arguments(
+    def of_map(
         self, function: Callable[..., Any], calls: Iterable[tuple[Any, ...]], search: Search
     ) -> list[NamedPath]:
-        """Return the inputs whose paths are in the arguments of many calls, to announce them early."""
+        """Return the inputs of many calls as far as that is quick, to announce them together."""
         paths: set[Wanted] = set()
         # To read the function takes a millisecond. If one call reads all of its strings whatever they are, so
         # do those like it.
         are_all_read: dict[tuple[object, ...], bool] = {}
-        for args in calls:
+        idle_readings = 0  # since the last one that has found a new path
+        for number, args in enumerate(calls):
             texts = set(strings.in_values(args))
             shape = len(texts), *map(type, args)
-            if are_all_read.get(shape):
+            if are_all_read.get(shape) and number >= _READ_AHEAD:
                 paths.update(map(Wanted, texts))
-            elif any(map(search.of_argument, texts)):
+            elif (number < _READ_AHEAD and idle_readings < _MAX_IDLE) or any(map(search.of_argument, texts)):
                 uses = self.of_call(function, args, {}, FunctionUses())
-                of_call = _wanted_among(texts, uses, search)
+                of_call = _wanted_by_call(texts, uses, search)
+                idle_readings = idle_readings + 1 if of_call <= paths else 0
                 paths |= of_call
                 if shape not in are_all_read:
-                    are_all_read[shape] = of_call == set(map(Wanted, texts)) and not self._chooses(
-                        function, args, uses
-                    )
+                    is_plain = bool(texts) and of_call >= set(map(Wanted, texts))
+                    are_all_read[shape] = is_plain and not self._chooses(function, args, uses)
+            elif not texts:
+                break
         return search.of_paths(paths, are_of_function=False)
 
     def _chooses(self, function: Callable[..., Any], args: tuple[Any, ...], uses: CallUses) -> bool:
@@ -114,10 +120,12 @@ class Reader:
         return not in_doubt.undecided <= uses.undecided
 
 
-def _wanted_among(texts: set[str], uses: CallUses, search: Search) -> set[Wanted]:
+def _wanted_by_call(texts: set[str], uses: CallUses, search: Search) -> set[Wanted]:
     if not uses.is_complete:
         return {Wanted(text, WITHOUT_SOURCE) for text in texts if search.of_argument(text)}
-    return {wanted for wanted in _wanted(uses.own, search) if wanted.path in texts}
+    # A pattern may be due to an argument that is not known yet.
+    exact = [use for use in uses.own if use.path in texts or use.doubt is Doubt.NONE]
+    return _wanted([use for use in exact if use.kind is not Kind.LIST], search)
 
 
 def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[NamedPath]:

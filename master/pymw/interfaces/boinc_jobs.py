@@ -152,7 +152,7 @@ class Refusals:
         if bundle.digest in self._accepted:
             return None
         is_source = bundle.form == SOURCE
-        lack = project_facts.shortage(bundle.entry, bundle.python, is_source, self._backend.pythons())
+        lack = project_facts.shortage(bundle.shown_name, bundle.python, is_source, self._backend.pythons())
         if lack is not None and lack.certain:
             return VersionMismatch(lack.text)
         self._accepted.add(bundle.digest)
@@ -253,7 +253,7 @@ class JobMaker:
         """
         options = task.options
         agreement = options.agreement or self.agreement
-        quorum, outputs = self.demand.min_quorum, options.outputs
+        quorum, outputs = self.demand.min_quorum, options.listed_outputs
         self._refusals.warn_of_priority(options.priority)
         if no_card := self._refusals.of_card(options):
             return no_card
@@ -296,7 +296,7 @@ class JobMaker:
             self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
         self.announcer.announce_additions()
         packed, staged, data = self._staged[key]
-        publishing.refuse_own_keys(call, f"the arguments of {bundle.entry}")
+        publishing.refuse_own_keys(call, f"the arguments of {bundle.shown_name}")
         with_blobs = blob_files.of_job(bundle, call)
         staged_blobs = self._stage_blobs(with_blobs, bundle, name)
         call, separate, own_data = self._stage_parcels(call, batch_of(name))
@@ -422,9 +422,9 @@ class JobMaker:
 
     def _stage_blobs(self, files: list[BlobFile], bundle: CodeBundle, job: str) -> dict[str, StagedFile]:
         """Stage the files with a job's large data; return them by their names in the task."""
-        what = f"the variables or arguments of {bundle.entry}"
+        what = f"the variables or arguments of {bundle.shown_name}"
         if bundle.bound is not None:
-            publishing.refuse_own_keys(bundle.bound.pickle, f"the variables of {bundle.entry}")
+            publishing.refuse_own_keys(bundle.bound.pickle, f"the variables of {bundle.shown_name}")
         return {file.name: self.blobs.stage(file, job, what) for file in files}
 
     def _stage_parcels(self, call: bytes, batch: str) -> tuple[bytes, dict[str, str], frozenset[str]]:

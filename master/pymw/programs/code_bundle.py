@@ -30,7 +30,7 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
 from pymw.programs.graph.call_arguments import Call
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
-from pymw.programs.graph.program import PickleCache, Program, name_of
+from pymw.programs.graph.program import PickleCache, Program, name_of, without_partials
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.large_data import lean_function
@@ -107,6 +107,11 @@ class CodeBundle:
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
     settings: Settings = field(default=(), repr=False, compare=False)
+
+    @property
+    def shown_name(self) -> str:
+        """The function's name in messages. `entry` is "partial" for a partial, and counts for keys."""
+        return self.entry if self.function is None else name_of(without_partials(self.function))
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
@@ -238,7 +243,7 @@ class CodeBundle:
         try:
             return spool.StreamedContainer(bundle.KIND, facts, members, keep)
         except FormatError as error:
-            raise FunctionError(f"the function {self.entry} cannot be bundled: {error}") from error
+            raise FunctionError(f"the function {self.shown_name} cannot be bundled: {error}") from error
 
     def write(self, path: Path) -> str:
         """Write the file for workers on this computer; return its digest. Raises FunctionError, OSError."""
@@ -347,7 +352,7 @@ class CodeBundle:
         call = self.pack(tuple(args), kwargs)
         if call.modules:
             raise ArgumentError(
-                f"the arguments of {self.entry} need {', '.join(sorted(call.modules))}, "
+                f"the arguments of {self.shown_name} need {', '.join(sorted(call.modules))}, "
                 "which its code bundle lacks: name it in `modules`"
             )
         return self.arguments_file(task, call.pickle)
@@ -429,7 +434,7 @@ def pickled(
     except Warning:  # the program has made it an error
         raise
     except (Exception, SystemExit) as error:
-        raise _cannot_be_pickled(entry, error) from error
+        raise _cannot_be_pickled(name_of(without_partials(function)), error) from error
 
     _find_modules(needed, program, sent_settings)
     complete = partial(_for_older_workers, program=program, needed=needed, workers=workers)

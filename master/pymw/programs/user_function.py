@@ -20,7 +20,7 @@ from pymw.programs.graph import call_arguments, dependencies
 from pymw.programs.graph.call_arguments import has_only_atoms
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies
 from pymw.programs.graph.pickler import GraphPickler
-from pymw.programs.graph.program import name_of
+from pymw.programs.graph.program import name_of, without_partials
 from pymw.programs.large_data import blobs, mapped_data
 from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.map_bundles import MapBundles, RecentMaps
@@ -251,9 +251,7 @@ def shown_name(function: Callable[..., Any]) -> str:
     """Return the name by which people know a task: `fit` for partial(fit, n=3), also in a map."""
     if isinstance(function, SeveralCalls):
         return shown_name(function.function)
-    if isinstance(function, partial) and not hasattr(function, "__name__"):
-        return shown_name(function.func)
-    return name_of(function)
+    return name_of(without_partials(function))
 
 
 class _FunctionsOfMap(UserFunctions):

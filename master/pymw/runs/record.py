@@ -14,7 +14,7 @@ from typing import Any
 from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
-from pymw.files.returning.implied_outputs import path_of
+from pymw.files.file_names import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text
@@ -33,7 +33,8 @@ def note_files(end: Ending, run: Path) -> None:
         end.facts = {name: fact for name, fact in end.facts.items() if name not in (_NAMES, _FOLDER)}
     if end.files:
         name, path = next(iter(end.files.items()))
-        folder = path.parents[name.count("/")]
+        has_left_folder = not path.as_posix().endswith(f"/{name}")  # for a place such as ../results
+        folder = Path.cwd() if has_left_folder else path.parents[name.count("/")]
         if folder.is_relative_to(run.absolute()):
             folder = folder.relative_to(run.absolute())
         end.facts = {**end.facts, _NAMES: "\n".join(end.files), _FOLDER: os.fspath(folder)}
@@ -43,12 +44,15 @@ def find_files(end: Ending, run: Path, options: Options = _NO_OPTIONS) -> bool:
     """Set the output files that `note_files` has saved; return whether all that the task needs exist."""
     if _NAMES not in end.facts:  # the program may have learned only since then to ask for them
         left = dict.fromkeys(filter(None, end.facts.get("left", "").split("\n")))
-        return not outputs.chosen(left, options.outputs, {})
+        return not outputs.chosen(left, options.listed_outputs, {})
     names = end.facts[_NAMES].split("\n")
     if options.in_place:
         end.files = {name: path_of(name, Path.cwd()) for name in names}
     else:
-        end.files = {name: run.absolute() / end.facts[_FOLDER] / name for name in names}
+        folder = run.absolute() / end.facts[_FOLDER]
+        end.files = {
+            name: folder / name if (folder / name).exists() else path_of(name, folder) for name in names
+        }
     return all(path.exists() for path in end.files.values())
 
 

@@ -120,7 +120,7 @@ class RunDispatcher(Dispatcher):
         call = parcels.completed(call).call  # a command's files are saved, for `pymw retry`
         if len(call) > store.LARGEST:
             raise ArgumentError(
-                f"the arguments of {bundle.entry} have {len(call):,} bytes, but a run can save only "
+                f"the arguments of {bundle.shown_name} have {len(call):,} bytes, but a run can save only "
                 f"{store.LARGEST:,} for each task: put them into a file"
             )
         with self._naming:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import dataclasses
 import difflib
 import json
+import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
@@ -34,6 +35,7 @@ Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str] | bool]
 ListedFiles = tuple[tuple[str, str], ...]
 
 HERE = "{}.{}".format(*sys.version_info[:2])
+_NAMED_PART = re.compile(r"[^*?[/]+(/|\Z)|[^/]*\.\w+\Z")  # a folder without wildcards, or files with a suffix
 _WASI_MEMORY = (4 << 30) - (64 << 10)  # bytes that a task can have in the wasi runtime
 
 
@@ -81,18 +83,28 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
     return (True, *listed) if sends_named else listed
 
 
-def _outputs(name: str, value: Any) -> tuple[str, ...]:
-    """Return patterns with / between their parts, and only names there."""
-    patterns = []
-    for item in _several(name, value, 'names in the task\'s directory, such as "*.csv"', str, PathLike):
-        typed = fspath(item).replace("\\", "/")
-        if Path(typed).is_absolute():  # as the program has it, such as Path("figures").resolve()
-            typed = file_names.relative_name(typed) or typed
-        parts = [part for part in typed.split("/") if part not in ("", ".")]
-        if not typed or typed.startswith("/") or ":" in typed or ".." in parts or not typed.isprintable():
-            raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's directory")
-        patterns.append("/".join(parts) or "**")
-    return tuple(patterns)
+def _outputs(name: str, value: Any) -> tuple[str | Literal[True], ...]:
+    """Return patterns with / between their parts, after True if they add to the outputs of `files=True`."""
+    items = _several(name, value, 'names in the task\'s directory, such as "*.csv"', str, PathLike, bool)
+    patterns = tuple(_output_pattern(name, item) for item in items if not isinstance(item, bool))
+    return (True, *patterns) if patterns and any(item is True for item in items) else patterns
+
+
+def _output_pattern(name: str, item: str | PathLike[str]) -> str:
+    """Return a pattern in the task's folder, which has only names between its slashes."""
+    typed = (_path(item) if fspath(item).startswith("~/") else fspath(item)).replace("\\", "/")
+    if Path(typed).is_absolute() or ".." in typed.split("/"):
+        typed = file_names.relative_name(typed) or file_names.name_outside(typed)
+    parts = [part for part in typed.split("/") if part not in ("", ".")]
+    if not typed or typed.startswith("/") or ":" in typed or not typed.isprintable():
+        raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's directory")
+    below = [part for part in parts if part != file_names.PARENT]
+    if len(below) < len(parts) and not (below and _NAMED_PART.match("/".join(below))):
+        raise ValueError(
+            f"{name} holds {item!r}, which would let workers write anywhere around the program's directory: "
+            'name one directory, such as "../results/"'
+        )
+    return "/".join(parts) or "**"
 
 
 def _several(name: str, value: Any, what: str, *kinds: Any) -> tuple[Any, ...]:
@@ -204,7 +216,8 @@ class Options:
             from the names in the task to paths. True, which may also be in the list, sends each call the
             files that it names (docs/files.md).
         outputs: Patterns for the files that come back from the task's directory (Future.files), such as
-            "*.csv", "plots/" or "**/*.log".
+            "*.csv", "plots/" or "**/*.log". With True in the list, they come back in place, and besides those
+            that `files=True` brings back.
         in_place: Put the output files into the program's current directory, at the paths that the task wrote.
         fresh: Run the task in a new process.
         keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
@@ -244,7 +257,7 @@ class Options:
     modules: tuple[ModuleLike, ...] = _of_bundle((), _modules)
     dep_funcs: tuple[Callable[..., Any], ...] = _of_bundle((), _functions)
     files: tuple[tuple[str, str] | Literal[True], ...] = _of_bundle((), _files)
-    outputs: tuple[str, ...] = _option(
+    outputs: tuple[str | Literal[True], ...] = _option(
         (),
         _outputs,
         Changes.VALUE,
@@ -348,6 +361,21 @@ class Options:
         return True in self.files
 
     @cached_property
+    def listed_outputs(self) -> tuple[str, ...]:
+        """The patterns of the output files."""
+        return tuple(item for item in self.outputs if item is not True)
+
+    @cached_property
+    def outputs_in_place(self) -> tuple[str, ...]:
+        """The same if these files go into the program's folder; otherwise none."""
+        return self.listed_outputs if self.in_place or True in self.outputs else ()
+
+    @cached_property
+    def brings_named_outputs(self) -> bool:
+        """Whether the files come back that a call names for writing."""
+        return self.sends_named_files and (not self.outputs or True in self.outputs)
+
+    @cached_property
     def without_named_files(self) -> Options:
         """The same options with only the listed files."""
         return self.changed(files=self.listed_files)
@@ -362,7 +390,7 @@ class Options:
         """The parts of a task's key in a run that come from its options; () if none changes the value."""
         given = self._given_with(Changes.VALUE)
         # Stored runs have the patterns of output files without the option's name. No pattern has a newline.
-        patterns = [fsencode(pattern) for pattern in given.pop("outputs", ())]
+        patterns = [b"\n" if item is True else fsencode(item) for item in given.pop("outputs", ())]
         others = [f"{name}\n{json.dumps(given[name])}".encode() for name in sorted(given)]
         return (*patterns, *others)
 
@@ -391,7 +419,12 @@ class Options:
 
     def for_worker(self) -> dict[str, Any]:
         """Return the options that the volunteers' worker reads, as keywords of CodeBundle.arguments_file."""
-        return {"network": self.network, "outputs": self.outputs, "timeout": self.timeout, "gpu": self.card}
+        return {
+            "network": self.network,
+            "outputs": self.listed_outputs,
+            "timeout": self.timeout,
+            "gpu": self.card,
+        }
 
     @property
     def card(self) -> tuple[str, int] | None:
@@ -443,7 +476,7 @@ class TaskOptions(TypedDict, total=False):
     modules: ModuleLike | Iterable[ModuleLike]
     dep_funcs: Callable[..., Any] | Iterable[Callable[..., Any]]
     files: bool | str | PathLike[str] | Files
-    outputs: str | PathLike[str] | Iterable[str | PathLike[str]]
+    outputs: str | PathLike[str] | Iterable[str | PathLike[str] | bool]
     fresh: bool
     keep_process: bool | None
     live_output: bool

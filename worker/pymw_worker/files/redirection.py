@@ -25,6 +25,8 @@ _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards 
 _MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; the oldest workers allow 1 MiB
 _ENTRY = 100  # bytes of a file in that list, besides its name
 
+_OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
+
 _LISTING = ("listdir", "scandir")
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
@@ -88,6 +90,7 @@ class Places(object):
             )
         self._in_home, self._modules, self._room = in_home, modules, room
         self._links, self._roots, self._homes = links, roots, homes
+        self._beside = []  # the links that `_link_beside` has made
         self._folders, self._known, self._outputs = folders, set(known), outputs
         # Other processes are on the program's computer, where its absolute paths work.
         self.is_worker = names.SLOT_VARIABLE in os.environ
@@ -172,6 +175,8 @@ class Places(object):
             self._folder = folder
             for name, path in self._links:
                 self._link(os.path.join(folder, name), os.path.join(folder, path))
+            if self.is_worker:
+                self._link_beside()
             self.watch = self._new_watch()
             self._replace_functions()
             self._activate()
@@ -208,6 +213,8 @@ class Places(object):
             _quietly(self._report)
         if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's own files into the folder
             sys.modules["pymw_parcels"].remove()
+        while self._beside:
+            _quietly(os.remove, self._beside.pop())
         for path, state in self._made[::-1]:  # or they would count as output files
             if state is None:
                 _quietly(os.rmdir, path)
@@ -234,6 +241,20 @@ class Places(object):
             elif not self.is_worker:  # there, it is from before the task's last checkpoint
                 return
             self._made.append((target, _state(source)))
+
+    def _link_beside(self):
+        """Let compiled code find ../data, too. Above the task's folder, it may change only the slot."""
+        for root, name in self._roots.items():
+            if not root.startswith("../") or root.startswith("../..") or not hasattr(os, "symlink"):
+                continue
+            link = os.path.normpath(os.path.join(self._folder, root))
+            is_below_other = [
+                other for other in self._roots if other not in (root, "..") and below(root, [other])
+            ]
+            if not (is_below_other or os.path.lexists(link)):
+                self._make_folder(os.path.dirname(link))
+                _quietly(os.symlink, os.path.join(self._folder, name), link)
+                self._beside.append(link)
 
     def _replace_functions(self):
         for module, inside, functions in _HOLDERS:
@@ -271,7 +292,7 @@ class Places(object):
         return self._place_of_input(path) or self._place_of_output(path) or given
 
     def _place_of_input(self, path):
-        """Return the place of a file or folder that was sent, or None."""
+        """Return the place of a file or folder that was sent, or of an output beside those; or None."""
         root, rest = path, ""
         while root not in self._roots and "/" in root:
             root, last = root.rsplit("/", 1)
@@ -283,7 +304,8 @@ class Places(object):
         place = os.path.normpath(os.path.join(self._folder, self._roots[root] + rest))
         if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
             return os.path.join(os.path.dirname(place), os.readlink(place))
-        if os.path.exists(place):
+        name = self._roots[root] + rest
+        if os.path.exists(place) or (name.split("/")[0] in _OUTSIDE and self._is_output(name)):
             return place
         return None
 

@@ -20,15 +20,14 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker import outputs
 from pymw_worker.files import file_watch
 
 from pymw.errors import LoadError
 from pymw.files import companions
-from pymw.files.file_names import name_in_home, relative_name
-from pymw.files.returning import file_hints, wanted_files
+from pymw.files.file_names import name_in_home, path_of, relative_name
+from pymw.files.returning import file_hints, wanted_files, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
-from pymw.files.returning.implied_outputs import given_options, path_of
+from pymw.files.returning.implied_outputs import given_options, listed_patterns, matching
 from pymw.files.returning.naming import Naming
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
@@ -95,6 +94,7 @@ class Differences:
                 return
             if end.status in (ending.VALUE, ending.EXCEPTION):
                 self._tell_changes(task, end, report)
+                self._tell_code(task, end)
                 self._tell_outside(task, report)
                 self._tell_permissions(task, report)
             # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
@@ -121,15 +121,21 @@ class Differences:
             if question in self._compared or len(self._compared) < _MAX_COMPARED:
                 self._compared[question] = time.time()
             names = _matches(pattern, budget)
-            if len(names) <= count:
-                continue
-            inputs = inputs_of(task)
-            had = {str(path) for name in inputs for path in (name, *PurePosixPath(name).parents)}
-            names = [name for name in names if name in had or name not in task.skipped]
-            # What other tasks write meanwhile is a matter of chance in any pool.
-            names = [name for name in names if name in had or not self._is_output(path_of(name, Path.cwd()))]
             if len(names) > count:
-                yield from (path_of(name, Path()) for name in names if name not in had)
+                yield from self._not_seen(task, names, count)
+
+    def _not_seen(self, task: Task, names: list[str], count: int) -> list[Path]:
+        """Return what matters of the entries that a listing has here, if the task has seen only `count`."""
+        had = {str(path) for name in inputs_of(task) for path in (name, *PurePosixPath(name).parents)}
+        absent = [name for name in names if name not in had]
+        # What other tasks write meanwhile is a matter of chance in any pool.
+        lacking = [
+            name
+            for name in absent
+            if name not in task.skipped and not self._is_output(path_of(name, Path.cwd()))
+        ]
+        expected = len(names) - len(absent) + len(lacking)
+        return [path_of(name, Path()) for name in lacking] if expected > count else []
 
     def _explain(
         self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
@@ -148,8 +154,8 @@ class Differences:
         names = report.of_kind(file_watch.UNWRITTEN)
         possible = [name for name in names if os.access(path_of(name, Path()).parent, os.W_OK)]
         after = ", because it runs in another directory"
-        if inside := [name for name in possible[:_MAX_LACKING] if relative_name(name) == name]:
-            after += f": set {file_hints.outputs_line(inside, given_options(task), _is_from_shell(task))}"
+        if remedy := _remedy_for(task, possible):
+            after += f": set {remedy}"
         before = f"{task.work.name} could not write "
         self._naming.warn((task.work.name, file_watch.UNWRITTEN), before, possible, after)
 
@@ -177,13 +183,7 @@ class Differences:
             return bool(is_of_user) and not _REMADE.search(name_in_home(name) or "")
 
         written = list(filter(counts, report.of_kind(file_watch.WRITTEN_OUTSIDE)))
-        self._naming.warn(
-            (task.work.name, file_watch.WRITTEN_OUTSIDE),
-            f"{task.work.name} wrote or removed ",
-            [name if name.startswith("../") else _shown(Path(name)) for name in written],
-            " outside of its directory. Such files never come back from volunteers: use a relative path "
-            "below the program's directory",
-        )
+        self._tell_written_outside(task, written)
         read = [name for name in report.of_kind(file_watch.READ_OUTSIDE) if file_watch.is_absolute(name)]
         if read and not self._workers.on_volunteers:
             inputs = inputs_of(task)
@@ -191,6 +191,16 @@ class Differences:
             paths = [path for path in paths if _has_data(path) or f"{path.as_posix()}/" in read]
             paths = [path for path in paths if not file_hints.is_among(path, listed)]
             self._tell_lacking(task, paths[:_MAX_LACKING], "has read", "which volunteers would lack")
+
+    def _tell_written_outside(self, task: Task, paths: list[str]) -> None:
+        line = _remedy_for(task, paths)
+        remedy = f"set {line}" if line else "use a relative path below the program's directory"
+        self._naming.warn(
+            (task.work.name, file_watch.WRITTEN_OUTSIDE),
+            f"{task.work.name} wrote or removed ",
+            [path if path.startswith("../") else _shown(Path(path)) for path in paths],
+            f" outside of its directory. Such files don't come back from volunteers: {remedy}",
+        )
 
     def _tell_permissions(self, task: Task, report: FileReport) -> None:
         """Name the inputs for which os.access has another answer here."""
@@ -212,15 +222,15 @@ class Differences:
         """Name what a task has written or removed in its folder, and the program does not see."""
         function, options = task.work.name, task.options
         # Those that match have come back, or are unchanged, or have had their own warning.
-        wanted = outputs.chosen(dict.fromkeys(report.written), options.outputs, {})
+        wanted = set(matching(report.written, options.listed_outputs))
         if end.status == ending.VALUE and end.files is None:  # its job has not asked for any
-            wanted = {}
+            wanted = set()
         left = [name for name in report.written if name.endswith("/") or name not in wanted]
         left = [name for name in left if not (name.endswith("/") and _exists(name))]
         left = [name for name in left if not companions.is_rebuilt(name)]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
-        self._tell_left(task, left, wanted)
+        self._tell_left(task, left, [] if given_options(task).brings_named_outputs else sorted(wanted))
         self._naming.warn(
             (function, file_watch.UNSENT),
             f"{function} wrote ",
@@ -233,6 +243,24 @@ class Differences:
             f"{function} removed or renamed ",
             filter(_exists, report.of_kind(file_watch.REMOVED)),
             " only in its own directory. Tasks never remove your files: let the program do that",
+        )
+
+    def _tell_code(self, task: Task, end: Ending) -> None:
+        """Name the code that has come back only because a directory or a wildcard in `outputs` matches it."""
+        if self._workers.may_be_here or not end.files:
+            return
+        patterns = listed_patterns(task)
+        names = [
+            name
+            for name in matching(end.files, patterns)
+            if withheld.is_unexpected(name, end.files[name], patterns)
+        ]
+        self._naming.warn(
+            (task.work.name, "code"),
+            f"{task.work.name} brought back ",
+            names,
+            ", which is code or would run some when it is loaded, and volunteers can write anything there. "
+            "Use it only if you trust them, or narrow the option outputs to the suffixes that you expect",
         )
 
     def _tell_left(self, task: Task, names: list[str], others: Iterable[str] = ()) -> None:
@@ -257,6 +285,15 @@ class Differences:
         with suppress(Exception):  # the program may be changing the variables that it reads
             return self._named.of(task, self._workers.on_volunteers)
         return Named()
+
+
+def _remedy_for(task: Task, paths: list[str]) -> str:
+    """Return the option that lets a task write to these paths; "" if there is none."""
+    names = [
+        path if relative_name(path) == path else file_hints.writable(path) for path in paths[:_MAX_LACKING]
+    ]
+    usable = list(filter(None, names))
+    return file_hints.outputs_line(usable, given_options(task), _is_from_shell(task)) if usable else ""
 
 
 def _meanings(name: str) -> list[Path]:

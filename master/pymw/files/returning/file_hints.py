@@ -22,7 +22,7 @@ from pymw_worker import outputs, text
 
 from pymw import terminal
 from pymw.errors import CommandFailed, LoadError
-from pymw.files.file_names import last_link, name_in_home, relative_name
+from pymw.files.file_names import as_typed, is_outside, last_link, name_in_home, name_outside, relative_name
 from pymw.files.returning import wanted_files
 from pymw.files.returning.wanted_files import Named
 from pymw.files.task_folder import is_hidden
@@ -42,8 +42,10 @@ _WRITES = re.compile(
 )
 _MAX_NAMES = 20
 _MAX_OUTPUTS = 200
+_MAX_HIDDEN = 3
 _MAX_IN_HOME = 3  # the last paths that a task has missed there; libraries try many that they don't need
 _PERSONAL_FOLDERS = ("Desktop", "Documents", "Downloads", "Pictures")
+_FOR_SECRET = "It may hold a secret, so pass the task only the values that it needs"
 _NOTHING = Named()
 
 
@@ -86,7 +88,7 @@ def explain(
 def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
     """Return the hint for the files that a task has failed to read, or to write; "" if there are none."""
     in_error = _named_by(failure.error)
-    written = list(filter(None, map(_writable, in_error)))
+    written = list(filter(None, map(writable, in_error)))
     has_failed_to_read = any(name in failure.missed and Path(name).is_file() for name in in_error)
     has_failed_to_write = bool(written and _WRITES.search(failure.trace) and not has_failed_to_read)
     for_inputs = ""
@@ -129,26 +131,47 @@ def _suspects(error: BaseException, of_call: Named, options: Options) -> list[Pa
 
 def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
     """Return the options that bring back these files, and those that other tasks will write."""
-    patterns = patterns_for(names, options)
+    return _outputs_option(map(_pattern_for, _unlisted(names, options)), options, as_flags)
+
+
+def line_for_withheld(names: list[str], options: Options) -> str:
+    """Return the options that let these files into the program's folder, but no other kind of code."""
+    hidden = [name for name in names if is_hidden(name, ())]
+    code = _unlisted([name for name in names if name not in hidden], options)
+    return _outputs_option([*map(_pattern_for_kind, code), *hidden[:_MAX_HIDDEN]], options, as_flags=False)
+
+
+def _unlisted(names: Iterable[str], options: Options) -> list[str]:
+    listed = options.listed_outputs
+    return [name for name in islice(names, _MAX_OUTPUTS) if not outputs.chosen({name: None}, listed, {})]
+
+
+def _outputs_option(added: Iterable[str], options: Options, as_flags: bool) -> str:
+    patterns = list(dict.fromkeys(map(as_typed, [*options.listed_outputs, *added])))
+    if options.brings_named_outputs and not as_flags:  # without True, the other outputs would stay behind
+        return _line("outputs", [True, *patterns], as_flags)
     return _line("outputs", patterns, as_flags) + (" --in-place" if as_flags else ", in_place=True")
-
-
-def patterns_for(names: Iterable[str], options: Options) -> list[str]:
-    """Return the value of the option `outputs` for that line."""
-    patterns = list(options.outputs)
-    for name in islice(names, _MAX_OUTPUTS):
-        if not outputs.chosen({name: None}, [each.rstrip("/") for each in patterns], {}):
-            patterns.append(_pattern_for(name))
-    return patterns
 
 
 def _pattern_for(name: str) -> str:
     """Return a pattern for an output file and for its like."""
-    if "/" in name:
-        return name.partition("/")[0] + "/"
-    if suffix := PurePosixPath(name).suffix:
-        return f"*{suffix}"
-    return re.sub(r"\d+", "*", name)
+    typed = as_typed(name)
+    if typed.startswith("../"):  # its own folder, because those above may hold anything
+        folder = typed.rpartition("/")[0]
+        return _pattern_for_kind(typed) if _holds_much_else(Path(folder).resolve()) else f"{folder}/"
+    return name.partition("/")[0] + "/" if "/" in name else _pattern_for_kind(name)
+
+
+def _pattern_for_kind(name: str) -> str:
+    """Return a pattern for the files with the same suffix in the same folder, whatever its numbers are."""
+    path = PurePosixPath(name)
+    if not path.suffix:
+        return re.sub(r"\d+", "*", name)
+    is_compressed = path.suffix in (".gz", ".bz2", ".xz", ".zst")
+    files = "*" + "".join(path.suffixes[-2:] if is_compressed else [path.suffix])
+    if len(path.parts) > 2 and not name.startswith("../") and not is_outside(name):  # a folder for each call
+        return f"{path.parts[0]}/**/{files}"
+    return str(path.with_name(files))
 
 
 def _line(option: str, values: list[Any], as_flags: bool) -> str:
@@ -189,10 +212,12 @@ def _candidates(name: str) -> list[Path]:
     return [Path(*parts[start:]) for start in range(1, len(parts))]
 
 
-def _writable(name: str) -> str | None:
-    """Return the name in the program's folder of a file that the program could write."""
+def writable(name: str) -> str | None:
+    """Return the path from the program's folder of a file that the program could write."""
     for path in _candidates(name):
         relative = relative_name(str(path))
+        if relative is None and (outside := _writable_outside(path)):
+            return outside
         if relative and path.is_dir():  # pandas names only the folder
             relative += "/"
         if relative and ("/" in relative or path.is_absolute()) and not is_hidden(relative, ()):
@@ -200,6 +225,15 @@ def _writable(name: str) -> str | None:
             if folder.is_dir() and os.access(folder, os.W_OK):
                 return relative
     return None
+
+
+def _writable_outside(path: Path) -> str | None:
+    """Return the same for a file elsewhere, unless it is hidden or the system's."""
+    name = name_outside(str(path))
+    folder = path if path.is_dir() else path.parent
+    if not os.access(folder, os.W_OK) or is_hidden(name, ()) or Path.cwd().is_relative_to(path.resolve()):
+        return None
+    return None if wanted_files.is_of_system(path.resolve()) else as_typed(name) + "/" * path.is_dir()
 
 
 def _here(name: str) -> list[Path]:
@@ -237,12 +271,20 @@ def advice_for_inputs(lacking: list[Path], options: Options, as_flags: bool, of_
     # To name a secret in the option would take it through the gate.
     harmless = [path for path in lacking if not _holds_secret(path)]
     if not harmless:
-        return "It may hold a secret, so pass the task only the values that it needs"
+        return _FOR_SECRET
     if not options.files and all(is_among(path, of_call.inside) for path in harmless):
         line = "files=True"
     else:
         line = _files_line(list(dict.fromkeys(map(_to_send, harmless))), options, as_flags)
     return f"If workers may read it, send it with {line}"
+
+
+def advice_for_path(path: Path, options: Options) -> str:
+    """Return the sentence with the option that gives a task exactly this file or folder."""
+    if _holds_secret(path):
+        return _FOR_SECRET
+    typed = (relative_name(str(path)) or path.as_posix()) + "/" * path.is_dir()
+    return f"If workers may read it, send it with {_files_line([typed], options, as_flags=False)}"
 
 
 def _holds_secret(path: Path) -> bool:

@@ -11,7 +11,7 @@ from pymw_worker.files import file_watch
 from pymw_worker.files.moved_paths import MISMATCH
 from pymw_worker.formats import bundle
 
-from pymw.files.file_names import relative_name
+from pymw.files.file_names import relative_name, second_name
 from pymw.future import Future
 from pymw.tasks.ending import Ending
 
@@ -91,7 +91,8 @@ def inputs_of(task: Future[Any]) -> dict[str, str]:
     members = bundle.read(task.bundle.data).inputs() if task.bundle is not None else {}
     digests = {name: str(member.digest) for name, member in members.items()}
     for short_name, path in task.options.listed_files:
-        if (relative := relative_name(path)) and relative != short_name:
+        relative = relative_name(path) or second_name(short_name, path, task.options.listed_outputs)
+        if relative and relative != short_name:
             for name, member in members.items():
                 if name == short_name or name.startswith(f"{short_name}/"):
                     digests.setdefault(relative + name.removeprefix(short_name), member.digest)

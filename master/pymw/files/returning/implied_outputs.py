@@ -4,18 +4,21 @@
         figure(path).savefig(f"figures/{path.stem}.png")
 
 Its tasks run as if they had `outputs="figures/*.png", in_place=True`, but their keys in a run stay the same,
-and nothing that the user has not asked for can fail them by its size or its name.
+and nothing that the user has not asked for can fail them by its size or its name. With
+`outputs=[True, "models/"]`, they come back besides those that the user lists.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from pymw.files.file_names import SCRIPT_FOLDER, program_folders
+from pymw_worker import outputs
+
+from pymw.files.file_names import SCRIPT_FOLDER, is_outside, path_of
 from pymw.files.task_folder import ImpliedOutputs, is_hidden
 from pymw.future import Future
 from pymw.tasks.options import Options
@@ -44,34 +47,40 @@ def expected(
     needed -= {parent for parcel in task.carried for name in parcel for parent in _parents(name)}
     existing = [name for name in sorted(needed) if os.path.isdir(path_of(name, home))]  # noqa: PTH112
     visible = tuple(name for name in existing if not is_hidden(name, ()))
-    return ImpliedOutputs(patterns if room and not task.options.outputs else (), certain, visible, room)
+    can_bring = room and task.options.brings_named_outputs
+    return ImpliedOutputs(patterns if can_bring else (), certain, visible, room, task.options.listed_outputs)
 
 
 def ask_for(task: Future[Any]) -> None:
     """Give a task the options for its outputs, after it has got its key."""
-    if implied_of(task) is not None:
-        task.options = task.options.changed(outputs=task.writes.patterns, in_place=True)
+    if implied := implied_of(task):
+        task.options = task.options.changed(outputs=(*implied.listed, *implied.patterns), in_place=True)
 
 
 def given_options(task: Future[Any]) -> Options:
     """Return a task's options as the user has given them. Advice must not have the outputs of one call."""
-    return task.options if implied_of(task) is None else task.options.changed(outputs=(), in_place=False)
+    implied = implied_of(task)
+    return task.options.changed(outputs=(True, *implied.listed), in_place=False) if implied else task.options
+
+
+def listed_patterns(task: Future[Any]) -> tuple[str, ...]:
+    """Return the patterns of a task's outputs that the user has written."""
+    implied = implied_of(task)
+    return implied.listed if implied else task.options.listed_outputs
+
+
+def matching(names: Collection[str], patterns: tuple[str, ...]) -> list[str]:
+    """Return the names that match patterns. No wildcard leads out of the current folder."""
+    inside = dict.fromkeys(name for name in names if not is_outside(name))
+    outside = dict.fromkeys(name for name in names if is_outside(name))
+    for_outside = list(filter(is_outside, patterns))
+    return sorted([*outputs.chosen(inside, patterns, {}), *outputs.chosen(outside, for_outside, {})])
 
 
 def implied_of(task: Future[Any]) -> ImpliedOutputs | None:
     """Return a task's outputs if `files=True` has chosen them; None if it has none, or the user's."""
     implied: ImpliedOutputs | None = task.writes
     return implied if implied is not None and implied.patterns else None
-
-
-def path_of(name: str, home: Path) -> Path:
-    """Return the program's path for a name in a task's folder, given its current folder."""
-    first, _, rest = name.partition("/")
-    if first == SCRIPT_FOLDER:
-        for folder, folder_name in program_folders().items():
-            if folder_name == SCRIPT_FOLDER:
-                return folder / rest
-    return home / name
 
 
 def _names_a_place(pattern: str) -> bool:

@@ -35,9 +35,10 @@ from pymw_worker.formats import outcome
 
 from pymw import terminal
 from pymw.files import companions
+from pymw.files.file_names import as_typed, outside_folders, path_of
 from pymw.files.returning import file_hints, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
-from pymw.files.returning.implied_outputs import given_options, implied_of, path_of
+from pymw.files.returning.implied_outputs import given_options, implied_of, listed_patterns, matching
 from pymw.files.returning.naming import Naming
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future
@@ -144,10 +145,10 @@ class ProgramFolder:
         """
         if end.status == ending.EXCEPTION and task.attempts - task.repairs <= task.options.retries:
             return end  # another attempt follows
-        chosen = outputs.chosen(arrived, task.options.outputs, {})  # a stranger may send any name
-        delivery = _Delivery(task, end, report, chosen, home, new_folder)
+        chosen = matching(arrived, task.options.listed_outputs)  # a stranger may send any name
+        delivery = _Delivery(task, end, report, arrived, home, new_folder)
         with self._lock:
-            delivery.steps = {name: self._step(delivery, name) for name in sorted(chosen)}
+            delivery.steps = {name: self._step(delivery, name) for name in chosen}
             if any(step.action is _Action.REFUSE for step in delivery.steps.values()):
                 return self._refuse(delivery)
             end.files = {}
@@ -163,10 +164,10 @@ class ProgramFolder:
     def _step(self, delivery: _Delivery, name: str) -> _Step:
         """Decide what happens to one file. Raises OSError."""
         source, target = delivery.arrived[name], delivery.target(name)
-        is_asked_for = implied_of(delivery.task) is None
-        if reason := withheld.reason(name, source, delivery.task.options.outputs, is_asked_for):
+        is_asked_for = _is_asked_for(delivery.task, name)
+        if reason := withheld.reason(name, source, listed_patterns(delivery.task), is_asked_for):
             return _Step(_Action.WITHHOLD, reason)
-        if obstacle := _obstacle(target, name):
+        if obstacle := _obstacle(delivery, name):
             return _Step(_Action.REFUSE if is_asked_for else _Action.WITHHOLD, obstacle)
         if not target.exists():
             return _Step(_Action.MOVE)
@@ -188,7 +189,7 @@ class ProgramFolder:
 
     def _replacing(self, delivery: _Delivery, name: str) -> _Step:
         """Decide whether a task that has succeeded may replace a file. Raises OSError."""
-        task, target = delivery.task, delivery.target(name)
+        target = delivery.target(name)
         kind, had = delivery.report.writing(name).kind, delivery.inputs.get(name)
         if had is not None and had == _sha256(target):
             return _Step(_Action.MOVE)
@@ -200,13 +201,8 @@ class ProgramFolder:
                 "the task has looked for it without having it, so its contents would be lost; "
                 "remove it, or send it with files=",
             )
-        writer = self._writers.get(target)
-        if writer is not None and writer.task() is not task:
-            shared = "another task has written it with other contents; give each task its own names"
-            if implied_of(task) is None:
-                return _Step(_Action.REFUSE, shared)
-            if kind == file_watch.ANEW and had is None and writer.written > task.submitted:
-                return _Step(_Action.SKIP if writer.submitted > task.submitted else _Action.MOVE, shared)
+        if step := self._after_other_task(delivery, name, is_fresh=kind == file_watch.ANEW and had is None):
+            return step
         if had is not None:
             return _Step(_Action.MOVE_KEEPING_OLD, "it has changed since the task got it")
         if kind != file_watch.ANEW:
@@ -216,6 +212,18 @@ class ProgramFolder:
             return _Step(_Action.MOVE_KEEPING_OLD, "the task has listed its directory without seeing it")
         return _Step(_Action.MOVE)
 
+    def _after_other_task(self, delivery: _Delivery, name: str, is_fresh: bool) -> _Step | None:
+        """Decide about a file that another task has written; `is_fresh` if this one owes nothing to that."""
+        task, writer = delivery.task, self._writers.get(delivery.target(name))
+        if writer is None or writer.task() is task:
+            return None
+        shared = "another task has written it with other contents; give each task its own names"
+        if _is_asked_for(task, name):
+            return _Step(_Action.REFUSE, shared)
+        if is_fresh and writer.written > task.submitted:
+            return _Step(_Action.SKIP if writer.submitted > task.submitted else _Action.MOVE, shared)
+        return None
+
     def _warn(self, delivery: _Delivery) -> None:
         function = delivery.task.work.name
         for step in dict.fromkeys(step for step in delivery.steps.values() if step.reason):
@@ -223,9 +231,8 @@ class ProgramFolder:
             if step.action is _Action.WITHHOLD:
                 after = f", which is kept in {delivery.kept} instead, because {step.reason}"
                 if step.reason in (withheld.CODE, withheld.HIDDEN):
-                    patterns = file_hints.patterns_for(delivery.steps, given_options(delivery.task))
-                    patterns += filter(_is_hidden, names[:3])
-                    after += f". If you trust the workers, set outputs={patterns!r}, in_place=True"
+                    line = file_hints.line_for_withheld(names, given_options(delivery.task))
+                    after += f". If you trust the workers, set {line}"
             elif step.action is _Action.MOVE_KEEPING_OLD:
                 after = f". The old version is kept in {delivery.kept}, because {step.reason}"
             else:
@@ -242,7 +249,7 @@ class ProgramFolder:
         # Many programs never ask for the values of tasks that only write files.
         function = delivery.task.work.name
         self._naming.warn((function, step.action), f"{function} wrote ", [name], f", which{cause}")
-        message = terminal.in_a_line(f"output file {name}{cause}")
+        message = terminal.in_a_line(f"output file {as_typed(name)}{cause}")
         end = replace(delivery.end, files=kept)
         if end.status == ending.EXCEPTION:
             return replace(end, advice=f"{end.advice}\nThe {message}".strip())
@@ -310,16 +317,22 @@ def _overwrite(delivery: _Delivery, name: str) -> None:
 def _create_folders(delivery: _Delivery) -> None:
     """Create the empty folders that a task has left among its outputs. Raises OSError."""
     names = [name.rstrip("/") for name in delivery.report.of_kind(file_watch.CHANGED) if name.endswith("/")]
-    for name in outputs.chosen(dict.fromkeys(names), delivery.task.options.outputs, {}):
+    for name in matching(names, delivery.task.options.listed_outputs):
         is_plain = all(part.replace("-", "_").isidentifier() or part.isdigit() for part in name.split("/"))
-        if is_plain and not _is_hidden(name) and not _obstacle(delivery.target(name), name):
+        if is_plain and not _is_hidden(name) and not _obstacle(delivery, name):
             with suppress(OSError):  # the warning about what the task has left names it then
                 delivery.target(name).mkdir(parents=True)
 
 
-def _obstacle(target: Path, name: str) -> str:
-    """Return why nothing can be written to a path; "" if it can. Raises OSError."""
-    for path in (target, *target.parents[: name.count("/")]):
+def _obstacle(delivery: _Delivery, name: str) -> str:
+    """Return why nothing can be written to a file's place; "" if it can. Raises OSError."""
+    target = delivery.target(name)
+    # The way to a listed folder elsewhere may have links, as /scratch often is one.
+    listed = [
+        folder for folder in outside_folders(listed_patterns(delivery.task)) if name.startswith(f"{folder}/")
+    ]
+    depth = name.count("/") - max((folder.count("/") + 1 for folder in listed), default=0)
+    for path in (target, *target.parents[:depth]):
         # resolve() also sees the junctions of Windows.
         if path.is_symlink() or path.resolve() != path.parent.resolve() / path.name:
             return f"{path} is a link"
@@ -340,7 +353,12 @@ def _has_only_appended(delivery: _Delivery, name: str) -> bool:
 def _is_certain(task: Task, name: str) -> bool:
     """Return whether the user or the code says that this file is written."""
     implied = implied_of(task)
-    return implied is None or bool(outputs.chosen({name: None}, implied.certain, {}))
+    return implied is None or bool(matching([name], (*implied.listed, *implied.certain)))
+
+
+def _is_asked_for(task: Task, name: str) -> bool:
+    """Return whether the user's own patterns match a file, and not only those of `files=True`."""
+    return bool(matching([name], listed_patterns(task)))
 
 
 def _is_hidden(name: str) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 
 from pymw import terminal
+from pymw.files.file_names import as_typed
 
 log = logging.getLogger("pymw")
 
@@ -44,7 +45,7 @@ class Naming:
         known = self._topics[topic]
         known.forms.update(map(_form, new))
         known.warnings += 1
-        shown = ", ".join(new[:_MAX_SHOWN])
+        shown = ", ".join(map(as_typed, new[:_MAX_SHOWN]))
         if len(new) > _MAX_SHOWN:
             shown += f" and {len(new) - _MAX_SHOWN:,} more"
         if known.warnings == _MAX_WARNINGS:

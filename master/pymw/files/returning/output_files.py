@@ -21,8 +21,9 @@ from weakref import WeakKeyDictionary
 from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.errors import InterfaceError
+from pymw.files.file_names import path_of
 from pymw.files.returning.file_report import FileReport
-from pymw.files.returning.implied_outputs import implied_of, path_of
+from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.in_place import ProgramFolder, sync
 from pymw.future import Future
 from pymw.system import files

@@ -166,5 +166,9 @@ def _has_data(path: Path) -> bool:
 
 
 def _is_users_file(path: Path) -> bool:
-    is_of_system = path.as_posix().startswith(_SYSTEM_FOLDERS)
-    return os.path.isfile(path) and not is_of_system and not path.is_relative_to(sys.prefix)  # noqa: PTH113
+    return os.path.isfile(path) and not is_of_system(path)  # noqa: PTH113
+
+
+def is_of_system(path: Path) -> bool:
+    """Return whether a path is one of the operating system or of Python."""
+    return path.as_posix().startswith(_SYSTEM_FOLDERS) or path.is_relative_to(sys.prefix)

@@ -10,8 +10,13 @@ The user has not asked for what `files=True` brings back, so that never includes
 from __future__ import annotations
 
 import fnmatch
+import io
+import pickletools
 import re
+from contextlib import suppress
 from pathlib import Path
+
+from pymw_worker import outputs
 
 from pymw.files.task_folder import is_hidden
 
@@ -32,10 +37,10 @@ _NAMES = """
     matplotlibrc desktop.ini autorun.inf pymw_project.toml
 """.split()  # noqa: SIM905
 _OF_PACKAGES = re.compile(r"(\A|/)(site-packages|node_modules|[^/]*\.(dist-info|egg-info|git|app))/")
-# Scripts, programs for Linux, Windows and macOS, and pickles, which run code when they are loaded.
-_STARTS = re.compile(
-    rb"#! ?/|\x7fELF|MZ[\x00-\x1f\x7f-\xff]|[\xce\xcf]\xfa\xed\xfe|\xca\xfe\xba\xbe|\x80[\x02-\x05]"
-)
+# Scripts, and programs for Linux, Windows and macOS.
+_STARTS = re.compile(rb"#! ?/|\x7fELF|MZ[\x00-\x1f\x7f-\xff]|[\xce\xcf]\xfa\xed\xfe|\xca\xfe\xba\xbe")
+_PICKLE = re.compile(rb"\x80[\x02-\x05]")
+_OPCODES = frozenset(ord(opcode.code) for opcode in pickletools.opcodes)
 _ARRAY_OF_OBJECTS = re.compile(rb"\x93NUMPY.*?'\|O8?'", re.DOTALL)  # a pickle follows this header
 _COMPRESSED = re.compile(r"\.(gz|bz2|xz|lzma|lz4|zst|z)\Z")  # pandas and joblib unpack these by themselves
 _OLD_PICKLE = re.compile(rb"\A[(\]}0-9dlpq\n\x00-\x08]*c[\w.]+\n[\w.]+\n(p\d|q.|\()")
@@ -62,12 +67,42 @@ def reason(name: str, path: Path, patterns: tuple[str, ...], is_asked_for: bool)
     return "" if is_asked_for or not _is_code(name.lower(), path) else CODE
 
 
-def _is_code(name: str, path: Path) -> bool:
+def is_unexpected(name: str, path: Path, patterns: tuple[str, ...]) -> bool:
+    """Return whether a file is code although no pattern has its name, or such a suffix. Raises OSError."""
+    for pattern in patterns:
+        is_explicit = pattern == name or _has_name_of_code(pattern.lower())
+        if is_explicit and outputs.chosen({name: None}, [pattern], {}):
+            return False
+    return _is_code(name.lower(), path)
+
+
+def _has_name_of_code(name: str) -> bool:
     last = _COMPRESSED.sub("", name.rpartition("/")[2])
     if "." in last and last.rpartition(".")[2] in _OF_CODE:
         return True
-    if _OF_PACKAGES.search(name) or any(fnmatch.fnmatchcase(last, pattern) for pattern in _NAMES):
+    return any(fnmatch.fnmatchcase(last, pattern) for pattern in _NAMES)
+
+
+def _is_code(name: str, path: Path) -> bool:
+    if _has_name_of_code(name) or _OF_PACKAGES.search(name):
         return True
     with path.open("rb") as file:
         head = file.read(_HEAD)
+    if _PICKLE.match(head):
+        return _may_be_pickle(head)
     return bool(_STARTS.match(head) or _OLD_PICKLE.match(head) or _ARRAY_OF_OBJECTS.match(head))
+
+
+def _may_be_pickle(head: bytes) -> bool:
+    """Return False if loading would stop at an unknown opcode before it imports anything.
+
+    Raw data may begin as a pickle does: its first two bytes are also 640, the width of many images.
+    """
+    stream = io.BytesIO(head)
+    end = 0
+    with suppress(ValueError):  # an unknown opcode, or an argument that is damaged or goes beyond the head
+        for opcode, _, _ in pickletools.genops(stream):
+            if re.search("GLOBAL|INST|EXT|PERSID|STOP", opcode.name):
+                return True
+            end = stream.tell()
+    return end == len(head) or head[end] in _OPCODES

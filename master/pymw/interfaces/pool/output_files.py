@@ -42,7 +42,7 @@ class OutputRequest(NamedTuple):
 
 def wanted_of(task: Future[Any]) -> OutputRequest | None:
     """Return the worker's instructions for a task's output files; None if it has none. Raises OSError."""
-    patterns = task.options.outputs
+    patterns = task.options.listed_outputs
     return OutputRequest(str(task.owner.place(task)), patterns) if patterns else None
 
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from operator import attrgetter
 from typing import Any
 
@@ -243,6 +244,13 @@ class Program:
 def name_of(function: Any) -> str:
     """Return the name of any callable."""
     return str(getattr(function, "__name__", type(function).__name__))
+
+
+def without_partials(function: Any) -> Any:
+    """Return the function by whose name people know a callable: `fit` for partial(fit, n=3)."""
+    while isinstance(function, partial) and not hasattr(function, "__name__"):
+        function = function.func
+    return function
 
 
 def _can_program_notice(call: Any, shared_objects: list[Any]) -> bool:

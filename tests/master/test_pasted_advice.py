@@ -1,0 +1,156 @@
+"""Each note or warning that has a line to paste is tested by pasting it."""
+
+import functools
+import logging
+import re
+import shutil
+from pathlib import Path
+
+import pymw
+import pytest
+from hypothesis.database import DirectoryBasedExampleDatabase
+from pymw.files import strings
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::ResourceWarning")]
+
+SOON = 120
+FILES = "data/a.txt data/b.txt results/old.txt private.txt src/tables/t.txt src/out/old.txt src/test.zarr/0"
+
+
+@pytest.fixture(scope="module")
+def master(tmp_path_factory):
+    with pymw.Master("generic", max_workers=1, files_to=tmp_path_factory.mktemp("to")) as master:
+        yield master
+
+
+@pytest.fixture(autouse=True)
+def study(tmp_path, monkeypatch, caplog):
+    for name in FILES.split():
+        (tmp_path / "study" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "study" / name).write_text(name)
+    monkeypatch.chdir(tmp_path / "study/src")
+    caplog.set_level(logging.WARNING, "pymw")
+    return tmp_path / "study"
+
+
+def function_of(body, study, name="task"):
+    source = f"import glob, os, pickle, subprocess\nfrom pathlib import Path\ndef {name}(n):\n    {body}"
+    (study.parent / f"{name}.py").write_text(source)
+    names = {"__name__": "__main__", "ROOT": study}
+    exec(compile(source, str(study.parent / f"{name}.py"), "exec"), names)
+    return names[name]
+
+
+def tree(folder):
+    return {path.relative_to(folder): path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+def pasted(advice):
+    """Return the options of the lines in some advice."""
+    lines = re.findall(r"(?:set|with) ((?:files|outputs)=(?:True|\[.*?\])(?:, in_place=True)?)", advice)
+    assert lines, advice
+    return eval(f"dict({lines[-1]})")
+
+
+HIDDEN = "bytes.fromhex('7461626c65732f742e747874').decode()"  # tables/t.txt
+CASES = {
+    "input": ({}, "return open('tables/t.txt').read()"),
+    "hidden_input": ({"files": True}, f"return open({HIDDEN}).read()"),
+    "output": ({}, "Path(f'new_{n}.txt').write_text('new')"),
+    "pickled": (
+        {"files": True},
+        "Path(f'out/{n}.pkl').write_bytes(pickle.dumps(n)); Path(f'new_{n}.txt').write_text('new')",
+    ),
+    "hidden_output": ({"files": True}, "Path('out/.done').touch(); Path('new.txt').write_text('new')"),
+    "input_above": ({"files": True}, "return [open(p).read() for p in sorted(glob.glob('../data/*.txt'))]"),
+    "absolute_input_above": ({"files": True}, "return (ROOT / 'data/a.txt').read_text()"),
+    "input_above_for_a_program": (
+        {"files": True},
+        "return subprocess.check_output(' '.join(['cat', '../data/a.txt']), shell=True)",
+    ),
+    "output_above": ({"files": True}, "open(f'../results/{n}.txt', 'w').close(); Path('new.txt').touch()"),
+    "absolute_output_above": (
+        {"files": True},
+        "os.makedirs(ROOT / 'results', exist_ok=True); (ROOT / 'results' / f'{n}.txt').write_text('new')",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_one_paste_gives_what_a_direct_call_does(name, master, study, caplog):
+    options, body = CASES[name]
+    task = function_of(body, study, name)
+    shutil.copytree(study, study.parent / "before")
+    value, files = task(1), tree(study)
+
+    def attempt(**options):
+        for path in tree(study).keys() - tree(study.parent / "before").keys():
+            (study / path).unlink()
+        caplog.clear()
+        future = master.options(**options).submit(task, 1)
+        return future, "\n".join([*getattr(future.exception(SOON), "__notes__", ()), caplog.text])
+
+    _, advice = attempt(**options)
+    future, warnings = attempt(**options | pasted(advice))
+    assert (future.result(), tree(study), warnings) == (value, files, ""), advice
+
+
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_a_listed_directory_is_read_and_written_wherever_it_is(interface, study, caplog):
+    task = function_of(
+        "os.makedirs('../new/deep', exist_ok=True); "
+        "Path('../new/deep/x').write_text(open('../data/a.txt').read())\n"
+        "    Path('../data/b.txt').write_text(Path('../data/b.txt').read_text() + '!'); return os.urandom(4)",
+        study,
+    )
+    options = {"files": [True, study / "data"], "outputs": [True, "../new/", "../data/"], "run": "r"}
+    with pymw.Master(interface, max_workers=1, **options) as master:
+        master.submit(task, 1).result(SOON)
+    assert [(study / name).read_text() for name in ("new/deep/x", "data/b.txt")] == [
+        "data/a.txt",
+        "data/b.txt!",
+    ]
+    assert study / "new/deep/x" in pymw.load_run("r")[0].files.values() and caplog.text == ""
+
+
+def test_code_that_a_directory_brings_back_is_named(master, study, caplog):
+    task = function_of(
+        "Path('out/conftest.py').touch(); Path('out/fit.pkl').touch(); Path('out/a.csv').touch()", study
+    )
+    master.options(files=True, outputs=[True, "out/", "out/*.pkl"]).submit(task, 1).result(SOON)
+    assert "task brought back out/conftest.py, which is code" in caplog.text
+
+
+def test_a_path_in_a_library_s_object_gets_a_warning_with_its_line(master, study, caplog):
+    store = DirectoryBasedExampleDatabase(Path("test.zarr").resolve())
+    task = function_of("return sorted(path.name for path in getattr(n[0], 'path').glob('*'))", study)
+    master.options(files=True).submit(task, [store]).result(SOON)
+    (warning,) = [line for line in caplog.text.splitlines() if "Database that has the path test.zarr" in line]
+    caplog.clear()
+    assert master.options(**pasted(warning)).submit(task, [store]).result(SOON) == ["0"] and caplog.text == ""
+
+
+def test_what_an_argument_drops_from_its_pickle_is_not_advised(study, caplog):
+    source = (
+        "class Model:\n    def __getstate__(self): return {'size': 1}\n    def fail(self): raise ValueError\n"
+    )
+    names = {"__name__": "__main__"}
+    exec(source, names)
+    model = names["Model"]()
+    model.log, model.table = str(study / "private.txt"), "tables/t.txt"
+    with pymw.Master("generic", max_workers=1, files=True) as model.pool:
+        error = model.pool.submit(model.fail).exception(SOON)
+    assert not hasattr(error, "__notes__") and caplog.text == ""
+    assert list(strings.in_values([model])) == []
+
+
+def test_the_announcement_has_the_function_s_name_and_the_files_of_all_calls(master, study, capsys):
+    for number in range(4):
+        Path(f"tables/{number}.csv").touch()
+    task = function_of("return open(f'tables/{n}.csv').read()", study, "count")
+    list(master.options(files=True).map(functools.partial(task), range(4)))
+    announcement = capsys.readouterr().err
+    assert (
+        "could read count with" in announcement
+        and "0.csv, tables/1.csv, tables/2.csv, tables/3.csv" in announcement
+    )

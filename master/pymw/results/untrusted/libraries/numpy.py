@@ -4,6 +4,7 @@ import copy
 from typing import Any
 
 import numpy
+import numpy.ma  # now: an import between two maps adds settings to the bundle, which ends kept processes
 from numpy.random import BitGenerator, Generator, RandomState, SeedSequence
 
 from pymw.results.untrusted.classes import named

@@ -46,6 +46,27 @@ with pymw.Master("boinc", sys.argv[1], run=sys.argv[2], portable=True) as master
 """
 
 
+# It prints, for each call of several maps, the process that made it and how often that was initialized.
+WITH_INITIALIZER = """
+import os, sys, time
+import pymw
+
+def load():
+    os.loads = getattr(os, "loads", 0) + 1
+    with open("model", "w") as file:
+        file.write(str(os.getpid()))
+
+def predict(x):
+    time.sleep(0.05)
+    with open("model") as file:
+        return "%s:%d" % (file.read(), os.loads)
+
+with pymw.Pool(2, load, interface="boinc", project=sys.argv[1]) as pool:
+    for _ in range(6):
+        print(*pool.map(predict, range(8)))
+"""
+
+
 def meddle(seed, nbytes):
     """Return what earlier jobs could have left behind, and a value; then leave such things."""
     import decimal
@@ -110,6 +131,15 @@ def test_guests_and_ordinary_jobs_give_the_same_bytes(staying_lab: Lab) -> None:
     project.submit(work.workunit(project, f"stay{call[0]}", meddle, *call) for call in calls)
     assert [result_bytes(staying_lab, f"stay{seed}") for seed, _ in calls] == expected
     assert len(guests_done(project)) >= len(calls) / 2
+
+
+def test_an_initializer_runs_once_in_each_process_over_several_maps(staying_lab: Lab) -> None:
+    command = [sys.executable, "-c", WITH_INITIALIZER, str(staying_lab.project.folder)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
+    maps = [line.split() for line in done.stdout.splitlines()]
+    assert [len(values) for values in maps] == [8] * 6, done.stderr
+    assert all(value.endswith(":1") for values in maps for value in values)
+    assert set(maps[-1]) & set(maps[-2]) & set(maps[-3]), maps
 
 
 def begin_stays(lab: Lab, function: Callable[..., object], *args: object) -> None:

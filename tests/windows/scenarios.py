@@ -76,7 +76,12 @@ def suspend_and_resume(client: Any, command: list[str]) -> dict[str, Any]:
 def quit_and_start_again(client: Any, command: list[str]) -> dict[str, Any]:
     """Make the application quit when it has reported a checkpoint, and start it again in the same slot."""
     process = client.start(command)
-    fake_client.wait_for(lambda: client.status(SECONDS)["checkpoint_cpu_time"] > 0, SECONDS, "a checkpoint")
+
+    def has_saved() -> bool:
+        client.heartbeat()
+        return bool(client.status(SECONDS)["checkpoint_cpu_time"] > 0)
+
+    fake_client.wait_for(has_saved, SECONDS, "a checkpoint")
     client.send("<quit/>")
     first = finish(client, process)
     finished = client.read("boinc_finish_called")

@@ -4,6 +4,7 @@ The master reads bytecode and pickles classes, and both change with each release
 """
 
 import os
+import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -61,3 +62,26 @@ def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_
     ):
         done = subprocess.run(command, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
+
+
+def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
+    require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
+    runtime = parts.python(LINUX, "3.15", print)
+    uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
+    subprocess.run(
+        [uv, "venv", "--python", runtime.folder / runtime.executable, tmp_path / "env"], check=True
+    )
+    # Only what these interfaces need: some of the servers' packages have no wheels for it yet.
+    packages = ["cloudpickle", "cryptography", "httpx", "installer", "jinja2", "packaging", "pathspec"]
+    packages += ["platformdirs", "rich", "vermin", "zstandard"]
+    subprocess.run(
+        [uv, "pip", "install", "--python", python, "-c", ROOT / "requirements.lock", *packages], check=True
+    )
+    shutil.copy(ROOT / "tests/master/rule_programs/newest_python.py", tmp_path)
+    sources = os.pathsep.join(str(ROOT / part) for part in ("master", "worker", "packager", "platforms"))
+    for options in ([], ["-X", "lazy_imports=all"]):
+        for interface in ("multicore", "generic"):
+            command = [python, *options, "newest_python.py", interface]
+            variables = {**os.environ, "PYTHONPATH": sources}
+            done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, check=False)
+            assert (done.returncode, done.stderr) == (0, b"")

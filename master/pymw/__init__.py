@@ -9,6 +9,11 @@ Programs for the original PyMW write `from pymw import *`, which gives the modul
 `import pymw` and `pymw.PyMW_Master`.
 """
 
+# ruff: noqa: E402  the first call must precede the other imports
+import pymw.system.lazy_imports as _lazy_imports
+
+_lazy_imports.exempt_pymw()
+
 import typing as _typing
 from concurrent.futures import ALL_COMPLETED as ALL_COMPLETED
 from concurrent.futures import FIRST_COMPLETED as FIRST_COMPLETED

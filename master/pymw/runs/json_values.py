@@ -190,6 +190,7 @@ _BUILDERS: dict[str, Callable[..., Any]] = {
     **{f"pathlib.{each}Path": _path for each in ("Posix", "PurePosix", "Windows", "PureWindows")},
     "pymw.interfaces.pool.returned.find_class": _class_by_name,
     "pymw.pool.returned.find_class": _class_by_name,  # runs of earlier versions
+    "pymw_worker.forms.find_sentinel": lambda _, name: name,
     "pymw_worker.forms.make_path": lambda _, path: PurePosixPath(path),
     "pymw_worker.raised.build": _error_by_class,
     "pymw_worker.raised.build_by_name": _error_by_name,

@@ -9,12 +9,14 @@ from collections.abc import Iterable
 from types import SimpleNamespace
 from typing import Any
 
+from pymw.results.untrusted.nesting import FROZENDICT
 from pymw.results.untrusted.numpy_values import numpy
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn
 from pymw.tasks.agreement import Close
 
 Pairs = Iterable[tuple[Any, Any]]
-_CONTAINERS = (list, tuple, deque, dict, set, frozenset, StandIn, SimpleNamespace)
+_MAPPINGS = (dict, *FROZENDICT)
+_CONTAINERS = (list, tuple, deque, *_MAPPINGS, set, frozenset, StandIn, SimpleNamespace)
 
 
 def _are_arrays_close(a: Any, b: Any, close: Close) -> bool:
@@ -95,11 +97,11 @@ def _parts(a: Any, b: Any) -> Pairs | None:
         return (a.class_name, b.class_name), (a.given, b.given), (a.state, b.state), (a.parts, b.parts)
     if isinstance(a, SimpleNamespace):
         return [(vars(a), vars(b))]
-    if isinstance(a, dict) and a.keys() == b.keys():
+    if isinstance(a, _MAPPINGS) and a.keys() == b.keys():
         return [(value, b[key]) for key, value in a.items()]
     if len(a) != len(b):
         return None
-    if isinstance(a, dict):
+    if isinstance(a, _MAPPINGS):
         return [*zip(a, b, strict=True), *zip(a.values(), b.values(), strict=True)]
     if isinstance(a, set | frozenset):
         return () if a == b else zip(_sorted(a), _sorted(b), strict=True)

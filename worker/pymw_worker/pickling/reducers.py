@@ -75,6 +75,8 @@ def _standard_reducer(kind):
         return _path
     if kind.__module__ == "fractions" and kind.__name__ == "Fraction":
         return _fraction
+    if kind.__module__ == "builtins" and kind.__name__ in ("frozendict", "sentinel"):  # of Python 3.15
+        return _frozendict if kind.__name__ == "frozendict" else reduce_sentinel
     if kind is types.MethodType:
         return _method if text.PYTHON_3 else None
     if kind is types.ModuleType:
@@ -116,6 +118,15 @@ def _fraction(fraction):
     return fraction.__class__, (fraction.numerator, fraction.denominator)
 
 
+def _frozendict(mapping):
+    return type(mapping), (dict(mapping),)
+
+
+def reduce_sentinel(sentinel):
+    """Reduce a sentinel to its names. The task's copy of its module may lack it, as after an argument."""
+    return find_sentinel, (sentinel.__module__, sentinel.__name__)
+
+
 def _path(path):
     return make_path, (path.__class__.__name__, str(path))
 
@@ -128,7 +139,19 @@ def _member(member):
     return getattr, (cls, member._name_)
 
 
-# Pickles call this function: its name and parameters are part of the format.
+# Pickles call these functions: their names and parameters are part of the format.
+
+
+def find_sentinel(module, name):
+    """Return the sentinel of this name among a loaded module's globals. It runs none of the module's code."""
+    loaded = sys.modules.get(module)
+    if issubclass(type(loaded), types.ModuleType):
+        for value in list(vars(types.ModuleType)["__dict__"].__get__(loaded).values()):
+            kind = type(value)
+            is_sentinel = type(kind) is type and (kind.__module__, kind.__name__) == ("builtins", "sentinel")
+            if is_sentinel and (value.__module__, value.__name__) == (module, name):
+                return value
+    raise ValueError("the sentinel %s is not a global of the module %s" % (name, module))
 
 
 def make_path(kind, path):

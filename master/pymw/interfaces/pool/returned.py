@@ -17,8 +17,10 @@ from enum import EnumMeta
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import raised, values
+from pymw_worker.pickling import raised, reducers, values
 from pymw_worker.task_process import program_state
+
+from pymw.programs.pickles.rebuilding import SENTINEL
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
@@ -49,6 +51,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             delattr(obj, slot)
 
     def _reduce(self, obj: Any) -> Any:
+        if type(obj) is SENTINEL:
+            return reducers.reduce_sentinel(obj)
         if type(obj) in _NAMED and "<locals>" not in obj.__qualname__:
             if obj not in _reduced:
                 _reduced[obj] = _reduce_class(obj, super().reducer_override(obj))

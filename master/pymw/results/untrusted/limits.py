@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 from dataclasses import dataclass
 from typing import Any
 
@@ -105,6 +106,9 @@ def too_much(what: str) -> UntrustedResult:
     return UntrustedResult(f"the result has {what}")
 
 
+_SIZED = (list, tuple, dict, set, frozenset, vars(builtins).get("frozendict"))  # the last since Python 3.15
+
+
 def size_of(value: Any) -> int:
     """Estimate what it costs to copy, hash or compare a value without its contents, in bytes."""
     kind = type(value)
@@ -112,6 +116,6 @@ def size_of(value: Any) -> int:
         return OBJECT + int(value.bit_length()) // 8
     if kind in (str, bytes, bytearray):
         return OBJECT + len(value)
-    if kind in (list, tuple, dict, set, frozenset):
+    if kind in _SIZED:
         return OBJECT + OBJECT * len(value)
     return OBJECT

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
@@ -37,6 +38,9 @@ _BY_TYPE: dict[type, Contents] = {
     **dict.fromkeys((list, tuple, set, frozenset, deque), iter),
     **dict.fromkeys((dict, OrderedDict, Counter, defaultdict), _in_dict),
 }
+# The class of Python 3.15, or nothing.
+FROZENDICT: tuple[Any, ...] = tuple(filter(None, [vars(builtins).get("frozendict")]))
+_BY_TYPE.update(dict.fromkeys(FROZENDICT, _in_dict))
 _BUILT_IN: tuple[Any, ...] = (list, tuple, set, frozenset, dict)
 
 

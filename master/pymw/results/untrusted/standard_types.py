@@ -24,6 +24,7 @@ from pymw.errors import UntrustedResult
 from pymw.results.untrusted.classes import is_special
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.limits import Budget
+from pymw.results.untrusted.nesting import FROZENDICT
 from pymw.results.untrusted.placeholders import Key, Name, refusal
 
 Build = Callable[..., Any]
@@ -147,6 +148,7 @@ class _Counted:
     def __init__(self, budget: Budget, hashing: Hashing) -> None:
         self._budget = budget
         self._hashing = hashing
+        self._sentinels: dict[Key, Any] = {}
 
     def set(self, *given: Any) -> set[Any]:
         new_set: set[Any] = set()
@@ -157,6 +159,19 @@ class _Counted:
 
     def frozenset(self, *given: Any) -> frozenset[Any]:
         return frozenset(self.set(*given))
+
+    def frozendict(self, kind: Any, items: Any) -> Any:
+        _exactly(dict, items)
+        copy: dict[Any, Any] = {}
+        self._budget.take(_ENTRY * len(items))
+        self._hashing.fill_dict(copy, [each for pair in items.items() for each in pair])
+        return kind(copy)
+
+    def sentinel(self, module: Any, name: Any) -> Any:
+        _exactly(str, module, name)
+        if (module, name) not in self._sentinels:  # each search reads a module's globals
+            self._sentinels[module, name] = worker_forms.find_sentinel(module, name)
+        return self._sentinels[module, name]
 
     def counter(self, counts: Any) -> Counter[Any]:
         _exactly(dict, counts)
@@ -236,6 +251,8 @@ def builders(budget: Budget, hashing: Hashing) -> dict[Key, Build]:
         **_BUILDERS,
         ("builtins", "set"): counted.set,
         ("builtins", "frozenset"): counted.frozenset,
+        **{("builtins", kind.__name__): partial(counted.frozendict, kind) for kind in FROZENDICT},
+        ("pymw_worker.forms", "find_sentinel"): counted.sentinel,
         ("collections", "Counter"): counted.counter,
         ("collections", "deque"): counted.deque,
         ("decimal", "Decimal"): counted.decimal,

@@ -20,7 +20,6 @@ from pymw.files.search import Search, endings_among
 from pymw.programs.own_modules import named_modules
 from pymw.tasks.options import Options
 from pymw_worker import names
-from pymw_worker.files import moved_paths
 from pymw_worker.files import parcels as worker_parcels
 
 pytestmark = pytest.mark.slow
@@ -368,24 +367,6 @@ def test_a_file_that_a_sent_one_refers_to_is_suggested(generic, caplog):
     Path("tables/index.h5").write_bytes(b"\x89HDF\0y.txt\0/energy")
     task = function_of("def task(path): raise KeyError('unable to open object')")
     assert "has tables/y.txt" in note_of(generic.submit(task, "tables/index.h5"), caplog)
-
-
-def test_moved_paths_come_back_as_the_program_s_in_any_value(folder):
-    def find(path):
-        return path.replace("/laptop/study", str(folder))
-
-    def task(config, fixed):
-        path = config.tables
-        return Config({str(path): path.read_text()}), path.with_suffix(".png"), [path.parent.parent], fixed
-
-    call = moved_paths.moving(task, find, ["/laptop/study/results"])
-    path = Path("/laptop/study/tables/x.csv")
-    assert call(Config(path), fixed="/laptop/study/results/old.txt") == (
-        Config({str(path): "tables/x.csv"}),
-        Path("/laptop/study/tables/x.png"),
-        [Path("/laptop/study")],
-        "/laptop/study/results/old.txt",
-    )
 
 
 def test_a_module_is_found_among_any_number_of_other_names(folder, monkeypatch):

@@ -43,6 +43,7 @@ MOVED = {
     "pymw_worker.stderr": "pymw_worker.system.stderr",
     "pymw_worker.tables": "pymw_worker.pickling.tables",
     "pymw_worker.value_paths": "pymw_worker.pickling.value_paths",
+    "pymw_worker.value_strings": "pymw_worker.files.value_strings",  # its name in bundles, for older workers
     "pymw_worker.values": "pymw_worker.pickling.values",
     "pymw_worker.words": "pymw_worker.formats.line_words",
     "pymw_worker.zones": "pymw_worker.pickling.zones",

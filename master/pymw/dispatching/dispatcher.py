@@ -94,7 +94,7 @@ class Dispatcher(Owner):
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
-        self._folders = TaskFolders(interface.has_runtimes)
+        self._folders = TaskFolders(interface.has_runtimes, interface.on_volunteers)
         workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
         self._differences = Differences(workers, self._files.in_place.has_written)
         self._findings = TaskFindings()

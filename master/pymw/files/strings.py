@@ -77,8 +77,11 @@ def starts_programs(code: CodeBundle) -> bool:
     return code.program is not None and not _STARTS_PROGRAMS.isdisjoint(code.program.snapshot.code.names)
 
 
-def in_values(values: Iterable[Any]) -> Iterator[str]:
-    """Yield the strings and paths in these values, and in everything that they hold."""
+def in_values(values: Iterable[Any], with_code: bool = True) -> Iterator[str]:
+    """Yield the strings and paths in these values, and in everything that they hold.
+
+    Without `with_code`, a function holds only its defaults and its closure.
+    """
     pending = list(values)
     seen: dict[int, Any] = {}  # keeping the objects reserves their ids
     while pending:
@@ -90,7 +93,10 @@ def in_values(values: Iterable[Any]) -> Iterator[str]:
             continue
         seen[id(value)] = value
         with suppress(Exception):  # an object's own code may raise anything
-            pending.extend(_parts(value))
+            if with_code or type(value) is not FunctionType:
+                pending.extend(_parts(value))
+            elif is_own(value.__module__):
+                pending += [value.__defaults__, *(cell.cell_contents for cell in value.__closure__ or ())]
 
 
 def in_pickle(data: bytes) -> set[str]:

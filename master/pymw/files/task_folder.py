@@ -23,11 +23,12 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_worker import outputs
-from pymw_worker.files import file_watch, redirection
+from pymw_worker.files import file_watch, moved_paths, redirection, value_strings
 from pymw_worker.formats import bundle, container
 
 from pymw.errors import FunctionError
-from pymw.files import data_files, strings
+from pymw.files import absolute_paths, data_files, strings
+from pymw.files.absolute_paths import Translation
 from pymw.files.file_names import (
     is_outside,
     name_in_home,
@@ -48,10 +49,12 @@ _OF_PYMW = ("pymw", "cloudpickle")
 _MAX_FOLDERS = 10_000
 _MAX_CACHED_BUNDLES = 1000
 _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
-# Code with these names may miss a file without raising an exception, or find one that volunteers lack.
+# Code with these names may miss a file without raising an exception, or find one that volunteers lack,
+# or learn the path of the task's folder.
 _LOOKS_FOR_FILES = re.compile(
     rb"glob(?!al)|listdir|scandir|iterdir|walk|exists|is_?file|is_?dir|FileNotFoundError"
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
+    rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
 )
 # Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
 _SETUP = """
@@ -68,16 +71,9 @@ for name, version, source in {modules!a}:
         exec(source, module.__dict__)
 places = pymw_worker.places
 in_places = places.Places(*{layout!a})
+if sys.version_info[0] >= 3:
+    in_places.paths = pymw_worker.moved_paths.Paths(in_places, *{translation!a})
 wrap = in_places.load()
-"""
-# Follows _SETUP, and replaces its `wrap` by one that also moves the paths among the arguments.
-_MOVING = """
-def wrap(function, module=None):
-    if sys.version_info[0] < 3 or not in_places.is_worker:
-        return in_places.wrap(function, module)
-    names = {{"__name__": "pymw_moved_paths"}}
-    exec({source!a}, names)
-    return in_places.wrap(function, module, names["moving"](function, in_places.find, {fixed!a}))
 """
 # These open files with Python's functions, so tasks that use no other libraries keep the program's paths.
 _REDIRECTED_LIBRARIES = frozenset(["PIL", "matplotlib", "numpy", "pandas", "scipy"])
@@ -130,14 +126,21 @@ class _Layout(NamedTuple):
     outputs: tuple[str, ...]
     in_home: list[tuple[str, str]]
     modules: list[str]
-    room: int | None
+    room: int | None = None
+    has_outputs: bool = False
 
 
 class TaskFolders:
-    """Prepares the bundles of one master; with `has_worker`, its tasks run in the volunteers' worker."""
+    """Prepares the bundles of one master.
 
-    def __init__(self, has_worker: bool = False) -> None:
+    Args:
+        has_worker: Whether its tasks run in the volunteers' worker.
+        on_volunteers: Whether that worker runs on other computers.
+    """
+
+    def __init__(self, has_worker: bool = False, on_volunteers: bool = False) -> None:
         self._has_worker = has_worker
+        self._is_rehearsal = has_worker and not on_volunteers
         self._folders_by_group: WeakKeyDictionary[Any, dict[_Outputs, tuple[str, ...]]] = WeakKeyDictionary()
         self._looks_by_digest: dict[str, bool] = {}
         self._bundles: WeakValueDictionary[tuple[Any, ...], CodeBundle] = WeakValueDictionary()
@@ -152,7 +155,7 @@ class TaskFolders:
         patterns = options.outputs_in_place
         # A library may look for its data in the user's home, and raise any exception if it is not there.
         may_miss_home = self._has_worker and not options.runtime and _libraries(code)
-        if not (options.files or patterns or may_miss_home or self._looks_for_files(code)):
+        if not (options.files or options.outputs or may_miss_home or self._looks_for_files(code)):
             return code
         try:
             wanted = _Outputs(Path.cwd(), patterns)
@@ -167,10 +170,17 @@ class TaskFolders:
         key = code.digest, options.files, options.outputs, wanted, folders, room
         wrapped = self._bundles.get(key)
         if wrapped is None:
-            layout = _layout(code, options, wanted, folders)._replace(room=room)
+            layout = _layout(code, options, wanted, folders)
+            returned = layout.outputs or options.listed_outputs
+            layout = layout._replace(room=room, has_outputs=bool(returned))
             if options.files or self._looks_for_files(code):
                 layout.modules.extend(["glob", "pathlib"])
-            wrapped = _wrapped(code, layout)
+            translation = absolute_paths.of_results(code, wanted.home, layout.roots, returned)
+            if self._has_worker and (layout.roots or self._is_rehearsal) and _opens_files_unseen(code):
+                translation = absolute_paths.for_compiled_code(
+                    translation, code, layout.roots, self._is_rehearsal
+                )
+            wrapped = _wrapped(code, layout, translation)
             self._bundles[key] = wrapped
         return wrapped
 
@@ -366,33 +376,17 @@ def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
     return False
 
 
-def _absolute_paths(code: CodeBundle, layout: _Layout) -> list[str]:
-    """Return the absolute paths in a function's code and variables that lead to the files that are sent."""
-    roots = list(map(Path, layout.roots))
-    related = set()
-    for path in map(Path, strings.of_function(code)):
-        if not path.is_absolute() or path == path.parent:
-            continue
-        if any(path.is_relative_to(root) or root.is_relative_to(path) for root in roots):
-            related.add(path.as_posix())
-    return sorted(related)
-
-
 def _opens_files_unseen(code: CodeBundle) -> bool:
     """Return whether a function may give paths to code that the worker cannot redirect, such as a shell."""
     return bool(_libraries(code) - _REDIRECTED_LIBRARIES) or strings.starts_programs(code)
 
 
-def _wrapped(code: CodeBundle, layout: _Layout) -> CodeBundle:
-    modules = [
-        (module.__name__.rpartition(".")[2], module.VERSION, worker_source(module.__name__))
-        for module in (file_watch, redirection)
-    ]
-    setup = _SETUP.format(modules=modules, layout=tuple(layout))
-    if layout.roots and _opens_files_unseen(code):
-        setup += _MOVING.format(
-            source=worker_source("pymw_worker.moved_paths"), fixed=_absolute_paths(code, layout)
-        )
+def _wrapped(code: CodeBundle, layout: _Layout, translation: Translation) -> CodeBundle:
+    modules = []
+    for module in (file_watch, redirection, value_strings, moved_paths):
+        name = module.__name__.rpartition(".")[2]
+        modules.append((name, module.VERSION, worker_source(f"pymw_worker.{name}")))
+    setup = _SETUP.format(modules=modules, layout=tuple(layout), translation=tuple(translation))
     for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
     for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
     return code.wrapped(for_source, for_pickle)

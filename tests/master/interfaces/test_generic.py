@@ -31,7 +31,7 @@ class TestGeneric(Shared, Conformance):
 
 
 def where() -> tuple[int, str, list[str]]:
-    return os.getppid(), str(Path.cwd()), [path.name for path in Path().iterdir()]
+    return os.getppid(), str(Path.cwd().parent), [path.name for path in Path().iterdir()]
 
 
 def name_of_python():  # type: ignore[no-untyped-def]

@@ -86,6 +86,6 @@ if is_local:
         os.chdir(folder)
         futures += [(master.submit(os.getcwd), os.getcwd())]
     assert all(future.result() == folder for future, folder in futures)
-    assert master.options(files=["../p.txt"]).submit(os.getcwd).result() != os.getcwd()
+    assert master.options(files=["../p.txt"]).submit(os.path.exists, "p.txt").result()
     with pymw.Executor(1, initializer=os.chdir, initargs=[".."]) as pool:
         assert pool.submit(os.getcwd).result() == os.path.dirname(os.getcwd())

@@ -40,6 +40,8 @@ LISTED = "listed"  # a pattern; the number says how many inputs match it
 ALLOWED, DENIED = "allowed", "denied"  # the answer of os.access for an input; the number is its mode
 READ_OUTSIDE = "read-outside"  # found outside of the task's folder, so perhaps only on this computer
 WRITTEN_OUTSIDE = "written-outside"
+WITH_PATH = "with-path"  # an output that has the path of the task's folder, which could not be replaced
+UNOPENED = "unopened"  # an absolute path of the task's that stays as it is, and that Python has not opened
 
 MAX_MISSED = 20
 MAX_LINES = 2000  # of one kind
@@ -59,7 +61,18 @@ _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
 _RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
 _OF_KERNEL = ("/dev", "/proc", "/sys")
-_OF_SYSTEM = ("/bin", "/etc", "/lib", "/lib64", "/sbin", "/usr", "/var", "/System", "/Library", "C:/Windows")
+OF_SYSTEM = _OF_KERNEL + (
+    "/bin",
+    "/etc",
+    "/lib",
+    "/lib64",
+    "/sbin",
+    "/usr",
+    "/var",
+    "/System",
+    "/Library",
+    "C:/Windows",
+)
 _REDIRECTION = re.compile(r"""(>>?)\s*(?:'([^']+)'|"([^"]+)"|([^\s'";|&()<>]+))""")
 _WILDCARD = re.compile(r"[*?[]")
 
@@ -215,7 +228,7 @@ class Watch(object):
         self._written[name] = kind, size
 
     def _use_outside(self, use, name, is_found):
-        if below(name, _OF_KERNEL) or (below(name, _OF_SYSTEM) and not self._is_from_program()):
+        if below(name, _OF_KERNEL) or (below(name, OF_SYSTEM) and not self._is_from_program()):
             return
         if use not in (_READ, _ASK, _LIST):
             if is_found and not _is_from_import():  # libraries write their caches then
@@ -237,7 +250,7 @@ class Watch(object):
             whole = posixpath.normpath(posixpath.join(_current_folder(self._folder), path))
         name = below(whole, [self._folder])
         if name is None and not is_absolute(path) and below(_current_folder(self._folder), [self._folder]):
-            name = _from_folder(whole, self._folder)
+            name = from_folder(whole, self._folder)
         elif name is None:
             in_home = self._user_home and below(whole, [self._user_home])
             if self._user_home and below(self._user_home, self._ours) and in_home:  # a volunteer's
@@ -306,16 +319,17 @@ class Watch(object):
                 changes.setdefault(name, (UNWRITTEN, 0))
         return changes
 
-    def report(self, changes, aliases, is_worker):
+    def report(self, changes, aliases, is_worker, more):
         """Tell the master what has happened; only the master knows what exists on its computer.
 
         Args:
             changes: As the method `changes` returns them.
             aliases: The second names of inputs, which the program's folder lacks.
             is_worker: Whether this is the volunteers' worker.
+            more: Further entries: kind, number and path.
         """
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
-        entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions)
+        entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions) + more
         lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
         if not is_worker:
             reports[:] = ["".join(lines)]
@@ -452,7 +466,7 @@ def _current_folder(default):
         return default
 
 
-def _from_folder(path, folder):
+def from_folder(path, folder):
     """Return the path that leads from a folder up to another one."""
     steps = ""
     while not below(path, [folder]) and posixpath.dirname(folder) != folder:

@@ -2,8 +2,8 @@
 
 A code bundle has each file once, under its short name (`x.txt` for `a/x.txt`). While the function runs, the
 file has the program's relative path, too. A path outside of the task's folder cannot be created on a
-volunteer's computer, so Python's functions for files are given the place in the folder instead. Arguments and
-variables are left alone: a task that returns a path must return the program's, and the same on each computer.
+volunteer's computer, so Python's functions for files are given the place in the folder instead. For compiled
+code, moved_paths.py does that in arguments and variables. It also gives results the program's paths back.
 
 Files from the user's home folder are also at the same place in the task's home, where libraries keep caches.
 
@@ -28,6 +28,7 @@ _ENTRY = 100  # bytes of a file in that list, besides its name
 _OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
 
 _LISTING = ("listdir", "scandir")
+_OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
@@ -81,9 +82,13 @@ class Places(object):
         modules: Standard modules with functions for files that the task may import later.
         room: The bytes that these files may have if the program has not asked for them, so that they must
             not fail the task; otherwise None.
+        has_outputs: Whether the task has the option `outputs`, and so its own folder on every interface.
+
+    Attributes:
+        paths: The moved_paths.Paths; None under Python 2.
     """
 
-    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room):
+    def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room, has_outputs):
         if not text.PYTHON_3:
             links, roots, homes, folders, known, outputs, in_home = _read_again(
                 (links, roots, homes, folders, known, outputs, in_home)
@@ -101,7 +106,8 @@ class Places(object):
         home = os.environ.get("HOME")
         self._home = self.is_worker and home == os.environ.get("TMPDIR") and home and _joinable(home)
         self._made, self._replaced = [], []
-        self.watch = None
+        self._has_own_folder = self.is_worker or bool(known) or has_outputs
+        self.watch = self.paths = None
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
@@ -116,14 +122,13 @@ class Places(object):
             self._fill_home()
         return self.wrap
 
-    def wrap(self, function, module=None, instead=None):
-        """Return a function that calls this one with the files in place, and takes its name in `module`.
-
-        instead: What to call in its place, such as the result of moved_paths.moving.
-        """
+    def wrap(self, function, module=None):
+        """Return a function that calls this one with the files in place, and takes its name in `module`."""
         called = function
-        if instead is not None:
-            called = instead
+        if self.paths and type(function).__module__ == "pymw_calls":  # its calls' arguments are still pickles
+            function.function = self.paths.around(function.function)
+        elif self.paths:
+            called = self.paths.around(function)
         if self.is_worker:  # it has this one task, and keeps them for the arguments and for new processes
             self._depth = 0
         else:
@@ -145,6 +150,10 @@ class Places(object):
         call.__module__ = module
         # The wasi runtime suspends a task only between plain functions.
         return call if (module or sys.platform == "wasi") else _Standing(call, function)
+
+    def folder(self):
+        """Return the task's folder; "" if it is the program's own, or if the function has called itself."""
+        return self._folder if self._depth == 1 else ""
 
     def _end_call(self):
         """Leave now, or after the program's exit handlers, which may still write files."""
@@ -170,7 +179,9 @@ class Places(object):
             return
         if not self._folder:
             folder = _quietly(_current_folder)
-            if not folder or (not self.is_worker and (not self._known or slashed(folder) in self._homes)):
+            if not (folder and self._has_own_folder) or (
+                not self.is_worker and slashed(folder) in self._homes
+            ):
                 return  # this is the program's own folder, or was until the program removed it
             self._folder = folder
             for name, path in self._links:
@@ -289,7 +300,15 @@ class Places(object):
             return given
         if not (path.startswith("../") or (self.is_worker and is_absolute(path))):
             return given
-        return self._place_of_input(path) or self._place_of_output(path) or given
+        return self._place_of(path) or self._place_of(self.paths and self.paths.beside_folder(path)) or given
+
+    def _place_of(self, path):
+        return path and (self._place_of_input(path) or self._place_of_output(path))
+
+    def note_opening(self, given):
+        """Take note that a path has reached a function that `find` serves."""
+        if self.paths and _text(given):
+            self.paths.note_opening(_text(given))
 
     def _place_of_input(self, path):
         """Return the place of a file or folder that was sent, or of an output beside those; or None."""
@@ -335,9 +354,10 @@ class Places(object):
                 rest = below(name, [short])
                 if rest and posixpath.normpath(path + "/" + rest) in changes:
                     del changes[name]
+        more = self.paths.finish(self._folder, list(changes)) if self.paths else []
         if self._room is not None:
             self._remove_unsendable(changes)
-        self.watch.report(changes, [short for short, _ in self._links], self.is_worker)
+        self.watch.report(changes, [short for short, _ in self._links], self.is_worker, more)
 
     def _remove_unsendable(self, changes):
         """Remove the outputs that would fail the task: too large or too many, or with unusable names."""
@@ -420,6 +440,8 @@ class _Redirected(object):
         places = _active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
+        if args and self._name in _OPENING:
+            places.note_opening(args[0])
         count = 2 if self._name in ("rename", "replace") else 1
         given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
         try:
@@ -507,6 +529,9 @@ def _starting(initialize):
 
     def start(self, args, *more, **options):
         if _active and isinstance(args, (list, tuple)):
+            for word in args:
+                if _active[0].find(word) is not word:
+                    _active[0].note_opening(word)
             args = [_active[0].find(word) for word in args]
         if _active and not options.get("cwd"):
             _show_command(_active[0], args if isinstance(args, (list, tuple)) else [args])

@@ -235,6 +235,9 @@ class State(object):
 
     def assign(self, variables, values):
         """Give variables their values."""
+        moved_paths = sys.modules.get("pymw_worker.moved_paths")  # only a function with files has it
+        if hasattr(moved_paths, "in_variables"):
+            values = moved_paths.in_variables(values)
         for variable, value in zip(variables, values):
             module_name, path, name = variable
             if variable == CALLED:

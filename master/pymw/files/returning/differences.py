@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import os
 import re
+import sys
+import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
@@ -107,7 +109,7 @@ class Differences:
             self._missed[task.work] = report.missed
         if report.has_moved_path:
             self._warnings.warn(
-                f"a value of {task.work.name} has a worker's path in the place of yours: pass relative paths"
+                f"a value of {task.work.name} has a worker's path in the place of yours: use relative paths"
             )
 
     def _not_listed(self, task: Task, report: FileReport) -> Iterator[Path]:
@@ -179,8 +181,8 @@ class Differences:
 
         def counts(name: str) -> bool:
             # Without the option files, a path elsewhere is as likely one of a disk that all workers share.
-            is_of_user = name.startswith("../") or name_in_home(name) or task.options.files
-            return bool(is_of_user) and not _REMADE.search(name_in_home(name) or "")
+            is_of_user = name.startswith("../") or name_in_home(name) or relative_name(name)
+            return bool(is_of_user or task.options.files) and not _REMADE.search(name_in_home(name) or "")
 
         written = list(filter(counts, report.of_kind(file_watch.WRITTEN_OUTSIDE)))
         self._tell_written_outside(task, written)
@@ -191,6 +193,18 @@ class Differences:
             paths = [path for path in paths if _has_data(path) or f"{path.as_posix()}/" in read]
             paths = [path for path in paths if not file_hints.is_among(path, listed)]
             self._tell_lacking(task, paths[:_MAX_LACKING], "has read", "which volunteers would lack")
+        if not self._workers.on_volunteers:
+            self._tell_unopened(task, list(filter(counts, report.of_kind(file_watch.UNOPENED))))
+
+    def _tell_unopened(self, task: Task, names: list[str]) -> None:
+        """Name the absolute paths with which compiled code has succeeded only on the program's computer."""
+        self._naming.warn(
+            (task.work.name, file_watch.UNOPENED),
+            f"{task.work.name} has the absolute path ",
+            filter(_is_of_data, names[:_MAX_LACKING]),
+            ", which compiled code or a shell would not find on a volunteer's computer. If they get it, send "
+            "the file with the option files, and use its relative path",
+        )
 
     def _tell_written_outside(self, task: Task, paths: list[str]) -> None:
         line = _remedy_for(task, paths)
@@ -231,6 +245,12 @@ class Differences:
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         self._tell_left(task, left, [] if given_options(task).brings_named_outputs else sorted(wanted))
+        self._naming.warn(
+            (function, file_watch.WITH_PATH),
+            f"{function} wrote a worker's path in the place of yours into ",
+            report.of_kind(file_watch.WITH_PATH),
+            ": write relative paths",
+        )
         self._naming.warn(
             (function, file_watch.UNSENT),
             f"{function} wrote ",
@@ -309,6 +329,16 @@ def _has_data(path: Path) -> bool:
     # Libraries ask for hidden folders, and for those above their files, only to learn where they are.
     is_general = Path.cwd().is_relative_to(path.resolve()) or Path.home().is_relative_to(path.resolve())
     return not is_general and not is_hidden(path.name, ()) and any(path.iterdir())
+
+
+def _is_of_data(name: str) -> bool:
+    """Return whether an absolute path leads to the user's files or into their folders."""
+    of_system = [*file_watch.OF_SYSTEM, Path(sys.prefix).as_posix()]
+    if file_watch.below(name, of_system) and not relative_name(name):
+        return False
+    folder = Path(name).parent
+    is_in_own_folder = folder.is_dir() and folder not in (folder.parent, Path(tempfile.gettempdir()))
+    return is_in_own_folder or Path(name).exists()
 
 
 def _to_suggest(path: Path, named: Named) -> list[Path]:

@@ -24,6 +24,10 @@ def convert(style):
     from importlib.metadata import entry_points
     return {entry.name: entry for entry in entry_points(group="frames.styles")}[style].load()
 
+def styles():
+    from importlib.metadata import entry_points
+    return [entry.name for entry in entry_points(group="themes")]
+
 def add(number):
     return number + 1, bool(importlib.util.find_spec("speedup"))
 
@@ -69,6 +73,12 @@ def convert(style):
     import frames
 
     return frames.convert(style)
+
+
+def styles():
+    import frames
+
+    return frames.styles()
 
 
 def instantiate(target):

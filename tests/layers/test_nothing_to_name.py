@@ -69,6 +69,16 @@ def test_late_imports_are_repaired_and_an_own_module_gets_its_note(
     assert "correlate needs ranks" in caplog.text and "save needs columns" in caplog.text
 
 
+def test_a_package_that_volunteers_lack_gives_a_pool_one_error_and_no_other_lines(
+    volunteer, libraries, capfd
+):
+    pool = pymw.Executor(interface="boinc", project=volunteer, environment=False)
+    with pool, pytest.raises(pymw.ModuleMissing, match="frames"):
+        list(pool.map(correlate, range(8), timeout=SOON))
+    printed = capfd.readouterr().err
+    assert "stderr_txt" not in printed and len(printed.splitlines()) < 8, printed
+
+
 def test_a_program_of_conda_forge_is_added(volunteer, libraries, channel, tmp_path, monkeypatch, caplog):
     # This Python stands in for conda's: it must take the layer's folder for its own.
     real = Path(sys.executable).resolve()
@@ -88,7 +98,7 @@ def test_a_program_of_conda_forge_is_added(volunteer, libraries, channel, tmp_pa
 
 
 FILES_PROGRAM = """
-import ctypes, glob, itertools, os, pathlib, sys
+import ctypes, functools, glob, itertools, os, pathlib, sys
 import pymw
 
 HERE = pathlib.Path(__file__).parent
@@ -111,7 +121,10 @@ def mean(path):
     return path, open_dataset(path), zlib.adler32(1, b"a", 1)
 
 def regrid():
-    return open_dataset(GRID)
+    assert os.path.dirname(GRID) == str(HERE)
+    with open(HERE / "made.txt", "w") as file:
+        print(os.path.abspath("made.txt"), file=file)
+    return open_dataset(GRID), os.popen(f"cat '{GRID}'").read(), GRID
 
 def embed():
     '''Stands for Hugging Face, and for nltk, which accepts only files that are really in its folder.'''
@@ -130,6 +143,7 @@ with pymw.Master("boinc", project=sys.argv[1], files=True) as master:
     with_model = master.options(files=[True, "~/.cache/hub/model/"])
     futures = [
         master.submit(mean, HERE / "ocean.nc"),
+        master.submit(functools.partial(mean, str(HERE / "ocean.nc"))),
         master.submit(regrid),
         master.submit(embed),
         with_model.submit(embed),
@@ -171,12 +185,14 @@ def test_named_files_absolute_paths_and_the_home_folder(volunteer, study):
         check=False,
     )
     assert done.returncode == 0, done.stderr
-    photos, mean, regrid, without_model, *with_model = done.stdout.splitlines()
+    photos, mean, of_partial, regrid, without_model, *with_model = done.stdout.splitlines()
     assert photos == str([(["0.jpg"], 1_000_000, 2_000_000), (["1.jpg"], 1_000_001, 2_000_000)])
     assert mean == str((study / "ocean.nc", "warm", zlib.adler32(b"a")))
     assert with_model == ["5000000", "-5000000"]
     assert "  files: " in done.stderr and "ocean.nc" in done.stderr
-    assert "only by its relative path: 'grid.nc'" in (regrid or done.stderr)  # a warning before Python 3.11
+    assert of_partial == str((str(study / "ocean.nc"), "warm", zlib.adler32(b"a")))
+    assert regrid == str(("fine", "fine", str(study / "grid.nc")))
+    assert (study / "made.txt").read_text() == f"{study / 'made.txt'}\n"
     assert "files=[True, '~/.cache/hub/model/']" in (without_model or done.stderr)
     # The volunteer has kept the flat field and the model, once each, and deletes photos with their jobs.
     downloads = [path for path in volunteer.parent.glob("client0/projects/*/*") if path.is_file()]

@@ -12,7 +12,7 @@ from pymw.errors import ModuleMissing
 
 from tests.layers import late_imports
 from tests.layers.index import Index, came_from, install
-from tests.layers.late_imports import add, convert, correlate, instantiate, notes_of, save
+from tests.layers.late_imports import add, convert, correlate, instantiate, notes_of, save, styles
 from tests.support.soak import more, only_soaking
 
 pytestmark = pytest.mark.slow
@@ -24,7 +24,7 @@ SOON = 120
 def _libraries(index, site, installed_in_site, monkeypatch):
     late_imports.publish(index, site)
     # Otherwise tasks get this package of tests, and with it all that its modules import.
-    for function in (add, convert, correlate, instantiate, save, start):
+    for function in (add, convert, correlate, instantiate, save, start, styles):
         monkeypatch.setattr(function, "__module__", "__main__")
 
 
@@ -67,6 +67,17 @@ def test_the_plug_in_that_an_exception_names_is_added(master, index, site):
         install(site, index.add(name, files={f"{name}-1.0.dist-info/entry_points.txt": entry}))
     future = master.submit(convert, "gfm")
     assert (future.result(SOON), future.log["packages"]) == ("1.0", "fancy==1.0 frames==1.0")
+
+
+@pytest.mark.parametrize("environment", [True, None])
+def test_a_plug_in_that_a_library_would_miss_without_an_error_gets_a_note(environment, index, site, caplog):
+    install(site, index.add("dark", files={"dark-1.0.dist-info/entry_points.txt": "[themes]\ndark = dark\n"}))
+    with pymw.Master("generic", environment=environment, max_workers=1) as master:
+        master.submit(styles).result(SOON)
+        (message,) = caplog.messages
+        assert message.endswith("packages=['dark']")
+        assert master.options(packages=["dark"]).submit(styles).result(SOON) == ["dark"]
+    assert len(caplog.messages) == 1
 
 
 def test_a_pool_is_repaired():

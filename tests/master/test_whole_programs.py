@@ -40,7 +40,8 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
         tmp_path, seed * len(CASES) + [*CASES].index(interface), CASES[interface] * rounds(1, 3)
     )
     done = run(tmp_path, interface)
-    assert (done.stdout, done.stderr) == ("end\n", "")
+    warnings = [line for line in done.stderr.splitlines() if interface != "generic" or "sys.argv" not in line]
+    assert (done.stdout, warnings) == ("end\n", [])
 
 
 @pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])

@@ -83,6 +83,8 @@ def _ended(task: Future[Any]) -> tuple[int | None, list[bytes], str | None]:
     elif isinstance(error, CommandFailed):
         ended = error
     outputs = [getattr(ended, name, "") for name in ("stdout", "stderr")]
+    if ended is task and not task.end.printed_stderr:
+        outputs[1] = ""
     status = getattr(ended, "returncode", None)
     return (
         status if isinstance(status, int) else None,

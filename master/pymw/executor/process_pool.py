@@ -59,7 +59,7 @@ class ExecutorFuture(Future[T]):
             error = broken_pool.matching(error)
         if self.owner.shows_output:
             terminal.show(sys.stdout, terminal.visible(end.stdout))
-            terminal.show(sys.stderr, terminal.visible(end.stderr))
+            terminal.show(sys.stderr, terminal.visible(end.printed_stderr))
         if not super().settle(value, error, end):
             return False
         # What the function holds, such as a model, may be large, and the program may keep this future.

@@ -92,6 +92,11 @@ class Workers:
         """Whether bundles never reach strangers."""
         return self.is_local and not self.is_stored
 
+    @property
+    def is_rehearsal(self) -> bool:
+        """Whether they are the volunteers' worker on this computer."""
+        return self.gets_environment and not self.is_local
+
     def folder(self) -> str | None:
         """Return the folder for their tasks, which is the program's current one; None for their own."""
         return current_folder.read() if self.is_local else None
@@ -105,6 +110,10 @@ class Workers:
         """Warn that their tasks may differ from the program, unless this was said before."""
         if not self.is_program:
             self._warnings.warn(message, show=errors.warn)
+
+    def warn_of_volunteers(self, message: str) -> None:
+        """Log what may fail for volunteers. A warning could be an error, and stop a program that works."""
+        self._warnings.warn(message)
 
     def warn_withheld(self, name: str) -> None:
         """Warn that a value is not sent."""

@@ -27,6 +27,9 @@ STATUSES = (*outcome.STATUSES, LOST, UNREAD, LATE, REFUSED)
 # The words of pymw_worker's load_function, in app versions of any age. It runs before arguments are read.
 _FUNCTION_NOT_LOADED = re.compile(r"\bthe function \S+ (cannot be loaded:|needs Python) ")
 
+# The first line of a project's report on a job without a result (boinc/protocol/endings.py, `describe`).
+_REPORT_OF_PROJECT = re.compile(r"\S+ on computer \d+: [\w ]+, exit status ")
+
 _advised = WarnOnce()
 
 
@@ -73,6 +76,11 @@ class Ending:
     def is_function_unloadable(self) -> bool:
         """Whether the function itself could not be loaded, so that other arguments would not help."""
         return self.status == UNLOADABLE and _FUNCTION_NOT_LOADED.search(self.message) is not None
+
+    @property
+    def printed_stderr(self) -> str:
+        """What to show as the task's own stderr. A failed job has a long report there, and one error."""
+        return "" if _REPORT_OF_PROJECT.match(self.stderr) else self.stderr
 
     @property
     def log(self) -> dict[str, str]:

@@ -56,6 +56,17 @@ class Catalogue:
         tops = {top for host in hosts & self._installed.keys() for top in self._installed[host].tops}
         return [package for package, group in plug_ins if tops & needs.owners_of_group(group)]
 
+    def with_group(self, group: str) -> list[str]:
+        """Return the packages that have entry points in a group, unless these are commands."""
+        if group.endswith("_scripts"):
+            return []
+        entries = (entry for plug_ins in self._plug_ins.values() for entry in plug_ins)
+        return sorted({package for package, its_group in entries if its_group == group})
+
+    def in_bundle(self, modules: Set[str]) -> set[str]:
+        """Return the user's editable projects that travel in a bundle with these modules, not in a layer."""
+        return {name for name, each in self._installed.items() if each.is_editable and modules & each.tops}
+
     @cached_property
     def _plug_ins(self) -> dict[str, list[tuple[str, str]]]:
         """The package and the group of each entry point, by its name in lower case."""

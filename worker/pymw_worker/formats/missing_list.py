@@ -14,7 +14,9 @@ from pymw_worker.system import durable
 
 MODULE, PROGRAM = "module", "program"
 PACKAGE = "package"  # whose metadata the task has asked for
-# The program's own code has asked for these with success. On generic, that proves nothing for volunteers.
+GROUP = "entry-points"  # a group that the task has asked for; only the master knows whether any are missing
+# The program's own code has asked for these with success, or a program was started.
+# On generic, that proves nothing for volunteers.
 FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
@@ -29,7 +31,7 @@ _NAMES = {
     PACKAGE: re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]*\Z"),
     PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
 }
-_NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM]})
+_NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM], GROUP: _NAMES[PACKAGE]})
 
 
 def is_valid(kind, name):

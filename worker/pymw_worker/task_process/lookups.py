@@ -18,6 +18,7 @@ from pymw_worker.formats import missing_list
 _MAX_NOTED = 1000  # in one process
 # Python's own modules try these: those of other systems, and Jython's.
 _OF_PYTHON = frozenset(getattr(sys, "stdlib_module_names", ())) | frozenset(["org"])
+_STARTERS = ("asyncio", "os", "subprocess")  # they start programs for their callers
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap"
 # The first word of each command in a line for the shell, after any assignments to variables.
 _COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w.+-]+)(?=\s|[|;&)`]|\Z)"
@@ -39,6 +40,7 @@ def begin():
     for name, watch in _WATCHED.items():
         if name in sys.modules:
             watch(sys.modules[name])
+    _watch_system()
 
 
 def probe(find, name, *arguments):
@@ -63,13 +65,41 @@ def _note(kind, name):
 def _note_found(kind, name):
     """Note a successful lookup, unless a library has made it: these ask for much that changes no result."""
     frame = sys._getframe(1)
-    while frame is not None and frame.f_globals.get("__name__") in (__name__, "importlib.metadata"):
+    while frame is not None and frame.f_globals.get("__name__") in (__name__,) + tuple(_WATCHED):
         frame = frame.f_back
     variables = frame.f_globals if frame else {}
     package = str(variables.get("__name__")).split(".")[0]
     is_installed = "-packages" in str(variables.get("__file__"))
     if not (is_installed or package in _OF_PYTHON or package.startswith("pymw_")):
         _note(kind, str(name))
+
+
+def _note_started(program):
+    """Note a program that the task has started, unless Python has, or a library while it was imported."""
+    callers = []
+    frame = sys._getframe(1)
+    while frame is not None:
+        module = str(frame.f_globals.get("__name__"))
+        package = module.partition(".")[0]
+        if module not in (__name__, "pymw_worker.places") and package not in _STARTERS:
+            callers.append((package, frame.f_code.co_filename))
+        frame = frame.f_back
+    package, file = (callers + [("", "")])[0]
+    is_importing = any([each.startswith(_IMPORT_SYSTEM) for _, each in callers])
+    if package in _OF_PYTHON or package.startswith("pymw_") or (is_importing and "-packages" in file):
+        return
+    if os.path.isabs(program) and not program.startswith(os.environ.get(names.SLOT_VARIABLE, "\0")):
+        program = os.path.basename(program)
+    _note(missing_list.FOUND_PROGRAM, program)
+
+
+def _note_commands(line, variables):
+    """Note the programs in a line for the shell. The shell itself starts, and its complaint may be lost."""
+    for program in re.findall(_COMMANDS, line):
+        if _is_in_path(program, variables):
+            _note_started(program)
+        else:
+            _note(missing_list.PROGRAM, program)
 
 
 def _found_after(finder, name, path, target):
@@ -175,6 +205,20 @@ def _watch_metadata(metadata):
         return distribution
 
     metadata.Distribution.from_name = classmethod(_in_place_of(original, from_name))
+    if hasattr(getattr(metadata, "EntryPoints", None), "select"):  # since Python 3.10
+        _watch_selection(metadata.EntryPoints)
+
+
+def _watch_selection(entry_points):
+    """Watch the method by which entry_points(group=...) and entry_points().select(group=...) work."""
+    original = entry_points.select
+
+    def select(self, **wanted):
+        if wanted.get("group"):
+            _note(missing_list.GROUP, str(wanted["group"]))
+        return original(self, **wanted)
+
+    entry_points.select = _in_place_of(original, select)
 
 
 def _watch_popen(subprocess):
@@ -183,10 +227,8 @@ def _watch_popen(subprocess):
     original = subprocess.Popen.__init__
 
     def start(self, args, *more, **options):
-        if options.get("shell"):  # the shell itself starts, and its complaint may be captured
-            for program in re.findall(_COMMANDS, _first_word(args)):
-                if not _is_in_path(program, options.get("env") or os.environ):
-                    _note(missing_list.PROGRAM, program)
+        if options.get("shell"):
+            _note_commands(_first_word(args), options.get("env") or os.environ)
         try:
             original(self, args, *more, **options)
         except FileNotFoundError:  # novm
@@ -196,8 +238,20 @@ def _watch_popen(subprocess):
             if not _is_in_path(program, options.get("env") or os.environ):  # or its folder is missing
                 _note(missing_list.PROGRAM, program)
             raise
+        if not options.get("shell"):
+            _note_started(_first_word(options.get("executable") or args))
 
     subprocess.Popen.__init__ = _in_place_of(original, start)
+
+
+def _watch_system():
+    original = os.system
+
+    def system(command):
+        _note_commands(_first_word(command), os.environ)
+        return original(command)
+
+    os.system = sys.modules[os.name].system = _in_place_of(original, system)
 
 
 def _first_word(args):
@@ -230,3 +284,4 @@ def _in_place_of(original, ours):
 
 
 _WATCHED = {"shutil": _watch_which, "subprocess": _watch_popen, "importlib.metadata": _watch_metadata}
+_WATCHED["importlib_metadata"] = _watch_metadata  # the newer version that many libraries prefer

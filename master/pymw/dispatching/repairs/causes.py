@@ -62,6 +62,8 @@ class ThisComputer:
                 self._add_program(causes, name)
             elif kind == missing_list.PACKAGE:
                 causes.packages += self.catalogue.with_name(name)
+            elif kind == missing_list.GROUP:
+                causes.packages += self.catalogue.with_group(name)
             elif kind == PLUG_IN:
                 causes.packages += self.catalogue.with_plug_in(name, present)
             else:

@@ -181,7 +181,10 @@ class Repairer:
         causes = self._computer.causes(reported, reports.packages_of(end))
         packages = causes.packages
         if packages:
-            packages = self._computer.catalogue.worth_naming(packages, reports.packages_of(end))
+            catalogue = self._computer.catalogue
+            in_bundle = catalogue.in_bundle(task.bundle.modules) if task.bundle else set()
+            packages = catalogue.worth_naming(packages, reports.packages_of(end))
+            packages = [name for name in packages if name not in in_bundle]
         if task.options.runtime or task.options.environment is False:  # the user wants none
             packages = []
         if causes.modules or packages or causes.programs:

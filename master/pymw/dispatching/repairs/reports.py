@@ -14,6 +14,13 @@ from pymw.tasks.ending import Ending
 PLUG_IN = "plug-in"  # a kind of Lack that the worker does not know
 
 _FOUND = {missing_list.FOUND_PACKAGE: missing_list.PACKAGE, missing_list.FOUND_PROGRAM: missing_list.PROGRAM}
+# Programs that every Unix has.
+_USUAL = re.compile(
+    r"awk|basename|bash|cat|chmod|cmp|cp|cut|date|dd|df|diff|dirname|du|echo|env|expr|false|find|getconf|grep"
+    r"|gunzip|gzip|head|hostname|id|kill|ln|ls|lscpu|mkdir|mktemp|mv|nice|nohup|nproc|od|paste|printf|ps|pwd"
+    r"|python[\d.]*|rm|rmdir|sed|seq|sh|sleep|sort|split|stat|tail|tar|tee|test|touch|tr|true|uname|uniq|wc"
+    r"|which|xargs|yes|zcat"
+)
 _SEARCHED = 20_000  # characters at the end of each text
 _WORD = re.compile(r"\w+(?:[.-]\w+)*", re.ASCII)
 _IN_STDERR = re.compile(rf"^{re.escape(missing_list.LINE)}(.*)", re.MULTILINE)
@@ -40,8 +47,11 @@ def of(end: Ending) -> list[Lack]:
     entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
+    found = set(_kinds_found(end))
+    if has_failed(end):  # it gets only the plug-in that its error names, and not all of a group
+        found.add(missing_list.GROUP)
     noted = [
-        Lack(*entry) for entry in reversed(missing_list.parse(" ".join(entries))) if entry[0] not in _FOUND
+        Lack(*entry) for entry in reversed(missing_list.parse(" ".join(entries))) if entry[0] not in found
     ]
     return [*noted, *_possible_plug_ins(end)]
 
@@ -49,7 +59,16 @@ def of(end: Ending) -> list[Lack]:
 def found_by(end: Ending) -> list[Lack]:
     """Return the programs and packages that an attempt has asked for and found."""
     entries = missing_list.parse(end.facts.get(missing_list.FACT, ""))
-    return [Lack(_FOUND[kind], name) for kind, name in entries if kind in _FOUND]
+    if not entries:  # the quick way for most tasks
+        return []
+    found = _kinds_found(end)
+    lacks = [Lack(found[kind], name) for kind, name in entries if kind in found]
+    return [lack for lack in lacks if not (lack.kind == missing_list.PROGRAM and _USUAL.fullmatch(lack.name))]
+
+
+def _kinds_found(end: Ending) -> dict[str, str]:
+    """Return the kinds of entries that an attempt has not lacked. Without layers it has all entry points."""
+    return _FOUND if packages_of(end) else {**_FOUND, missing_list.GROUP: missing_list.GROUP}
 
 
 def named_by_error(end: Ending, reported: Iterable[Lack]) -> list[Lack]:

@@ -10,6 +10,8 @@ Each setting that is left out gets a warning, because tasks may then differ from
 
 from __future__ import annotations
 
+import os
+import re
 import sys
 from typing import Any
 
@@ -29,6 +31,7 @@ from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
 _READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
+_SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
 
 
 class PackedSettings:
@@ -61,6 +64,8 @@ class PackedSettings:
         self._may_set = _may_make_settings(snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
+        if not workers.is_local:
+            _warn_of_environment(workers, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
         entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
@@ -115,6 +120,11 @@ class PackedSettings:
                 "volunteers do not get sys.argv: read it in the program, and pass on its values"
             )
             return MISSING
+        if self._workers.is_rehearsal:
+            self._workers.warn_of_volunteers(
+                "the function may read sys.argv, which volunteers do not get: read it in the program, and "
+                "pass on its values"
+            )
         return argv if self._may_send(" ".join(argv[1:]), "sys.argv") else MISSING
 
     def _without_secrets(self, place: Place, value: Any) -> Any:
@@ -190,6 +200,19 @@ def imports_for_filters(settings: Settings, snapshot: Snapshot) -> set[str]:
     filters = next((value for place, value in settings if place == table.WARNING_FILTERS), ())
     modules = {module for action, _, module, *_ in filters if action == "error"}
     return {module for module in modules if top_of(module) in libraries - sys.stdlib_module_names}
+
+
+def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
+    """Warn of this computer's environment variables that the task's code names."""
+    names = snapshot.code.names
+    if names.isdisjoint(("environ", "getenv")):
+        return
+    for name in sorted(names.intersection(os.environ)):
+        if not _SET_BY_WORKER.fullmatch(name):
+            workers.warn_of_volunteers(
+                f"the function may read the environment variable {name}, which volunteers do not get: read "
+                "it in the program, and pass on its value"
+            )
 
 
 def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:

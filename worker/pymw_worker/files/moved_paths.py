@@ -53,9 +53,10 @@ class Paths(object):
     def __init__(self, places, origins, returned, moves, fixed, variables, suspects):
         self._places, self._origins, self._returned = places, origins, returned
         self._moves = moves and places.is_worker
-        self._fixed, self._variables, self._suspects = set(fixed), variables, suspects
+        self._fixed, self._variables, self._suspects = fixed, variables, suspects
         self._folder = os.getcwd() if places.is_worker else None
         self._moved = {}  # the program's paths, by the places that variables and arguments have got
+        self._working = set()  # the variables' paths that stay, because this computer has them
         self._unopened = set()  # the suspects of the present call that Python has not opened
         if variables and places.is_worker:
             _moving_variables[:] = [self]
@@ -70,7 +71,7 @@ class Paths(object):
             return path
         # A file that the task is going to write does not exist, but its folder does.
         if _can_be_read(path) or (name != "." and _can_be_read(os.path.dirname(path))):
-            self._fixed.add(slashed(path))
+            self._working.add(slashed(path))
             return path
         # The task may go on from there to `HERE.parent`.
         self._moved[os.path.dirname(self._folder)] = _parent(self._origins["."])
@@ -84,7 +85,9 @@ class Paths(object):
             place = self._places.find(path)
         if place == path:
             self._suspect(path)
-        return path if (place == path or _can_be_read(path)) else self._move(path, place)
+        if place == path or below(slashed(path), self._working) or _can_be_read(path):
+            return path
+        return self._move(path, place)
 
     def _move(self, path, place):
         """Note that a place stands for a path, as do their equally named parents, and return it."""

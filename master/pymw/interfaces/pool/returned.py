@@ -7,6 +7,7 @@ for programs that do not have it.
 
 from __future__ import annotations
 
+import builtins
 import io
 import pickle
 import sys
@@ -20,10 +21,9 @@ import cloudpickle
 from pymw_worker.pickling import raised, reducers, values
 from pymw_worker.task_process import program_state
 
-from pymw.programs.pickles.rebuilding import SENTINEL
-
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
+_SENTINEL = vars(builtins).get("sentinel")  # None before Python 3.15
 _NAMED = (type, ABCMeta, EnumMeta)  # other metaclasses may define any __hash__, or none
 
 
@@ -51,7 +51,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             delattr(obj, slot)
 
     def _reduce(self, obj: Any) -> Any:
-        if type(obj) is SENTINEL:
+        if type(obj) is _SENTINEL:
             return reducers.reduce_sentinel(obj)
         if type(obj) in _NAMED and "<locals>" not in obj.__qualname__:
             if obj not in _reduced:

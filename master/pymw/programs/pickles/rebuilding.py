@@ -46,7 +46,7 @@ _PICKLING_METHODS = {"__getstate__", "__reduce__", "__reduce_ex__", "__getnewarg
 # The hooks that run when a class is created, and how many arguments Python itself passes to each.
 _HOOK_ARGUMENTS = {"__init_subclass__": 1, "__prepare__": 3, "__new__": 4, "__init__": 4}
 _MADE_FROM_NAME = [getattr(typing, name) for name in ("ParamSpec", "TypeVarTuple") if hasattr(typing, name)]
-SENTINEL = vars(builtins).get("sentinel")  # None before Python 3.15
+_SENTINEL: Any = vars(builtins).get("sentinel")  # None before Python 3.15
 
 
 def reduce_cached_function(function: Any) -> Any:
@@ -112,7 +112,7 @@ def reduce_named_object(obj: Any, module_name: str, name: str) -> Any:
 def reduce_type_parameter(obj: Any) -> Any:
     """Return how to pickle a `type` alias or a parameter such as **P; None for others."""
     kind: Any = type(obj)
-    if kind is SENTINEL:  # with its module, by which it is found again in a task's value
+    if kind is _SENTINEL:  # with its module, by which it is found again in a task's value
         make = functools.partial(kind, repr=repr(obj))
         return make, (obj.__name__,), (None, {"__module__": obj.__module__})
     if kind in _MADE_FROM_NAME:

@@ -26,6 +26,8 @@ class Summary:
     def __init__(self, path): self.path, self.open = path, open
     def __del__(self):
         with self.open(self.path, "w") as file: file.write("summary")
+class Unhashable(type):
+    __eq__ = lambda *_: False
 def fill(file):
     KEPT.append(file)
     for line in LINES.splitlines(True): file.write(line)
@@ -47,6 +49,7 @@ ANYWHERE = [
     "atexit.register(lambda: 1 / 0); fill(open({path}, 'a'))",
     "atexit.unregister(atexit.register(fill(open({path}, 'w')).truncate, 0))",
     "c_stream({path})",
+    "sys.stdout = fill(open({path}, 'w')); KEPT.append(Unhashable('Odd', (), {{}})())",
 ]
 # These need a process that ends with the task.
 IN_WORKER = [

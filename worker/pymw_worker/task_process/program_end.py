@@ -15,7 +15,7 @@ import sys
 import time
 import types
 
-from pymw_worker import outputs
+from pymw_worker import outputs, text
 from pymw_worker.task_process import leaving
 
 _MAX_DEPTH = 10  # references from an object to its file: a text, through gzip, takes seven
@@ -29,6 +29,7 @@ _WAITING = (
     ("concurrent.futures.thread", "_python_exit"),
     ("concurrent.futures.process", "_python_exit"),
 )
+_FAILED = "pymw worker: the exit handlers of libraries have failed: close all files in the task\n"
 _CODE = (type, types.ModuleType, types.FunctionType, types.FrameType)  # these lead to everything
 
 _expected = []  # has an entry if `finish` will follow the call
@@ -118,15 +119,20 @@ def _close_files(folder, is_also_finalized):
         is_also_finalized: Tells of a class whether all its objects are finalized.
     """
     objects = gc.get_objects()
-    classes = set(filter(_has_finalizer, set(map(type, objects))))
-    objects = [obj for obj in objects if type(obj) in classes]
+    kinds = list(map(type, objects))
+    by_id = dict(zip(map(id, kinds), kinds))  # a metaclass may have no hash
+    classes = set([number for number, cls in by_id.items() if _has_finalizer(cls)])
+    objects = [obj for obj in objects if id(type(obj)) in classes]
     files = _identities_of_files(folder)
+    # The collector does not list Python 2's files.
+    if text.PYTHON_3 and not [obj for obj in objects if _writes_to(obj, files)]:
+        objects = [obj for obj in objects if is_also_finalized(type(obj))]
     due = []
     for obj in objects:
         parts = _parts_of(obj)
         is_writer = bool([part for part in parts if _writes_to(part, files)])
         if is_writer or is_also_finalized(type(obj)):
-            due.append((len([part for part in parts if type(part) in classes]), is_writer, obj))
+            due.append((len([part for part in parts if id(type(part)) in classes]), is_writer, obj))
     # An object comes before those that it holds, because it may still write to them.
     due.sort(key=lambda entry: (entry[1], -entry[0]))
     for _, _, obj in due:
@@ -205,7 +211,7 @@ def _run_handlers_of_c():
         finally:
             os._exit(1)
     if child is None or not _ends_well(child):
-        sys.stderr.write("pymw worker: libraries' exit handlers have failed: close all files in the task\n")
+        os.write(2, text.to_bytes(_FAILED))  # sys.stderr may be one of the closed files
 
 
 def _ends_well(child):

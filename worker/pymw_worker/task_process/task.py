@@ -157,7 +157,11 @@ def _run(load, bundle_path, arguments_path, slot, folder):
 
     program_end.expect()
     result = dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
-    program_end.finish(folder)
+    try:
+        if result["status"] != outcome.MEMORY:
+            program_end.finish(folder)
+    except MemoryError:
+        return _out_of_memory(slot)
     return outputs.packed(result, slot, folder, bundle_path, patterns, most)
 
 

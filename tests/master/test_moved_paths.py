@@ -96,6 +96,16 @@ def test_values_and_text_files_have_the_program_s_paths(interface, seed, caplog)
     assert "worker's path" not in caplog.text
 
 
+def test_a_path_beside_the_program_s_folder_comes_back_too(generic, study):
+    (study.parent / "results").mkdir()
+    task = function_of(
+        "def task():\n    path = Path('../results/1.txt')\n"
+        "    path.write_text(os.path.abspath(path))\n    return path.resolve()"
+    )
+    path = generic.options(outputs="../results/", in_place=True).submit(task).result(60)
+    assert path == Path(path.read_text()) == study.parent / "results/1.txt"
+
+
 def test_a_path_that_cannot_be_replaced_gets_a_warning(generic, caplog):
     task = function_of(
         "def task():\n    Path('a.bin').write_bytes(b'\\0' + os.getcwdb())\n    return os.getcwdb()"

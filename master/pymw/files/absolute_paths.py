@@ -46,6 +46,8 @@ def of_results(
     for path, name in roots.items():
         if Path(path).is_absolute() and Path(path) != home / name:
             origins.setdefault(name, str(Path(path)))
+        elif path.startswith("../") and not path.startswith("../.."):  # as for abspath("../results/1.txt")
+            origins[path] = str(home.parent / path.removeprefix("../"))
     for module in code.program.snapshot.modules.imported if code.program else ():
         record = imported.of(module)
         if record is not None and Path(record.root) != home:

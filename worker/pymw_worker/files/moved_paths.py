@@ -134,7 +134,9 @@ class Paths(object):
         self._unopened = set([each for each in self._unopened if not (path + "/").startswith(each)])
 
     def _restored_value(self, value, folder):
-        words = list(_spellings(folder)) + self._beyond(folder)
+        if value is None or type(value) in (bool, int, float):  # the quick way for many calls
+            return value
+        words = self._words(folder)
         if not value_strings.holds(value, words):
             return value
         value = value_strings.replaced(value, _Restorer(self._originals(folder)).of_string, words)
@@ -142,8 +144,10 @@ class Paths(object):
             sys.stderr.write(MISMATCH)
         return value
 
-    def _beyond(self, folder):
-        return [place for place in self._moved if not below(slashed(place), [slashed(folder)])]
+    def _words(self, folder):
+        """Return the texts of which each of the task's paths has one."""
+        beside = [place for place in self._originals(folder) if not below(slashed(place), [slashed(folder)])]
+        return [spelling for place in [folder] + beside for spelling in _spellings(place)]
 
     def _originals(self, folder):
         originals = {}
@@ -169,7 +173,9 @@ class Paths(object):
     def _restore_file(self, path, folder):
         """Give a file the program's paths; return False if it keeps the task's."""
         try:
-            has_path, is_text = _search_file(path, [os.fsencode(each) for each in _spellings(folder)])  # novm
+            has_path, is_text = _search_file(
+                path, [os.fsencode(each) for each in self._words(folder)]
+            )  # novm
             if not has_path:
                 return True
             originals = self._originals(folder)

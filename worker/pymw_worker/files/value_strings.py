@@ -23,8 +23,6 @@ def holds(value, words):
     """Return whether one of these strings is anywhere in a value, also in its bytes and arrays."""
     if type(value) is str:
         return any([word in value for word in words])
-    if value is None or type(value) in (bool, int, float):
-        return False
     try:
         _Searcher(words).dump(value)
     except _Found:

@@ -32,8 +32,8 @@ def compiled(path):
 
 
 @pytest.fixture(scope="module")
-def generic():
-    with pymw.Master("generic", max_workers=1) as master:
+def generic(tmp_path_factory):
+    with pymw.Master("generic", max_workers=1, files_to=tmp_path_factory.mktemp("files")) as master:
         yield master
 
 

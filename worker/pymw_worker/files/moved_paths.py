@@ -173,9 +173,8 @@ class Paths(object):
     def _restore_file(self, path, folder):
         """Give a file the program's paths; return False if it keeps the task's."""
         try:
-            has_path, is_text = _search_file(
-                path, [os.fsencode(each) for each in self._words(folder)]
-            )  # novm
+            words = list(map(os.fsencode, self._words(folder)))  # novm
+            has_path, is_text = _search_file(path, words)
             if not has_path:
                 return True
             originals = self._originals(folder)

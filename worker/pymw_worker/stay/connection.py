@@ -81,19 +81,19 @@ class Connection(object):
         except (TypeError, EnvironmentError):  # it is not connected
             pass
 
+    def is_open(self):
+        """Return whether an earlier request has left it connected. The server may have closed it since."""
+        return self._http.sock is not None
+
     def _attempt(self, route, pieces, size):
-        """Make a request; a second time if the connection was an old one, because servers close idle ones."""
-        while True:
-            was_open = self._http.sock is not None
+        try:
             try:
-                try:
-                    return self._request(route, pieces(), size)
-                finally:
-                    self.is_receiving = False
+                return self._request(route, pieces(), size)
             except Exception:
                 self._http.close()  # the rest of a reply may still be in it
-                if not (was_open and isinstance(sys.exc_info()[1], Unreachable)):
-                    raise
+                raise
+        finally:
+            self.is_receiving = False
 
     def _connect(self):
         """Open the connection. Raises Broken, and the errors of http.client."""

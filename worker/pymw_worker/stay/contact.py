@@ -114,6 +114,11 @@ class Contact(object):
             patience: the seconds for which it is called again while the project cannot be reached.
             attend: a function to call ten times a second. It may raise an exception.
         """
+        if self._connection is not None and self._connection.is_open():
+            try:
+                return attempt()
+            except Unreachable:  # servers close idle connections, so this one does not count
+                self.outages += 1
         deadline = None
         while True:
             try:

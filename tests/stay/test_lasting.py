@@ -12,8 +12,9 @@ from pymw_worker.stay import messages
 from pymw_worker.stay.delivery import Delivery
 from pymw_worker.stay.spares import Spares
 
-from tests.stay.bench import RETURN, SECRET, log_in, value_in
+from tests.stay.bench import RETURN, SECRET, http_reply, log_in, value_in
 from tests.support.soak import more
+from tests.support.waiting import wait_for
 from tests.worker.job import COUNT, alive
 
 pytestmark = pytest.mark.slow
@@ -78,6 +79,7 @@ def test_a_guest_resumes_from_its_checkpoint_and_is_the_last(carrier, project, h
     release(carrier)
     ending = carrier.begin().hear(job.name, messages.DONE)
     assert (value_in(ending), log_in(ending).facts["restarts"], ending.left) == (2, "1", 0)
+    assert log_in(ending).facts["sandbox-stopped"] == carrier.log().facts["sandbox-stopped"]
     assert "stayed for 1 more" in carrier.finish()
     assert not carrier.path(messages.SPARE).exists()
 
@@ -199,6 +201,27 @@ def test_after_an_outage_the_stay_goes_on(carrier, project):
     assert carrier.call(RETURN, 1) == (1,)
     assert value_in(project.heard(name, messages.DONE)) == "enough"
     assert not list(carrier.project.glob("*spare*"))
+
+
+def test_a_slow_upload_is_no_silence_and_continues_where_it_broke(carrier, project):
+    job, reply, heads = project.job("def task():\n    return bytes(2000000)"), project.reply, []
+
+    def break_first_upload(path, body):
+        if b"<get_file_size>" in body[:100]:
+            return http_reply(b"<status>0</status><file_size>1500000</file_size>")
+        if path.endswith("/file_upload_handler"):
+            heads.append(body.partition(b"<data>")[0])
+            if len(heads) == 1:
+                wait_for(
+                    lambda: sum(ask.state == messages.BUSY for ask in project.signs) > 1, "signs of life"
+                )
+                return BUSY
+        return reply(path, body)
+
+    project.reply = break_first_upload
+    assert carrier.begin().ending_of(job).status == 0
+    assert b"<offset>1500000</offset>" in heads[-1]
+    assert len(project.uploads[-1]) < 600_000
 
 
 @pytest.mark.parametrize("step", range(4))

@@ -47,17 +47,22 @@ class Decoys(object):
             self._socket.close()
 
 
-def variables(slot, bundle, options):
-    """Return the environment variables with which a task under a client checks its sandbox.
+def of_job(slot, bundle):
+    """Return the Decoys of this process's job. The first call makes them.
 
     Args:
-        bundle: its path, which shows where the project's folder is.
+        bundle: its path, which shows where the project's folder is. That of a guest does not.
     """
     if not _of_job:
         folder = os.path.dirname(bundle)
         is_in_slot = os.path.join(folder, "").startswith(os.path.join(slot.folder, ""))
         _of_job.append(Decoys(folder if folder and not is_in_slot else None))
-    decoys = _of_job[0]
+    return _of_job[0]
+
+
+def variables(slot, bundle, options):
+    """Return the environment variables with which a task under a client checks its sandbox."""
+    decoys = of_job(slot, bundle)
     return decoys.variables(options.full_sandbox or is_demanded(decoys.folder))
 
 

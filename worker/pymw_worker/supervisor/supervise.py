@@ -32,6 +32,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
+    decoys,
     deliver,
     job_layers,
     live,
@@ -559,6 +560,7 @@ class Supervisor(object):
     def _stay_on(self, state):
         """Run more of the project's jobs, after the outputs are safe; return what Stay.run does."""
         if self._tree is None:
+            decoys.of_job(self._slot, self._bundle)  # for the guest, which would look in the wrong folder
             return self._stay().resume(state)
         try:
             self._workspace.clear_task()  # they need the space, and may be another program's

@@ -2,7 +2,7 @@
 
 from pymw_worker.stay import messages
 
-_RETRY_PERIOD = 10.0  # seconds
+_RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
 
 
 class Announcement(object):

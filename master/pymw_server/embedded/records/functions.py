@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pymw.boinc.protocol.statuses import State
 from pymw.tasks.counts import FunctionCounts
 
+from pymw_server.embedded.records import stays
 from pymw_server.embedded.records.schema import ACTIVE, program_of
 
 # Whether a result is being computed, as waiting_reasons decides it. It needs the parameter `since`.
@@ -20,6 +21,7 @@ IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
 AND NOT EXISTS (SELECT 1 FROM suspension WHERE suspension.result = result.id)
 AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = result.id)
+AND {stays.SUSPENDED_SINCE} IS NULL
 AND (SELECT last_rpc FROM host WHERE host.id = result.host AND paused_since IS NULL) >= :since"""
 
 _RUNNING = f"""

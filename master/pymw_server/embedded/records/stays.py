@@ -16,6 +16,10 @@ from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_worker.stay import messages
 
 STAYING = "began IS NOT NULL AND ended IS NULL"  # for rows of `stay`
+# For rows of `result`: when a guest's worker has last asked, and since when it has said that it is suspended.
+# A client that only throttles it does so for moments.
+HEARD = "(SELECT heard FROM stay WHERE stay.name = result.stay)"
+SUSPENDED_SINCE = f"CASE WHEN result.stalled < {HEARD} - {messages.SILENCE} THEN result.stalled END"
 
 _HELD = f"""
 SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,

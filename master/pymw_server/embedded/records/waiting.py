@@ -14,6 +14,7 @@ from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
 from pymw_packager import names
+from pymw_worker.stay.messages import SILENCE
 
 from pymw_server.embedded import signing_key
 from pymw_server.embedded.records import (
@@ -28,6 +29,7 @@ from pymw_server.embedded.records import (
     packaging,
     problems,
     programs,
+    stays,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.scheduling import pauses, workload
@@ -41,7 +43,8 @@ _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = 
 _RESULTS = f"""
 SELECT result.*, host.last_rpc, host.period, host.paused_since, {load_pauses.IS_PAUSING} AS is_pausing,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
-    (SELECT reason FROM postponement WHERE result = result.id) AS postponed
+    (SELECT reason FROM postponement WHERE result = result.id) AS postponed,
+    {stays.HEARD} AS heard, {stays.SUSPENDED_SINCE} AS guest_suspended
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
@@ -219,17 +222,20 @@ def _with_turn(
 
 def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
     last_request = result["last_rpc"] or result["sent"]
+    is_silent = now - last_request > attendance.patience(result["period"] or 0)
+    if result["heard"] is not None:  # the worker of a guest speaks for itself
+        is_silent = now - result["heard"] > SILENCE
     return Holder(
         computer=result["host"],
         deadline=result["deadline"],
         last_request=last_request,
-        suspended=messages.suspended_since(db, result["id"]),
+        suspended=messages.suspended_since(db, result["id"]) or result["guest_suspended"],
         stage=Stage(result["stage"]),
         progress=result["progress"] or 0.0,
         postponed=result["postponed"] or "",
         paused=result["paused_since"],
-        is_silent=now - last_request > attendance.patience(result["period"] or 0),
-        is_displaced=result["stalled"] is not None,
+        is_silent=is_silent,
+        is_displaced=result["stalled"] is not None and not result["stay"],
         is_pausing=bool(result["is_pausing"]),
         is_copy=result["role"] == Role.COPY.value,
     )

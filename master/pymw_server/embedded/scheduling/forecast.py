@@ -21,7 +21,7 @@ from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.boinc.protocol.waiting_reasons import Stage
 
-from pymw_server.embedded.records import attendance
+from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import paces
 from pymw_server.embedded.scheduling.paces import Pace, benchmark
@@ -42,7 +42,7 @@ SELECT result.id, result.workunit, result.host, result.card, result.stage, resul
     workunit.min_quorum, {program_of("workunit")} AS program,
     coalesce((SELECT since FROM suspension WHERE result = result.id),
         (SELECT since FROM postponement WHERE result = result.id)) AS set_aside,
-    coalesce((SELECT heard FROM stay WHERE stay.name = result.stay), result.sent) AS heard,
+    coalesce({stays.HEARD}, result.sent) AS heard,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT total(state != {State.OVER:d}) FROM result AS other WHERE workunit = workunit.id) AS pending,
     (SELECT total(outcome = {Outcome.SUCCESS:d}) FROM result AS other WHERE workunit = workunit.id)

@@ -239,7 +239,7 @@ class Scheduler:
             host=host,
             versions=app_versions.choose(self.all_versions(db), request.platforms),
             limit=1,
-            workload=Workload(request.computer.processors),
+            workload=Workload(request.computer.processors, on_fraction=request.computer.on_fraction),
             share=Share(tasks=1, soon=0),
             estimates=Estimates(db, host),
             speculation=self._speculations.get(db, now),

@@ -17,8 +17,9 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.scheduling.work_choice import may_have_effects
 from pymw_server.embedded.validation import transitions
 
-# Seconds after the beginning of a stay in which the other jobs that run on its computer have announced that.
-SETTLING = 5.0
+# Seconds after the beginning of a stay in which the other jobs that run on its computer have announced that,
+# even if their first attempt has met an outage.
+SETTLING = 10.0
 
 _JOBS = f"""
 SELECT result.id, result.name, result.sent, result.started, result.app_version, workunit.job,

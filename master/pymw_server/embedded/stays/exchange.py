@@ -46,12 +46,15 @@ _IN_PROGRESS = f"state = {State.IN_PROGRESS:d}"
 _START = f"""
 UPDATE result SET stage = '{Stage.COMPUTING.value}', started = coalesce(started, ?), stalled = NULL
 WHERE name = ? AND {_IN_PROGRESS}"""
-# Work that a restart has undone must not be taken for pauses.
+# Work that a restart has undone must not be taken for pauses. A throttled guest advances, although each of
+# its beats may fall into a pause.
 _BEAT = f"""
-UPDATE result SET worked = coalesce(:worked, worked),
+UPDATE result SET worked = :worked,
     started = CASE WHEN :worked < worked THEN :now - :worked ELSE started END,
-    stalled = CASE WHEN :is_suspended THEN coalesce(stalled, :now) END
+    stalled = CASE WHEN NOT :is_suspended THEN NULL WHEN :worked > worked THEN :now
+        ELSE coalesce(stalled, :now) END
 WHERE id = :id AND {_IN_PROGRESS}"""
+_TRANSFER = f"UPDATE result SET worked = worked + ?, stalled = NULL WHERE id = ? AND {_IN_PROGRESS}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +108,7 @@ class Exchange:
             return self._note_start(db, worker, now)
         if ask.state == wire.BUSY:
             stays.change(db, carrier, heard=now)
-            db.execute(_BEAT, {"id": carrier.guest, "worked": None, "is_suspended": False, "now": now})
+            db.execute(_TRANSFER, (min(max(0.0, now - (carrier.heard or now)), wire.SILENCE), carrier.guest))
             return NOTHING
         if carrier.began is None and (ask.job, ask.state) != (carrier.name, wire.DONE):
             return self._leave(db, carrier, now)  # it would hide a job that still runs from the scheduler

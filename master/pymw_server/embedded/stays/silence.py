@@ -30,8 +30,9 @@ _WITHOUT_CARRIER = f"""
 SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
     AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""
 _IS_GONE = "(SELECT last_rpc FROM host AS computer WHERE computer.id = host) < :before"
+_HAS_NO_GUEST = "NOT EXISTS (SELECT 1 FROM result WHERE id = guest)"
 _FORGET = (
-    f"DELETE FROM stay WHERE guest IS NULL AND coalesce(heard, 0) < :before AND {_IS_GONE}",
+    f"DELETE FROM stay WHERE {_HAS_NO_GUEST} AND coalesce(heard, 0) < :before AND {_IS_GONE}",
     f"DELETE FROM last_request WHERE host NOT IN (SELECT host FROM stay) AND {_IS_GONE}",
 )
 

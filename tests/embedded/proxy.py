@@ -3,6 +3,7 @@
 import re
 import socket
 import threading
+import time
 from contextlib import suppress
 
 
@@ -10,11 +11,13 @@ class Proxy:
     """Listens on its own port. The first upload of more bytes than `cut` is cut there.
 
     offsets: with which each upload began, as the client said.
+    uplink: bytes a second that all connections to the server share; 0 for no limit.
     """
 
     def __init__(self, target: int, cut: int, blocked: bytes = b"") -> None:
         self._blocked = blocked  # it ends the connection of a request that begins so
-        self.refused = 0
+        self.refused = self.uplink = 0
+        self._line_free_at, self._line = 0.0, threading.Lock()
         self.target = target
         self._cut = cut
         self._has_cut = False
@@ -45,7 +48,8 @@ class Proxy:
             back = threading.Thread(target=self._pass_back, args=(server, client), daemon=True)
             back.start()
             seen, uploading, size = b"", False, 0
-            while data := client.recv(65_536):
+            while data := client.recv(4096 if self.uplink else 65_536):
+                self._await_line(len(data))
                 if self._blocked and data.startswith(self._blocked):
                     self.refused += 1
                     break
@@ -61,6 +65,12 @@ class Proxy:
             with suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)
             back.join(10)
+
+    def _await_line(self, nbytes: int) -> None:
+        if self.uplink:
+            with self._line:
+                self._line_free_at = until = max(self._line_free_at, time.monotonic()) + nbytes / self.uplink
+            time.sleep(max(0.0, until - time.monotonic()))
 
     def _pass_back(self, server: socket.socket, client: socket.socket) -> None:
         with suppress(OSError):

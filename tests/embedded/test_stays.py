@@ -353,6 +353,46 @@ def test_a_stay_goes_on_with_a_new_server(project: Project, packages: Packages, 
     assert value_of(project, "guest") == b"kept"
 
 
+@pytest.mark.parametrize("is_removed", [False, True], ids=["", "after the carrier's program has ended"])
+def test_the_client_delivers_a_value_that_its_worker_could_not(
+    project: Project, stay: Stay, submit: Submit, is_removed: bool
+) -> None:
+    worker, value = stay(batch="first", max_nbytes=100), bytes(3_000_000)
+    submit("guest")
+    worker.ask()
+    if is_removed:
+        project.forget("first")
+    worker.leave_to_client(value)
+    worker.client.ask(lose=True)
+    assert worker.client.ask().names("result_ack") == [worker.name]
+    assert value_of(project, "guest") == value
+    (line,) = (line for line in books.lines(project) if line.is_guest)
+    assert (line.validity, line.credit > 0, project.hosts()[0].errors) == (Validity.VALID, True, 0)
+    assert len(list((project.folder / "upload").glob("*/*"))) == (2 if is_removed else 4), "no spare is left"
+
+
+@pytest.mark.parametrize("fault", ["another stay's guest", "secret", "delivered", "too large"])
+def test_a_spare_counts_once_and_only_for_the_stay_s_own_guest(
+    project: Project, stay: Stay, submit: Submit, fault: str
+) -> None:
+    worker, other = stay(), stay()
+    submit("guest", max_nbytes=100), submit("other")
+    worker.ask(), other.ask()
+    if fault == "delivered":
+        worker.post(DONE, b"first")
+    elif fault == "secret":
+        worker.secret = other.secret
+    elif fault != "too large":
+        worker.job = other.job
+    worker.leave_to_client(bytes(101 if fault == "too large" else 100))
+    worker.client.ask(0)
+    assert (value_of(project, "guest"), value_of(project, "other")) == (
+        b"first" if fault == "delivered" else None,
+        None,
+    )
+    assert other.ask(RUNNING).next == NOTHING
+
+
 def test_the_owner_can_turn_stays_off(project: Project, new_client: NewClient, submit: Submit) -> None:
     change(project, stay_seconds=0)
     submit()

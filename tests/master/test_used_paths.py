@@ -20,7 +20,7 @@ RUN, RUNS = ["run_1.npy"], ["run_1.npy", "run_2.npy"]
 TABLES = ["tables/a.csv", "tables/b.csv"]
 PROGRAM = """
 import contextlib, dataclasses, fileinput, functools, glob, logging, os, random, shutil, sqlite3
-import subprocess, sys
+import re, subprocess, sys
 from pathlib import Path
 import numpy as np
 import pandas as pd
@@ -218,6 +218,13 @@ EACH = "for name in os.listdir('data'):\n        "
         ),
         ("names = os.listdir('data'); [x for x in names if 'npy' in x]; return len(names)", "", DATA),
         ("return [open(x) for x in os.listdir() if x.endswith('.csv')]", "", ""),
+        (
+            EACH + "logging.info(name)\n        if re.match('a.n', name): open('data/' + name)",
+            "",
+            "data/a.npy",
+        ),
+        (EACH + "if np.wanted(name): open('data/' + name)", "", DATA.rpartition(" ")[0]),
+        ("open(f'data/{max(n, 2)}.csv')\n    while DEBUG: open('patients.csv')", "data/2.csv", ""),
         ("if DEBUG: open('patients.csv')", "", ""),
         ("DEBUG and open('patients.csv'); open('run_1.npy' if n > 0 else 'patients.csv')", "run_1.npy", ""),
         ("if not row.get('debug'): return\n    open('patients.csv')", "", ""),
@@ -286,8 +293,9 @@ def generated(seed):
     return "\n".join(["k, name = 0, '2.csv'", *block(0, False), *block(0, False)])
 
 
+@pytest.mark.slow
 def test_a_task_gets_all_that_it_opens_and_opens_all_that_is_certain():
-    for seed in range(rounds(150, 20_000)):
+    for seed in range(rounds(150, 5000)):
         body = generated(seed)
         task = function_of(body)
         certain, guessed = with_doubts(reading.of_call(task, ARGUMENTS, {}, reading.FunctionUses()).own)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 import inspect
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import partial
 from pathlib import Path, PurePath
 from types import FunctionType, MethodType
@@ -43,7 +43,6 @@ from pymw.programs.own_modules.module_origin import is_own, top_of
 _ONLY_OF_PATHS = frozenset(
     "glob rglob iterdir joinpath with_name with_suffix read_text read_bytes write_text write_bytes".split()  # noqa: SIM905
 )
-_OF_NUMBERS: dict[str, Callable[..., object]] = {"int": int, "float": float, "round": round, "abs": abs}
 
 
 class Evaluation(Loops):
@@ -166,6 +165,8 @@ class Evaluation(Loops):
         call = call._replace(module=top_of(module), name=name)
         if call.module == "builtins" and call.args:
             return self._call_builtin(call)
+        if operators.is_match(call):
+            return operators.of_match(call)
         if call.name == "tqdm" and call.args:
             return call.args[0]
         return self._call_library(call, [])
@@ -175,15 +176,11 @@ class Evaluation(Loops):
         self.is_complete &= call.name not in ("eval", "exec")
         if call.name == "str":
             return computed(str, first)
-        if call.name in _OF_NUMBERS:
-            number = computed(_OF_NUMBERS[call.name], *call.args) if is_scalar(first) else NUMBER
-            return number if is_number(number) else NUMBER
         if call.name == "len":
             elements = first if isinstance(first, str) else self.containers.elements(first)
             return NUMBER if elements is None else len(elements)
-        if call.name == "range":
-            are_known = all(isinstance(native(bound), int) for bound in call.args)
-            return computed(range, *call.args) if are_known else Several(NUMBER)
+        if (number := operators.of_numbers(call)) is not None:
+            return number
         if call.name == "isinstance":
             return _is_instance(call.args[0], call.argument(1))
         if call.name == "map":

@@ -226,6 +226,8 @@ class Library:
         return None
 
     def _open(self, path: object, modes: object) -> OpenFile:
+        if self._is_listed(path) and Path(str(path)).is_dir():  # the task would fail, so it must skip it
+            return OpenFile(UNKNOWN)
         for mode in options(modes):
             letters = mode if isinstance(mode, str) and not has_wildcard(mode) else "r+"
             # A task needs no file to append to it: its lines are appended here.

@@ -40,11 +40,19 @@ from pymw.programs.own_modules.module_origin import is_own
 _CALLERS = ("joblib.parallel", "sklearn.utils.parallel")
 
 
+class State(NamedTuple):
+    """A scope's variables, the task's current folder, and the doubt that the task gets to some place."""
+
+    variables: dict[str, object]
+    folder: object
+    doubt: Doubt
+
+
 class Exit(NamedTuple):
-    """A `return`, `break` or `continue` that the task may get to, and the doubt that it does."""
+    """A `return`, `break` or `continue` that the task may get to, and the state there."""
 
     statement: ast.stmt
-    doubt: Doubt
+    state: State
 
 
 @dataclass(eq=False)

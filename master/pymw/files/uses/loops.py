@@ -17,11 +17,11 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pymw.files.strings import looks_like_path
-from pymw.files.uses.expressions import Comprehension
+from pymw.files.uses.expressions import Comprehension, doubts_of
 from pymw.files.uses.listings import Entry, Listing
-from pymw.files.uses.lookups import Scope
+from pymw.files.uses.lookups import Scope, State
 from pymw.files.uses.record import INPUTS, OUTPUTS, Doubt, Kind
-from pymw.files.uses.statements import Loop, State, Statements, doubt_after, merged, widened
+from pymw.files.uses.statements import Loop, Statements, doubt_after, live, merged, widened
 from pymw.files.uses.values import DOUBT, Several, Unknown, one_of
 from pymw.programs import syntax
 
@@ -30,6 +30,8 @@ _STEPS_FOR_ANY_LOOP = 300
 _STEPS_FOR_PATHS = 30_000
 _STEPS_FOR_LISTING = 400_000
 _STEPS_IN_ALL = 1_000_000
+
+_ONLY_REPORTS = frozenset(["print", "debug", "info", "warning"])
 
 _For = ast.For | ast.AsyncFor
 
@@ -68,12 +70,13 @@ class Loops(Statements):
             self._run_all_rounds(node, None, scope)
         else:
             self._run_for(node, scope)
-        exits = scope.exits[exit_count:]
-        self.record.doubt = doubt_after(before, exits)
-        self.restore(merged([self.state(scope), self.run_aside(node.orelse, scope, Doubt.NONE)]), scope)
-        returns = [each for each in exits if isinstance(each.statement, ast.Return)]
-        scope.exits[exit_count : exit_count + len(exits)] = returns  # `break` ends only this loop
-        self.record.doubt = doubt_after(before, scope.exits[exit_count:])
+        if self.record.is_live:
+            self.record.doubt = doubt_after(before, scope.exits[exit_count:])
+        breaks = _take_exits(ast.Break, scope, exit_count)
+        self.run(node.orelse, scope)
+        self.restore(merged(live([self.state(scope), *breaks])), scope)
+        if self.record.is_live:
+            self.record.doubt = doubt_after(before, scope.exits[exit_count:])
 
     def _run_for(self, node: _For, scope: Scope) -> None:
         iterable = self.value_or_listing(node.iter, scope)
@@ -112,20 +115,19 @@ class Loops(Statements):
 
     def _run_any_round(self, node: Loop, iterable: object, scope: Scope) -> None:
         if isinstance(node, ast.While):
-            has_round = self.truth(node.test, scope)
+            doubt, _ = doubts_of(self.truth(node.test, scope))
         else:
-            has_round = bool(self.containers.elements(iterable))
+            doubt = Doubt.NONE if self.containers.elements(iterable) else Doubt.CONDITION
             self.assign(node.target, self.containers.element(iterable), scope)
-        end = self._round(node, scope, Doubt.NONE if has_round else Doubt.CONDITION)
-        self.restore(merged([self.state(scope), end]), scope)
+        end = self._round(node, scope, doubt)
+        if doubt is not Doubt.NEVER:
+            self.restore(merged([self.state(scope), end]), scope)
 
     def _round(self, node: Loop, scope: Scope, doubt: Doubt) -> State:
-        """Return the state after one round, which `continue` does not outlast."""
+        """Return the state in which one round leads to the next."""
         exit_count = len(scope.exits)
         end = self.run_aside(node.body, scope, doubt)
-        exits = scope.exits[exit_count:]
-        scope.exits[exit_count:] = [each for each in exits if not isinstance(each.statement, ast.Continue)]
-        return end
+        return merged(live([end, *_take_exits(ast.Continue, scope, exit_count)]))
 
     # Round by round
 
@@ -149,13 +151,10 @@ class Loops(Statements):
         before, exit_count = self.record.doubt, len(scope.exits)
         for element in elements:
             self.assign(node.target, element, scope)
-            start = self.state(scope)
-            end = self._round(node, scope, Doubt.NONE)
-            is_whole = end.doubt is start.doubt is Doubt.NONE
-            self.restore(end if is_whole else merged([start, end]), scope)
-            self.record.doubt = doubt_after(before, scope.exits[exit_count:])
+            self.restore(self._round(node, scope, Doubt.NONE), scope)
             if not self.record.is_live:
                 return
+            self.record.doubt = doubt_after(before, scope.exits[exit_count:])
 
     def _run_entries(self, node: _For, pattern: str, entries: list[Entry], scope: Scope) -> None:
         """Read a loop for each entry of a listing. Their order is unknown, so each round starts anew."""
@@ -211,13 +210,20 @@ class Loops(Statements):
         scope.is_order_known = mark.is_order_known
 
 
+def _take_exits(kind: type[ast.stmt], scope: Scope, count: int) -> list[State]:
+    """Remove the exits of one kind after the first `count`, as they have arrived; return their states."""
+    exits = scope.exits[count:]
+    scope.exits[count:] = [each for each in exits if not isinstance(each.statement, kind)]
+    return [each.state for each in exits if isinstance(each.statement, kind)]
+
+
 def _only_selects(node: ast.stmt, before_loop: State) -> bool:
-    """Return whether a statement only helps to decide if a loop wants an entry, or prints."""
+    """Return whether a statement only helps to decide if a loop wants an entry, or reports that."""
     if isinstance(node, ast.Assign):
         targets = [part for target in node.targets for part in ast.walk(target)]
         return not any(isinstance(part, ast.Name) and part.id in before_loop.variables for part in targets)
     if isinstance(node, ast.Expr):
-        return isinstance(node.value, ast.Call) and syntax.last_name(node.value.func) == "print"
+        return isinstance(node.value, ast.Call) and syntax.last_name(node.value.func) in _ONLY_REPORTS
     return isinstance(node, (ast.If, ast.Continue, ast.Pass))
 
 
@@ -227,8 +233,9 @@ def _has_condition(node: Loop) -> bool:
 
 @functools.lru_cache(maxsize=4096)
 def _assigned_in(node: Loop) -> frozenset[str]:
-    """Return the variables that a loop's body assigns."""
-    names = [inner for statement in node.body for inner in ast.walk(statement) if isinstance(inner, ast.Name)]
+    """Return the variables that a round of a loop assigns."""
+    parts = [node.test, *node.body] if isinstance(node, ast.While) else node.body
+    names = [inner for part in parts for inner in ast.walk(part) if isinstance(inner, ast.Name)]
     return frozenset(name.id for name in names if isinstance(name.ctx, ast.Store))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import fnmatch
 import operator
 import re
 from collections.abc import Callable
@@ -18,6 +19,7 @@ from pymw.files.uses.values import (
     UNKNOWN,
     Call,
     OneOf,
+    Several,
     Text,
     Unknown,
     computed,
@@ -48,6 +50,13 @@ _ARITHMETIC: dict[type[ast.AST], Callable[..., object]] = {
     ast.Pow: _power,
     ast.BitOr: operator.or_,
     ast.BitAnd: operator.and_,
+}
+_MAKE_NUMBERS: dict[str, Callable[..., object]] = {"int": int, "float": float, "round": round, "abs": abs}
+_AMONG_NUMBERS: dict[str, Callable[..., object]] = {"min": min, "max": max, "divmod": divmod}
+_MATCHING: dict[tuple[str, str], Callable[..., object]] = {
+    ("fnmatch", "fnmatch"): fnmatch.fnmatch,
+    ("re", "match"): re.match,
+    ("re", "search"): re.search,
 }
 _COMPARISONS: dict[type[ast.AST], Callable[..., object]] = {
     ast.Eq: operator.eq,
@@ -95,6 +104,34 @@ def _of_texts(operation: ast.operator, left: object, right: object) -> object:
         fields = right if isinstance(right, tuple) else (right,)
         return computed(_with_percent, left, *fields)
     return UNKNOWN
+
+
+def of_numbers(call: Call) -> object:
+    """Return the value of one of Python's built-in functions for numbers; None for any other call."""
+    args = list(map(values.native, call.args))
+    are_known = all(map(is_scalar, args)) and not call.keywords
+    if call.name in _MAKE_NUMBERS:
+        number = computed(_MAKE_NUMBERS[call.name], *args) if are_known else NUMBER
+        return number if is_number(number) else NUMBER
+    if call.name in _AMONG_NUMBERS and all(map(is_number, args)):
+        return computed(_AMONG_NUMBERS[call.name], *args) if are_known else NUMBER
+    if call.name == "range":
+        return computed(range, *args) if are_known else Several(NUMBER)
+    return None
+
+
+def is_match(call: Call) -> bool:
+    """Return whether a call compares a known text with a known pattern, as `fnmatch` and `re.match` do."""
+    are_known = len(call.args) == 2 and all(isinstance(argument, str) for argument in call.args)
+    return (call.module, call.name) in _MATCHING and are_known and not call.keywords
+
+
+def of_match(call: Call) -> object:
+    """Return the value of such a call."""
+    try:
+        return _MATCHING[call.module, call.name](*call.args)
+    except re.error:  # the task fails here
+        return UNKNOWN
 
 
 def compare(operation: ast.cmpop, left: object, right: object) -> bool | None:

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from pymw.files.uses.containers import ELEMENT, slot_of
 from pymw.files.uses.expressions import Expressions, doubts_of
-from pymw.files.uses.lookups import Closure, Exit, Scope
+from pymw.files.uses.lookups import Closure, Exit, Scope, State
 from pymw.files.uses.record import Doubt
 from pymw.files.uses.values import (
     DOUBT,
@@ -39,14 +39,6 @@ from pymw.programs.own_modules.module_origin import top_of
 
 Block = Sequence[ast.stmt]
 Loop = ast.For | ast.AsyncFor | ast.While
-
-
-class State(NamedTuple):
-    """A scope's variables, the task's current folder, and the doubt that the task gets to some place."""
-
-    variables: dict[str, object]
-    folder: object
-    doubt: Doubt
 
 
 class _Side(NamedTuple):
@@ -70,9 +62,14 @@ def merged(states: list[State]) -> State:
     return State(variables, folder, min(state.doubt for state in states))
 
 
+def live(states: list[State]) -> list[State]:
+    """Return the states that the task may get to; all of them if there is none."""
+    return [state for state in states if state.doubt is not Doubt.NEVER] or states
+
+
 def doubt_after(before: Doubt, exits: list[Exit]) -> Doubt:
     """Return the doubt that the task gets past a statement with these exits inside."""
-    if any(each.doubt is Doubt.NONE for each in exits):
+    if any(each.state.doubt is Doubt.NONE for each in exits):
         return Doubt.NEVER
     return max(before, Doubt.CONDITION) if exits else before
 
@@ -225,19 +222,17 @@ class Statements(Expressions):
             if self.record.is_live or not scope.is_live:
                 scope.returned.append(value)
         if self.record.is_live:
-            scope.exits.append(Exit(node, self.record.doubt))
+            scope.exits.append(Exit(node, self.state(scope)))
         self.record.doubt = Doubt.NEVER
 
     def _branch(self, sides: list[_Side], scope: Scope) -> None:
         before, exit_count = self.record.doubt, len(scope.exits)
-        ends, continuing = [], []
+        ends = []
         for block, doubt in sides:
             end = self.run_aside(block, scope, doubt)
             if doubt is not Doubt.NEVER:
                 ends.append(end)
-                if not _leaves_function(block):
-                    continuing.append(end)
-        self.restore(merged(continuing or ends), scope)
+        self.restore(merged(live(ends)), scope)
         if self.record.is_live:
             self.record.doubt = doubt_after(before, scope.exits[exit_count:])
 
@@ -276,7 +271,7 @@ class Statements(Expressions):
             if not _leaves_function(handler.body):
                 ends.append(end)
         if any(end.doubt is not Doubt.NEVER for end in ends[1:]):  # an exception may come before an exit
-            exits = [Exit(each.statement, max(each.doubt, Doubt.CONDITION)) for each in exits]
+            exits = [Exit(each.statement, each.state._replace(doubt=Doubt.CONDITION)) for each in exits]
         scope.exits[exit_count:] = exits
         after = merged(ends)
         self.restore(after._replace(doubt=before.doubt), scope)

@@ -185,7 +185,7 @@ def is_table(value: object) -> bool:
 
 def has_wildcard(text: object) -> bool:
     """Return whether a text or a path has a part that is not known."""
-    return ANY in str(text) or DIGITS in str(text)
+    return isinstance(text, Text) and (ANY in str(text) or DIGITS in str(text))
 
 
 def native(value: object) -> object:

@@ -169,7 +169,7 @@ def test_the_timeline_shows_pauses_and_copies(site):
 
 def test_the_time_left_on_the_web_page_leaves_out_pauses_and_unknown_totals(site):
     def estimate():
-        (row,) = functions.summaries(site.db, 0)
+        (row,) = functions.summaries(site.db, 0, site.now)
         return display.time_left(row.tasks, row.done, row.busy, row.is_open)
 
     site.submit(*(f"wu{number}" for number in range(4)), batch="b", seconds=600)
@@ -179,7 +179,7 @@ def test_the_time_left_on_the_web_page_leaves_out_pauses_and_unknown_totals(site
         client.returns(min(client.tasks), seconds=600)
     assert estimate() == ", about 20\N{NO-BREAK SPACE}minutes left"
     told = rpc_format.counts({"": FunctionCounts(submitted=4, finished=2, is_open=True)})
-    functions.note(site.db, "b", rpc_format.read_counts(Fields(told)["functions"]))
+    functions.note(site.db, "b", rpc_format.read_counts(Fields(told)["functions"]), site.now)
     assert estimate() == ""
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copy
 import logging
+import math
 import threading
 import time
 import uuid
@@ -90,7 +91,7 @@ class BOINCInterface(Interface):
     """The most copies that an overdue job has at a time on a stock server; 0 turns copies off."""
     _processors = 0  # of the project's computers
     _next_count = 0.0  # when they are counted again
-    _next_heartbeat = 0.0
+    _next_heartbeat = _next_advice = 0.0
 
     def __init__(
         self,
@@ -593,6 +594,7 @@ class BOINCInterface(Interface):
                         names = list(self._tasks)
                     self._submit_for_new_platforms(self._delays.look(names))
                     self._tell_progress()
+                    self._advise()
                     next_status = time.monotonic() + _STATUS_SECONDS
             except PyMWError as error:
                 if not self._backend.may_recover(error):
@@ -611,8 +613,18 @@ class BOINCInterface(Interface):
         # The master's threads change the counts meanwhile.
         counts = {name: copy.copy(each) for name, each in dict(self.function_counts).items()}
         is_due = counts != self._told or time.monotonic() >= self._next_heartbeat
-        if counts and is_due and self._backend.note_calls(self._batch, counts):
+        earlier = sorted(self._batches - {self._batch})
+        if counts and is_due and self._backend.note_calls(self._batch, counts, earlier):
             self._told, self._next_heartbeat = counts, time.monotonic() + _HEARTBEAT_SECONDS
+
+    def _advise(self) -> None:
+        """Tell the author, once, if most of the processors' time goes to something that they can change."""
+        if not self._tasks or time.monotonic() < self._next_advice:
+            return
+        self._next_advice = time.monotonic() + _HEARTBEAT_SECONDS
+        if advice := self._backend.advice(self._batch):
+            log.warning("%s", advice)
+            self._next_advice = math.inf
 
     def _compare(self) -> None:
         """Ask the user's functions which results agree."""

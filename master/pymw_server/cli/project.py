@@ -39,7 +39,9 @@ The file contains all of the project's keys, so keep it private.""",
     "restore": "Restores a project into a new directory, from a file that the command backup has written.",
     "redirect": """\
 After a project has moved, runs a small server at its old URL that sends clients to the new one.""",
-    "status": "Shows the tasks of each function, why tasks are waiting, the computers, and any problems.",
+    "status": """\
+Shows the tasks of each function, why tasks are waiting, the computers, and any problems.
+It also shows where the processors' time went, and why a computer doesn't stay.""",
     "key": """\
 Prints the owner's key, which submits tasks from other computers and opens the owner's web page. Keep it
 secret: volunteers need only the key that --volunteers prints. With --new, it replaces a key instead, even

@@ -18,7 +18,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
 _KEPT_DAYS = 365  # in new projects; earlier ones keep everything
-_COMPUTERS = 20  # that `status` shows
+_COMPUTERS, _PROGRAMS = 20, 10  # that `status` shows
 
 
 def create(options: argparse.Namespace) -> int:
@@ -65,6 +65,8 @@ def status(options: argparse.Namespace) -> int:
         counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
         layers = project.large_files()
         problems, account = project.problems(), project.account()
+        programs = project.time_of_programs(-1 if options.json else _PROGRAMS)
+        computers = project.time_of_computers([host.id for host in hosts])
         if options.json:
             facts = {
                 "name": project.settings.name,
@@ -77,12 +79,17 @@ def status(options: argparse.Namespace) -> int:
                 "problems": problems,
                 "functions": [dataclasses.asdict(function) for function in account.functions],
                 "waiting": [{"tasks": share.count, "reason": share.reason.text} for share in account.waits],
+                "time": {
+                    "programs": {name: dataclasses.asdict(each) for name, each in programs.items()},
+                    "computers": {host: dataclasses.asdict(each) for host, each in computers.items()},
+                },
             }
             print(json.dumps(facts, indent=2))
         else:
             from pymw_server.cli import project_tables  # noqa: PLC0415
 
             project_tables.print_status(project.settings, counts, hosts, delay, account)
+            project_tables.print_time(programs, hosts, computers)
             if layers.files:
                 print(project_tables.layers(layers))
             for sentence in [*problems, *weaknesses]:

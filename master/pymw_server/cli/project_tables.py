@@ -3,18 +3,19 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from pymw.boinc.protocol import waiting_reasons
 from pymw.boinc.protocol.job_names import label_of
 from pymw.cli.tables import print_table
-from pymw.durations import ago
+from pymw.durations import ago, duration
 from pymw.terminal import in_a_line
 
 from pymw_server.embedded.records.bans import AccountSummary
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.records.input_files import LargeFiles
 from pymw_server.embedded.records.job_queries import Counts, HostSummary
+from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
 from pymw_server.embedded.records.waiting import Account
 from pymw_server.embedded.settings import Settings
 
@@ -66,6 +67,24 @@ def print_status(
     for host in hosts:
         if problem := failures(host):
             print(problem)
+
+
+def print_time(
+    programs: Mapping[str, TimeShares], hosts: Sequence[HostSummary], computers: Mapping[int, TimeShares]
+) -> None:
+    """Print where the time of programs and of these computers went, and why computers don't stay."""
+    named = [(label_of(program) or "–", shares) for program, shares in programs.items()]
+    named += [(f"computer {host.id}", computers[host.id]) for host in hosts if computers[host.id].total]
+    rows = [
+        [name, duration(shares.total), *(f"{fraction:.0%}" for fraction in shares.fractions().values())]
+        for name, shares in named
+    ]
+    if rows:
+        columns = ["total", *TIME_TITLES.values()]
+        print_table(["processor time of", *columns], rows, columns)
+    for host in hosts:
+        if host.stay_problem:
+            print(in_a_line(f"computer {host.id} doesn't stay: {host.stay_problem}"))
 
 
 def layers(large: LargeFiles) -> str:

@@ -132,10 +132,15 @@ class EmbeddedBackend(Backend):
             yield from messages
             has_more = bool(messages)
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         with suppress(ProjectError):  # a page is not worth a program's tasks
-            return self._project.note_calls(batch, functions)
+            return self._project.note_calls(batch, functions, earlier)
         return False
+
+    def advice(self, batch: str) -> str:
+        with suppress(ProjectError):
+            return self._project.advice(batch)
+        return ""
 
     def comparisons(self, batch: str) -> list[Comparison]:
         file = self._project.returned

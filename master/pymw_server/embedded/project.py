@@ -52,6 +52,7 @@ from pymw_server.embedded.records import (
     removal,
     submission,
     tallies,
+    time_shares,
     waiting,
 )
 from pymw_server.embedded.records.input_files import Staged
@@ -63,6 +64,7 @@ from pymw_server.embedded.records.job_queries import (
     Progress,
     Success,
 )
+from pymw_server.embedded.records.time_shares import TimeShares
 from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import comparisons
@@ -409,11 +411,17 @@ class Project:
         with self._reading() as db:
             return messages.since(db, last, prefix)
 
-    def note_calls(self, batch: str, counts: Mapping[str, FunctionCounts]) -> bool:
-        """Record a program's numbers of tasks by function, for people; return whether its batch exists."""
+    def note_calls(
+        self, batch: str, counts: Mapping[str, FunctionCounts], earlier: Sequence[str] = ()
+    ) -> bool:
+        """Record a program's numbers of tasks by function, for people; return whether its batch exists.
+
+        Args:
+            earlier: The batches of the programs whose jobs it has adopted.
+        """
         sums = total(counts.values())
         with self._writing() as db:
-            functions.note(db, batch, counts)
+            functions.note(db, batch, counts, time.time(), earlier)
             programs.renew_lease(db, batch, time.time())
             return tallies.note_calls(db, batch, sums.ended, sums.submitted)
 
@@ -421,6 +429,21 @@ class Project:
         """Return where the project's tasks are: their numbers by function, and why they wait."""
         with self._reading() as db:
             return waiting.account(db, self.settings, time.time(), self._stopped())
+
+    def time_of_programs(self, most: int = -1) -> dict[str, TimeShares]:
+        """Return where the processors' time went for at most `most` programs, the latest first."""
+        with self._reading() as db:
+            return time_shares.of_programs(db, most)
+
+    def time_of_computers(self, computers: Sequence[int]) -> dict[int, TimeShares]:
+        """Return where the time of these computers went in the last days, by their ids."""
+        with self._reading() as db:
+            return time_shares.of_computers(db, computers)
+
+    def advice(self, program: str) -> str:
+        """Return what most of a program's time goes to, with the remedy; "" if its author can't change it."""
+        with self._reading() as db:
+            return time_shares.advice(db, program)
 
     def note_builds(self, problems: Mapping[str, str]) -> None:
         """Record the platforms that the server builds, each with the cause of its failure or ""."""

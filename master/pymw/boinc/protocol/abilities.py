@@ -123,9 +123,17 @@ class RelaysMessages:
         """Return the new messages of a batch's running tasks, with the jobs' names."""
         return ()
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
-        """Let the project's pages show the progress of a batch's program; return False if they don't."""
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
+        """Let the project's pages show the progress of a batch's program; return False if they don't.
+
+        Args:
+            earlier: The batches of the programs whose jobs it has adopted.
+        """
         return False
+
+    def advice(self, batch: str) -> str:
+        """Return what most of a program's time goes to, with the remedy; "" if the project knows none."""
+        return ""
 
 
 class AsksToCompare:

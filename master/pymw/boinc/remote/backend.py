@@ -301,11 +301,17 @@ class RemoteBackend(DescribedBackend):
             log.info("cannot get messages of running tasks now: %s", error)
             return []
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         try:
-            return self.is_embedded and self._quick_rpc.note_calls(f"{batch}_1", functions)
+            return self.is_embedded and self._quick_rpc.note_calls(f"{batch}_1", functions, earlier)
         except (Unreachable, Rejected):  # servers of earlier versions lack the call
             return False
+
+    def advice(self, batch: str) -> str:
+        try:
+            return self._quick_rpc.advice(batch) if self.is_embedded else ""
+        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
+            return ""
 
     def comparisons(self, batch: str) -> Iterator[Comparison]:
         """Fetch the results that the program must compare, if the project can send them now."""

@@ -227,7 +227,7 @@ class Rpc:
         names = element("result_name", result) + element("earlier", agrees_with)
         self._query("end_comparison", names)
 
-    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts]) -> bool:
+    def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         """Tell an embedded project how far a batch's program is; return whether it has the batch."""
         sums = total(functions.values())
         arguments = (
@@ -235,8 +235,14 @@ class Rpc:
             element("ended", sums.ended),
             element("calls", sums.submitted),
             rpc_format.counts(functions),
+            element("earlier_programs", " ".join(earlier)),
         )
         return Fields(self._call("note_calls", *arguments)).integer("success") == 1
+
+    def advice(self, program: str) -> str:
+        """Return what an embedded project advises a program's author; "" for nothing."""
+        fields = Fields(self._call("query_advice", element("batch_name", program)))
+        return in_a_line(html.unescape(fields.text("advice", _LONGEST_REASON)))
 
     def output(self, result: str, number: int, file: IO[bytes], max_nbytes: int) -> None:
         """Download an output file of a result.

@@ -31,7 +31,15 @@ from pymw_server.embedded.http.rounds import SystemClock, regularly
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import accounts, app_versions, damaged_inputs, database, problems, removal
+from pymw_server.embedded.records import (
+    accounts,
+    app_versions,
+    damaged_inputs,
+    database,
+    problems,
+    processor_time,
+    removal,
+)
 from pymw_server.embedded.records.accounts import AccountError
 from pymw_server.embedded.rpc.handler import RemoteHandler
 from pymw_server.embedded.scheduling import key_delivery, paces, reports, request
@@ -188,6 +196,7 @@ class Application:
         gone = partial(removal.remove_gone, settings=self.settings, now=self._clock.now)
         while removed := await self._writer.run(gone):
             log.info("removed %d inactive computers and accounts", removed)
+        await self._writer.run(partial(processor_time.forget, now=self._clock.now))
         await self._writer.run(partial(paces.forget, now=self._clock.now))
 
     async def _remove_left_files(self) -> None:

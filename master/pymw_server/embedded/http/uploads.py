@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw.boinc.protocol import code_signing, job_names, markup
 from pymw.boinc.protocol.markup import Fields
@@ -49,6 +50,14 @@ class UploadRefused(Exception):
         self.status = status
 
 
+class LoggedTimes(NamedTuple):
+    """The seconds for which a job has run, those of them in its calls, and how often it began again."""
+
+    elapsed: float
+    in_calls: float
+    restarts: int
+
+
 @dataclass(frozen=True, slots=True)
 class Digest:
     """An uploaded file's size and hashes, and what its manifest states.
@@ -58,6 +67,7 @@ class Digest:
         memory: For a log, the task's peak bytes.
         problem: For a result without a value, the exception or the reason, in a line.
         calls: For a log, the calls that the job has made; 0 if its worker does not say.
+        times: For a log, what the job has measured.
     """
 
     nbytes: int
@@ -67,6 +77,7 @@ class Digest:
     memory: int = 0
     problem: str = ""
     calls: int = 0
+    times: LoggedTimes | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -315,17 +326,29 @@ def digest_of(path: Path) -> Digest:
         md5=md5,
         sha256=bytes.fromhex(sha256),
         has_agreement=head.startswith(_AGREEMENT),
-        memory=_number_in_log(head, "memory"),
+        memory=int(_number_in_log(head, "memory") or 0),
         problem=_problem(head),
-        calls=_number_in_log(head, "calls"),
+        calls=int(_number_in_log(head, "calls") or 0),
+        times=_times(head),
     )
 
 
-def _number_in_log(beginning: bytes, fact: str) -> int:
-    """Return a fact of a log that is a whole number; 0 if it lacks it, or is no log."""
-    pattern = rf"PYMW {manifest.VERSION} {logs.KIND}\n(?:[^\n]+\n)*?{fact}: ([0-9]{{1,15}})\n"
+def _times(beginning: bytes) -> LoggedTimes | None:
+    elapsed = _number_in_log(beginning, "elapsed")
+    if elapsed is None:
+        return None
+    in_calls = _number_in_log(beginning, "call")  # it is missing after an exception, and in the wasi runtime
+    restarts = int(_number_in_log(beginning, "restarts") or 0)
+    return LoggedTimes(elapsed, elapsed if in_calls is None else in_calls, restarts)
+
+
+def _number_in_log(beginning: bytes, fact: str) -> float | None:
+    """Return a fact of a log that is a number; None if it lacks it, or is no log."""
+    pattern = (
+        rf"PYMW {manifest.VERSION} {logs.KIND}\n(?:[^\n]+\n)*?{fact}: ([0-9]{{1,15}}(?:\.[0-9]{{1,9}})?)\n"
+    )
     match = re.match(pattern.encode(), beginning)
-    return int(match[1]) if match else 0
+    return float(match[1]) if match else None
 
 
 def _problem(beginning: bytes) -> str:

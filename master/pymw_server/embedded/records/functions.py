@@ -2,18 +2,23 @@
 
 The project sees jobs, and triggers count them (schema.py). But a job may hold many calls of a map, some of
 which fail, and most calls wait in the program. So a running program replaces the counts with its own.
+The calls that wait in a program end with it. If it is started again with its run, the new program counts the
+jobs that it has adopted, and both are shown as one.
 """
 
 from __future__ import annotations
 
+import json
 import sqlite3
-from collections.abc import Mapping
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
 from pymw.boinc.protocol.statuses import State
 from pymw.tasks.counts import FunctionCounts
 
 from pymw_server.embedded.records import stays
+from pymw_server.embedded.records.programs import LEASE_SECONDS
 from pymw_server.embedded.records.schema import ACTIVE, program_of
 
 # Whether a result is being computed, as waiting_reasons decides it. It needs the parameter `since`.
@@ -31,12 +36,23 @@ WHERE id IN (SELECT workunit FROM result INDEXED BY result_active WHERE {IS_RUNN
 GROUP BY 1, 2"""
 _FUNCTIONS = """
 SELECT program, function, batch, coalesce(reported, tasks) AS tasks, done, failed, created, ended,
-    coalesce(busy, 0) AS busy, coalesce(is_open, 0) AS is_open
+    coalesce(busy, 0) AS busy, coalesce(is_open, 0) AS is_open, coalesce(successor, program) AS shown_as,
+    reported IS NOT NULL AND coalesce(noted, ended) < :expiry AS is_expired
 FROM function_tally LEFT JOIN function_time USING (program, function)"""
-_NOTE_OPEN = """
-INSERT INTO function_time (program, function, is_open)
-SELECT program, function, ? FROM function_tally WHERE program = ? AND function = ?
-ON CONFLICT (program, function) DO UPDATE SET is_open = excluded.is_open"""
+_OPEN_CALLS = f"""
+SELECT {program_of("workunit")} AS program, function, sum(calls) AS calls FROM workunit WHERE id IN (
+    SELECT workunit FROM result INDEXED BY result_turn WHERE state = {State.UNSENT:d} AND card IN ('', '*')
+        AND program IN (SELECT value FROM json_each(:programs))
+    UNION SELECT workunit FROM result INDEXED BY result_deadline WHERE state = {State.IN_PROGRESS:d}
+        AND program IN (SELECT value FROM json_each(:programs))
+) AND canonical IS NULL AND error_mask = 0 GROUP BY 1, 2"""
+_OF_PROGRAMS = """
+SELECT program, function FROM function_tally WHERE program IN (SELECT value FROM json_each(?))
+ORDER BY created DESC"""
+_NOTE_TIME = """
+INSERT INTO function_time (program, function, is_open, noted, successor) VALUES (?, ?, ?, ?, ?)
+ON CONFLICT (program, function)
+DO UPDATE SET is_open = excluded.is_open, noted = excluded.noted, successor = excluded.successor"""
 # The time since the previous result counts, as far as this result's task was under way in it.
 _NOTE_BUSY = f"""
 INSERT INTO function_time (program, function, busy, busy_until)
@@ -78,12 +94,27 @@ class FunctionSummary:
         return self.waiting + self.running + self.done + self.failed
 
 
-def note(db: sqlite3.Connection, program: str, functions: Mapping[str, FunctionCounts]) -> None:
-    """Record a program's own counts, by the names of its functions."""
-    for name, counts in functions.items():
-        tasks = counts.submitted - counts.cancelled
-        db.execute(_NOTE, (tasks, counts.finished, counts.failed, program, name))
-        db.execute(_NOTE_OPEN, (counts.is_open, program, name))
+def note(
+    db: sqlite3.Connection,
+    program: str,
+    functions: Mapping[str, FunctionCounts],
+    now: float,
+    earlier: Collection[str] = (),
+) -> None:
+    """Record a program's own counts, by the names of its functions.
+
+    Args:
+        earlier: The programs whose jobs it has adopted. Its counts replace theirs.
+    """
+    untold = dict(functions)
+    for row in db.execute(_OF_PROGRAMS, (json.dumps([program, *earlier]),)).fetchall():
+        key = row["program"], row["function"]
+        if row["function"] in functions:
+            counts = untold.pop(row["function"], FunctionCounts())  # only the newest row has them
+            db.execute(_NOTE, (counts.submitted - counts.cancelled, counts.finished, counts.failed, *key))
+            db.execute(_NOTE_TIME, (*key, counts.is_open, now, program))
+        elif row["program"] != program:
+            db.execute(_NOTE_TIME, (*key, False, 0.0, None))
 
 
 def note_work(db: sqlite3.Connection, workunit: int, elapsed: float, sent: float, now: float) -> None:
@@ -92,31 +123,53 @@ def note_work(db: sqlite3.Connection, workunit: int, elapsed: float, sent: float
     db.execute(_NOTE_BUSY, {"workunit": workunit, "seconds": seconds, "now": now})
 
 
-def summaries(db: sqlite3.Connection, since: float) -> list[FunctionSummary]:
+def summaries(db: sqlite3.Connection, since: float, now: float) -> list[FunctionSummary]:
     """Return all functions: those with unfinished tasks first, then the newest.
 
     Args:
         since: The unix time after which a computer must have asked for its tasks to count as running.
     """
-    running = {
-        (row["program"], row["function"]): row["calls"] for row in db.execute(_RUNNING, {"since": since})
-    }
-    functions = []
-    for row in db.execute(_FUNCTIONS):
-        unfinished = max(0, row["tasks"] - row["done"] - row["failed"])
-        computing = min(unfinished, running.get((row["program"], row["function"]), 0))
-        summary = FunctionSummary(
-            program=row["program"],
-            function=row["function"],
-            batch=row["batch"],
-            waiting=unfinished - computing,
-            running=computing,
-            done=row["done"],
-            failed=row["failed"],
-            created=row["created"],
-            ended=row["ended"],
-            busy=row["busy"],
-            is_open=bool(row["is_open"]),
-        )
-        functions.append(summary)
+    rows = db.execute(_FUNCTIONS, {"expiry": now - LEASE_SECONDS}).fetchall()
+    gone = sorted({row["program"] for row in rows if row["is_expired"]})
+    running = _calls(db, _RUNNING, since=since)
+    left_behind = _calls(db, _OPEN_CALLS, programs=json.dumps(gone)) if gone else {}
+    groups = defaultdict(list)
+    for row in rows:
+        groups[row["shown_as"], row["function"]].append(row)
+    functions = [_summary(group, running, left_behind) for group in groups.values()]
     return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))
+
+
+def _calls(db: sqlite3.Connection, query: str, **values: object) -> dict[tuple[str, str], int]:
+    """Return the numbers of calls that a query finds, by program and function."""
+    return {(row["program"], row["function"]): row["calls"] for row in db.execute(query, values)}
+
+
+def _summary(
+    rows: Sequence[sqlite3.Row],
+    running: Mapping[tuple[str, str], int],
+    left_behind: Mapping[tuple[str, str], int],
+) -> FunctionSummary:
+    """Return one function's summary, given its rows for a program and for those that it continues."""
+    newest = max(rows, key=lambda row: row["created"])
+    keys = [(row["program"], row["function"]) for row in rows]
+    tasks, done, failed, busy = (
+        sum(row[name] for row in rows) for name in ("tasks", "done", "failed", "busy")
+    )
+    unfinished = max(0, tasks - done - failed)
+    if newest["is_expired"]:
+        unfinished = sum(left_behind.get(key, 0) for key in keys)
+    computing = min(unfinished, sum(running.get(key, 0) for key in keys))
+    return FunctionSummary(
+        program=newest["program"],
+        function=newest["function"],
+        batch=newest["batch"],
+        waiting=unfinished - computing,
+        running=computing,
+        done=done,
+        failed=failed,
+        created=min(row["created"] for row in rows),
+        ended=max(row["ended"] for row in rows),
+        busy=busy,
+        is_open=bool(newest["is_open"]) and not newest["is_expired"],
+    )

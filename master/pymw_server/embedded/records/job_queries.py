@@ -82,6 +82,7 @@ class HostSummary:
         in_progress: The number of results that it has.
         problem: The cause of its last failure.
         sandbox: What the sandbox of its last task has stopped, as in a log; "" if that is not known.
+        stay_problem: Why its workers don't stay; "" if they do, or if that is not known.
     """
 
     id: int
@@ -97,6 +98,7 @@ class HostSummary:
     in_progress: int
     problem: str = ""
     sandbox: str = ""
+    stay_problem: str = ""
 
 
 # A result that was moved is no attempt, unless its computer has finished it even so.
@@ -111,7 +113,7 @@ _FINISHED = """
 SELECT finished.sequence, workunit.* FROM finished JOIN workunit ON workunit.id = finished.workunit"""
 _HOSTS = f"""
 SELECT host.id, account.name AS account, domain_name, platform, os, client, ncpus, last_rpc, host.credit,
-    errors, sandbox,
+    errors, sandbox, stay_problem,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     coalesce({problems.LAST_OF_HOST}, '') AS problem

@@ -12,6 +12,8 @@ from collections.abc import Iterator
 from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT, ABORTED_VIA_GUI
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
+from pymw_server.embedded.records import time_schema
+
 SCHEMA = 2
 OLDEST = 1  # stores account keys as plain text: see database.upgrade
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
@@ -517,6 +519,12 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     "stays_gone": _STAYS,
     "run_time": _RUN_TIMES,
     "result_turn": _TURNS,
+    "time_account": time_schema.ADDITION,
+    # When a program has last told its counts, and the program that has adopted its jobs (functions.py).
+    "function_time.noted": """
+ALTER TABLE function_time ADD COLUMN noted REAL;
+ALTER TABLE function_time ADD COLUMN successor TEXT;
+""",
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

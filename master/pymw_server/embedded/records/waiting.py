@@ -83,7 +83,7 @@ class Account:
 def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Account:
     """Return where the project's tasks are. `stopped` is why the server does not run, or ""."""
     since = math.inf if stopped else active_since(settings, now)
-    summaries = functions.summaries(db, since)
+    summaries = functions.summaries(db, since, now)
     unexplained = sum(function.waiting for function in summaries)
     census = Census()
     held = db.execute(_HELD, {"since": since}).fetchall()

@@ -21,6 +21,7 @@ from pymw_server.embedded.rpc.batches import BatchState
 from pymw_server.embedded.rpc.queries import Refusal, batch_of
 from pymw_server.embedded.validation import comparisons
 
+_LONGEST_LIST = 100_000  # characters
 _SUCCESS = element("success", 1)
 
 
@@ -110,7 +111,10 @@ def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str
     batch = fields.name("batch_name")
     exists = tallies.note_calls(db, batch, ended, calls)
     # A program's first batch is PROGRAM_1.
-    functions.note(db, batch.removesuffix("_1"), rpc_format.read_counts(fields.get("functions", "")))
+    counts = rpc_format.read_counts(fields.get("functions", ""))
+    functions.note(
+        db, batch.removesuffix("_1"), counts, now, fields.text("earlier_programs", _LONGEST_LIST).split()
+    )
     programs.renew_lease(db, batch.removesuffix("_1"), now)
     return element("success", int(exists)), Leftovers()
 

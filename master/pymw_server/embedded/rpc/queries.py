@@ -14,7 +14,7 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw_packager.names import APP
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import job_queries, messages, packaging, waiting
+from pymw_server.embedded.records import job_queries, messages, packaging, time_shares, waiting
 from pymw_server.embedded.records.job_queries import Success
 from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.rpc.batches import Batch
@@ -171,6 +171,11 @@ def query_reasons(settings: Settings, db: sqlite3.Connection, layout: Layout, re
     )
 
 
+def query_advice(db: sqlite3.Connection, layout: Layout, request: str) -> str:
+    """Return what most of a program's time goes to, if its author can change that."""
+    return element("advice", html.escape(time_shares.advice(db, Fields(request).name("batch_name"))))
+
+
 def query_packaging(settings: Settings, db: sqlite3.Connection, layout: Layout, request: str) -> str:
     """Return the command that builds the next app versions."""
     return element("command", html.escape(packaging.replacing(db, layout, settings)))
@@ -231,4 +236,5 @@ QUERIES: dict[str, Query] = {
     "query_completed_job": query_completed_job,
     "query_comparisons": query_comparisons,
     "query_messages": query_messages,
+    "query_advice": query_advice,
 }

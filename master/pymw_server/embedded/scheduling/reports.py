@@ -23,7 +23,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
-from pymw_server.embedded.records import damaged_inputs, functions, hosts, messages, sandboxes
+from pymw_server.embedded.records import damaged_inputs, functions, hosts, messages, processor_time, sandboxes
 from pymw_server.embedded.scheduling import paces, volunteer_disk
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.settings import Settings
@@ -44,6 +44,7 @@ SELECT result.name, result.id, result.workunit, result.state, result.outcome, re
 FROM json_each(:names) CROSS JOIN result ON result.name = value
 JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = :host OR result.account = (SELECT account FROM host WHERE id = :host)"""
+_EXISTING = "SELECT count(*) FROM json_each(?) CROSS JOIN result ON result.name = value"
 _END = f"""
 UPDATE result SET state = {State.OVER:d}, outcome = ?, fault = ?, digest = ?, host = ?, received = ?,
     exit_status = ?, cpu = ?, elapsed = ?, stderr = ?, problem = ? WHERE id = ?"""
@@ -83,11 +84,12 @@ def take(
         for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
         if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
     }
-    unknown = len({report.name for report in reports if not volunteer_disk.is_tidying(report.name)}) - len(
-        rows
-    )
-    if unknown:
-        log.info("ignored: host %d reports tasks that it was not given (%d)", host, unknown)
+    # A task that no longer exists is no sign of anything: its program has ended, and removed it.
+    others = sorted({report.name for report in reports} - rows.keys())
+    if others and (foreign := db.execute(_EXISTING, (json.dumps(others),)).fetchone()[0]):
+        log.info("ignored: host %d reports tasks that it was not given (%d)", host, foreign)
+    if rows:
+        processor_time.advance(db, host, request, now)
     successes = 0
     for report in reports:
         row = rows.pop(report.name, None)
@@ -95,13 +97,19 @@ def take(
             continue
         if row["state"] == State.IN_PROGRESS and report.exit_status == ABORTED_BY_PROJECT:  # overtaken.py
             transitions.take_back(db, row["id"], now)
-            db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
+            _note_stopped(db, row, report, now)
         elif _is_awaited(row, report):
             successes += _take(db, row, host, report, digests, request.authenticator, now)
         elif row["outcome"] == Outcome.DIDNT_NEED and row["received"] is None:
-            db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
+            _note_stopped(db, row, report, now)
     if successes:
         hosts.raise_quota(db, host, successes, settings)
+
+
+def _note_stopped(db: sqlite3.Connection, row: sqlite3.Row, report: ReportedResult, now: float) -> None:
+    """Record for how long a result had run when the project stopped it."""
+    db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
+    processor_time.note_report(db, row["id"], report.elapsed, None, now)
 
 
 def _is_awaited(row: sqlite3.Row, report: ReportedResult) -> bool:
@@ -141,6 +149,9 @@ def _take(
         problem = _problem_in_output(row, report, digests)
     facts = (report.exit_status, report.cpu, report.elapsed, stderr, problem)
     values = (outcome, fault, digest, host, now, *facts, row["id"])
+    outputs = [digests[name] for name in report.files if name in digests]
+    times = next((output.times for output in outputs if output.times), None)
+    processor_time.note_report(db, row["id"], report.elapsed, times, now)
     db.execute(_END, values)
     sandboxes.note(db, host, stderr)
     if digest is not None:

@@ -46,6 +46,7 @@ from pymw_server.embedded.records import (
     load_pauses,
     messages,
     problems,
+    processor_time,
     programs,
     stages,
     tallies,
@@ -231,6 +232,7 @@ class Scheduler:
         request, host = last_requests.find(db, host_id), hosts.find(db, host_id)
         if request is None or host is None or bans.is_banned(db, host.account, host.id):
             return None
+        processor_time.advance(db, host.id, request, now)
         if not (hosts.allowance(host, self.settings, now) and hosts.left_today(db, host, self.settings, now)):
             return None
         attendance.note_computing(db, host.id)
@@ -276,6 +278,7 @@ class Scheduler:
         parts.append(_client_identity(account, host))
         load_pauses.note(db, host.id, request, now)
         attended = attendance.note(db, host.id, request, pause.maximum, now)
+        processor_time.advance(db, host.id, request, now, attended.computed)
         self._speculations.note_request(now)
         last_requests.keep(db, host.id, request)
         if attended.is_paused:  # it asks for work even so, which would only wait there

@@ -17,7 +17,15 @@ from pymw.boinc.protocol.waiting_reasons import Stage
 from pymw_worker.stay import messages as wire
 
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import attendance, bans, hosts, last_requests, messages, stays
+from pymw_server.embedded.records import (
+    attendance,
+    bans,
+    hosts,
+    last_requests,
+    messages,
+    processor_time,
+    stays,
+)
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier, HeldJob
@@ -104,6 +112,7 @@ class Exchange:
         if worker is None:
             return LEAVE
         carrier = worker.carrier
+        processor_time.advance(db, carrier.host, worker.request, now)
         if ask.state == wire.STARTED:
             return self._note_start(db, worker, now)
         if ask.state == wire.BUSY:

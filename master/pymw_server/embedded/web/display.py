@@ -7,6 +7,7 @@ import re
 import sqlite3
 import time
 import unicodedata
+from typing import NamedTuple
 
 from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.job_names import label_of
@@ -16,6 +17,7 @@ from pymw_platforms import BROWSER, all_platforms, load
 from pymw_worker.gpu.cards import TITLES
 from rich.filesize import decimal
 
+from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
 from pymw_server.embedded.scheduling.cards import from_text
 
 SHORTENED = "…"
@@ -155,6 +157,31 @@ def sizes(least_and_most: tuple[int, int]) -> str:
 def span(seconds: float) -> str:
     """Return a length of time that a browser does not break between two lines."""
     return duration(seconds).replace(" ", "\N{NO-BREAK SPACE}")
+
+
+class BarPart(NamedTuple):
+    """A part of a bar that is 1000 units wide; `name` is also its CSS class."""
+
+    name: str
+    x: float
+    width: float
+    description: str
+
+
+def time_bar(shares: TimeShares) -> list[BarPart]:
+    """Return the parts of the bar for a program's or a computer's time, from left to right."""
+    parts, x = [], 0.0
+    for name, fraction in shares.fractions().items():
+        if fraction:
+            description = f"{TIME_TITLES[name]}: {duration(getattr(shares, name))} ({fraction:.0%})"
+            parts.append(BarPart(name, round(x, 1), round(1000 * fraction, 1), description))
+        x += 1000 * fraction
+    return parts
+
+
+def time_shares(shares: TimeShares) -> str:
+    """Return the same in words."""
+    return ", ".join(part.description for part in time_bar(shares)) or "no time yet"
 
 
 def utc(then: float) -> str:

@@ -64,7 +64,7 @@ FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.state = {State.UNSENT:d} AND result.retry = 1 ORDER BY result.id LIMIT {SHOWN}"""
 _HOSTS = f"""
 SELECT host.id, host.domain_name, host.platform, host.os, host.client, host.ncpus, host.last_rpc,
-    host.credit, host.errors, host.cards, host.sandbox, account.name AS account_name,
+    host.credit, host.errors, host.cards, host.sandbox, host.stay_problem, account.name AS account_name,
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     {problems.LAST_OF_HOST} AS problem

@@ -29,7 +29,7 @@ from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.request_limits import Rate
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import bans, functions, problems, submission, tallies, waiting
+from pymw_server.embedded.records import bans, functions, problems, submission, tallies, time_shares, waiting
 from pymw_server.embedded.records.problems import Cause
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import browser, figures, listings, metrics, plots, timeline
@@ -42,6 +42,7 @@ log = logging.getLogger("pymw.server")
 SIGN_INS_PER_MINUTE = 10  # from one address
 COOKIE = "pymw_owner"
 _REFRESH_SECONDS = 5  # of the first page
+_PROGRAMS = 10  # whose time the first page shows
 _CAUSES = 3  # of failures on the first page
 _ATTEMPTS = 10  # of a workunit on a page, each with a log that may be large
 
@@ -224,9 +225,15 @@ class OwnerPages:
         ]
         began = min((each.created for each in current), default=now)
         delay = waiting.of_project(db, settings, now)
+        drawing = timeline.read(db, began, waiting.active_since(settings, now), now)
+        programs = time_shares.of_programs(db, _PROGRAMS)
+        unfinished = {each.program for each in account.functions if each.waiting or each.running}
         return {
             "account": account,
-            "timeline": timeline.read(db, began, waiting.active_since(settings, now), now),
+            "timeline": drawing,
+            "time_of_programs": programs,
+            "time_of_computers": time_shares.of_computers(db, [row.computer for row in drawing.rows]),
+            "advice": {name: time_shares.advice(db, name) for name in programs if name in unfinished},
             "total": tallies.totals(db)[0],
             "connected": figures.active(db, now, figures.connected_seconds(settings)),
             "delay": delay.text if delay else "",
@@ -251,7 +258,7 @@ class OwnerPages:
         if self._session(http) is None:
             return self._render.redirect("owner")
         causes, summaries = await self._read(
-            lambda db: (problems.causes(db), functions.summaries(db, math.inf))
+            lambda db: (problems.causes(db), functions.summaries(db, math.inf, time.time()))
         )
         failed = sum(function.failed for function in summaries)
         return await self._listing(
@@ -270,8 +277,9 @@ class OwnerPages:
         computer = await self._read(lambda db: listings.host(db, identity))
         if computer is None:
             return self._page("missing.html", session, 404, what="computer")
+        shares = await self._read(lambda db: time_shares.of_computers(db, [identity])[identity])
         find = partial(listings.problems_of_host, identity=identity)
-        return await self._listing(http, "computer.html", find, computer=computer)
+        return await self._listing(http, "computer.html", find, computer=computer, shares=shares)
 
     async def _batches(self, http: Request) -> Response:
         return await self._listing(http, "batches.html", listings.batches)

@@ -11,6 +11,8 @@ from pymw.durations import ago
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
+from pymw_server.embedded.records.processor_time import KEPT_DAYS
+from pymw_server.embedded.records.time_shares import TIME_TITLES
 from pymw_server.embedded.web import display
 
 _FOLDER = Path(__file__).parent / "templates"
@@ -64,6 +66,8 @@ class Renderer:
             static=f"{settings.path}static/" if static is None else static,
             display=display,
             ago=ago,
+            time_titles=TIME_TITLES,
+            time_days=KEPT_DAYS,
             style=hashlib.sha256((_FOLDER / "style.css").read_bytes()).hexdigest()[:12],
         )
         self.path = settings.path

@@ -1,6 +1,6 @@
 """The timeline of computers against time: a bar for each task, in a lane for each processor.
 
-Gaps are idle processors, and a long bar at the right edge is a straggler.
+In gaps a processor transfers or waits, and a long bar at the right edge is a straggler.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pymw.boinc.protocol.statuses import Outcome, State
+from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.durations import duration
 
 from pymw_server.embedded.records.functions import IS_RUNNING
@@ -28,19 +28,29 @@ _SHORTEST, _LONGEST = 60.0, 7 * 86_400.0  # seconds that the timeline covers
 _THINNEST = 1.0  # units, so that the shortest task is visible
 # A straggler has run this many times as long as its function's median, and for this many seconds.
 _STRAGGLER_FACTOR, _STRAGGLER_SECONDS = 3, 30.0
+_DISCARDED = {
+    Outcome.DIDNT_NEED: "another computer was quicker",
+    Outcome.NO_REPLY: "its deadline has passed",
+    Outcome.CLIENT_DETACHED: "its computer has lost it",
+    Outcome.CLIENT_ERROR: "it was aborted",
+}
 
 _HOSTS = f"""
 SELECT host.id, host.last_rpc, host.paused_since, max(1, host.processors) AS processors,
-    host.domain_name, account.name AS account_name,
+    host.domain_name, host.stay_problem, account.name AS account_name,
     (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held
 FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
 WHERE last_rpc >= ? ORDER BY last_rpc DESC LIMIT {_COMPUTERS}"""
 _RESULTS = """
 SELECT result.workunit, result.sent, result.started, result.received, result.elapsed, result.outcome,
-    result.problem, result.role, workunit.name, workunit.function, workunit.calls
+    result.problem, result.role, result.state, result.held, result.held_until, result.lost, result.validity,
+    workunit.name, workunit.function, workunit.calls
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.host = :host AND"""
 _FINISHED = f"""{_RESULTS} result.received >= :first AND (result.elapsed > 0 OR result.problem != '')
 ORDER BY result.received DESC LIMIT {_BARS_OF_COMPUTER}"""
+# Those that were taken from the computer, or that it has lost, and that it has not reported.
+_UNREPORTED = f"""{_RESULTS} result.state = {State.OVER:d} AND result.received IS NULL AND result.held > 0
+AND result.held_until >= :first ORDER BY result.held_until DESC LIMIT {_BARS_OF_COMPUTER}"""
 _RUNNING = f"{_RESULTS} {IS_RUNNING} LIMIT {_BARS_OF_COMPUTER}"
 
 
@@ -57,7 +67,7 @@ class Attempt:
     @property
     def is_running(self) -> bool:
         """Whether the computer is still at it."""
-        return self.row["received"] is None
+        return bool(self.row["state"] == State.IN_PROGRESS)
 
     @property
     def has_failed(self) -> bool:
@@ -65,9 +75,25 @@ class Attempt:
         return bool(self.row["problem"])
 
     @property
-    def was_stopped(self) -> bool:
-        """Whether the project has stopped it, because another computer was quicker."""
-        return bool(self.row["outcome"] == Outcome.DIDNT_NEED)
+    def why_discarded(self) -> str:
+        """Why its work is not used, though it has not failed; "" if it is used."""
+        if self.is_running:
+            return ""
+        if self.row["role"] == Role.MOVED.value and self.row["outcome"] == Outcome.DIDNT_NEED:
+            return "it began again on another processor"
+        if self.row["validity"] == Validity.INVALID:
+            return "its result differs from the valid one"
+        return _DISCARDED.get(Outcome(self.row["outcome"]), "")
+
+    @property
+    def lost(self) -> float:
+        """The seconds at its beginning that were in vain, because it began again or was superfluous."""
+        return min(float(self.row["lost"]), self.end - self.start)
+
+    @property
+    def loss(self) -> str:
+        """The text that appears over those."""
+        return f"{display.task(self.row)}: {duration(self.lost)} discarded"
 
     @property
     def description(self) -> str:
@@ -77,10 +103,10 @@ class Attempt:
             name = f"a copy of {name}"
         if self.is_running:
             return f"{name}: running for {seconds}"
-        if self.was_stopped:
-            return f"{name}: stopped after {seconds}, as another computer was quicker"
         if self.has_failed:
             return f"{name}: failed after {seconds}: {display.line(self.row['problem'], 120)}"
+        if self.why_discarded:
+            return f"{name}: stopped after {seconds}, as {self.why_discarded}"
         return f"{name}: {seconds}"
 
 
@@ -93,6 +119,7 @@ class Row:
         held: The number of jobs that it has, running or not.
         silence: The seconds since its last request, if it no longer counts as active; otherwise 0.
         pause: The seconds for which it has been suspended; None if it is not.
+        stay_problem: Why its workers don't stay; "" if they do, or if that is not known.
     """
 
     computer: int
@@ -102,6 +129,7 @@ class Row:
     held: int
     silence: float
     pause: float | None = None
+    stay_problem: str = ""
 
     @property
     def height(self) -> int:
@@ -151,6 +179,10 @@ class Timeline:
         """Return the width of an attempt's bar."""
         return max(_THINNEST, round(self.x(attempt.end) - self.x(attempt.start), 1))
 
+    def lost_width(self, attempt: Attempt) -> float:
+        """Return the width of the part of an attempt's bar that was in vain."""
+        return round(self.x(attempt.start + attempt.lost) - self.x(attempt.start), 1)
+
     def colour(self, function: str) -> str:
         """Return the CSS class of a function."""
         position = self.functions.index(function) if function in self.functions else len(self.functions)
@@ -160,7 +192,7 @@ class Timeline:
         """Return the CSS classes of an attempt's bar."""
         if attempt.has_failed:
             return "bad"
-        if attempt.was_stopped:
+        if attempt.why_discarded:
             return "stopped"
         if attempt.is_straggler:
             return "slow"
@@ -183,11 +215,15 @@ def read(db: sqlite3.Connection, began: float, active_since: float, now: float) 
             start = min(finished[-1]["received"], now - _SHORTEST)
         running = db.execute(_RUNNING, values).fetchall()
         lanes = min(_MOST_LANES, max(host["processors"], len(running)))
-        attempts = _in_lanes([*running, *finished], lanes, now)
+        ended = [*finished, *db.execute(_UNREPORTED, values)]
+        ended.sort(key=lambda row: row["received"] or row["held_until"], reverse=True)
+        attempts = _in_lanes([*running, *ended], lanes, now)
         silence = now - host["last_rpc"] if host["last_rpc"] < active_since else 0.0
         name = host["domain_name"] or host["account_name"] or ""
         pause = None if host["paused_since"] is None else max(0.0, now - host["paused_since"])
-        rows.append(Row(host["id"], name, lanes, attempts, host["held"], silence, pause))
+        rows.append(
+            Row(host["id"], name, lanes, attempts, host["held"], silence, pause, host["stay_problem"])
+        )
     every = [attempt for row in rows for attempt in row.attempts]
     _mark_stragglers(every)
     functions = sorted({attempt.row["function"] for attempt in every if attempt.end >= start})
@@ -203,10 +239,13 @@ def _in_lanes(results: Sequence[sqlite3.Row], lanes: int, now: float) -> list[At
     free_until = [now] * lanes
     attempts = []
     for row in results:
-        if row["received"] is None:
+        if row["state"] == State.IN_PROGRESS:
             end, seconds = now, now - (row["started"] or row["sent"])
+        elif row["received"] is None:
+            end, seconds = row["held_until"], row["held"]
         else:
-            end, seconds = row["received"], min(row["elapsed"], row["received"] - row["sent"])
+            seconds = max(row["elapsed"], row["held"]) if row["lost"] else row["elapsed"]
+            end, seconds = row["received"], min(seconds, row["received"] - row["sent"])
         lane = max(range(lanes), key=free_until.__getitem__)
         if free_until[lane] - seconds >= row["sent"]:  # it cannot have begun before the computer had it
             end = min(end, free_until[lane])

@@ -1,0 +1,114 @@
+"""What the project says about a program's time and its calls agrees with what the program does."""
+
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.boinc.remote.account_key import VARIABLE
+from pymw_server.embedded.records import functions, time_shares
+
+from tests.embedded import conftest as embedded
+from tests.remote.conftest import opened, quick
+from tests.support.packages import Packages
+from tests.support.soak import only_soaking
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+MAP_WITH_RUN = """
+import sys
+import pymw
+
+def square(number):
+    return number * number
+
+with pymw.Master("boinc", sys.argv[1], run=sys.argv[2], environment=False) as master:
+    print(sum(master.map(square, range(465))))
+"""
+
+
+def timed(seconds):
+    began = time.time()
+    time.sleep(seconds)
+    return time.time() - began
+
+
+def compare(project, master: pymw.Master, processors: int, calls: int) -> None:
+    """Compute in rounds, and compare the project's account with the tasks' and the program's own clocks."""
+    measured = master.submit(timed, 0.1).result(timeout=240)
+    (before,), began = project.time_of_programs().values(), time.time()
+    measured += sum(master.map(timed, [0.25] * calls, timeout=240))
+    time.sleep(1)  # the program computes by itself
+    measured += sum(future.result(timeout=240) for future in [master.submit(timed, 0.5) for _ in range(3)])
+    lent = processors * (time.time() - began)
+    (shares,) = project.time_of_programs().values()
+    print(f"{shares}; measured {measured:.2f} s; {shares.total - before.total:.2f} of {lent:.2f} s")
+    assert shares.calls == pytest.approx(measured, rel=0.1)
+    assert shares.total - before.total == pytest.approx(lent, rel=0.1)
+    assert shares.waiting - before.waiting > 0.9 * processors
+
+
+def test_the_account_agrees_with_the_tasks_clocks(tmp_path: Path, packages: Packages, monkeypatch) -> None:
+    with opened(tmp_path, packages, 2) as site:
+        monkeypatch.setenv(VARIABLE, site.key)
+        wait_for(lambda: len(site.project.hosts()) == 2, "the computers")
+        with pymw.Master("boinc", site.url, environment=False) as master:
+            compare(site.project, master, 2, 24)
+
+
+@pytest.mark.parametrize("ncpus", [pytest.param(2, marks=only_soaking("a real client takes a minute"))])
+def test_the_account_of_a_real_client(
+    boinc_client: None, packages: Packages, tmp_path: Path, ncpus: int
+) -> None:
+    with embedded.opened(tmp_path, packages) as lab, lab.explaining():
+        lab.add_client(ncpus)
+        with pymw.Master("boinc", lab.project.folder, environment=False) as master:
+            compare(lab.project, master, ncpus, 160)
+
+
+@pytest.mark.parametrize("by_url", [True, False])
+def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypatch, caplog, by_url) -> None:
+    asked = []
+    monkeypatch.setattr(
+        time_shares, "advice", lambda db, program: asked.append(program) or "use <map> & wait"
+    )
+    monkeypatch.setattr("pymw.interfaces.boinc._HEARTBEAT_SECONDS", 0)
+    with quick(), opened(tmp_path, packages, 0) as site:
+        monkeypatch.setenv(VARIABLE, site.key)
+        with pymw.Master("boinc", site.url if by_url else site.project.folder, environment=False) as master:
+            for number in (1, 2, 3):
+                master.submit(timed, 0)
+                wait_for(lambda: caplog.messages and site.project.account().count("waiting") == number)  # noqa: B023
+            assert asked == [site.project.account().functions[0].program]
+            master.cancel()
+    assert caplog.messages.count("use <map> & wait") == 1
+
+
+def test_the_calls_of_a_killed_program_are_counted_once(
+    tmp_path: Path, packages: Packages, monkeypatch
+) -> None:
+    def summaries():
+        return site.project.account().functions
+
+    (tmp_path / "program.py").write_text(MAP_WITH_RUN)
+    with opened(tmp_path, packages, 0) as site:
+        monkeypatch.setenv(VARIABLE, site.key)
+        command = [sys.executable, "program.py", site.url, str(tmp_path / "run")]
+        for _ in range(2):
+            notes = []
+            with monkeypatch.context() as patch, subprocess.Popen(command, cwd=tmp_path) as program:
+                patch.setattr(
+                    functions, "note", lambda *a, note=functions.note, notes=notes: notes.append(note(*a))
+                )
+                try:
+                    wait_for(lambda: notes and summaries(), "its counts")  # noqa: B023
+                    wait_for(lambda: [each.tasks for each in summaries()] == [465], "465", 20, summaries)
+                finally:
+                    program.kill()
+        monkeypatch.setattr(functions, "LEASE_SECONDS", 0)
+        with site.project._reading() as db:
+            (in_jobs,) = db.execute("SELECT total(calls) FROM workunit WHERE error_mask = 0").fetchone()
+        assert site.project.account().count("waiting") == in_jobs < 465, "the others have ended with it"

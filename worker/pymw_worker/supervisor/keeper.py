@@ -101,7 +101,9 @@ class Keeper(object):
         finished = [folder for folder in self._folders if not folder.has_job]
         for folder in self._folders[:]:
             self._forget(folder)
-        for folder in [] if self.slot.is_lost() else finished:
+        if self.slot.is_lost():
+            return
+        for folder in finished:
             _remove_quietly(folder.path)
             _remove_quietly(folder.inputs)
 

@@ -138,10 +138,11 @@ def _run(load, bundle_path, arguments_path, slot, folder):
     from pymw_worker.task_api import reports
 
     try:
-        called, args, kwargs = load(bundle_path, arguments_path, folder)
-        agreement = arguments.agreement(arguments_path)
+        # First, because a function that is loaded counts each file outside its slot as one that it lacks.
+        agreement, live = arguments.agreement(arguments_path), arguments.live(arguments_path)
         patterns, most = arguments.outputs(arguments_path)
-        reports.begin(arguments.live(arguments_path) and slot)
+        called, args, kwargs = load(bundle_path, arguments_path, folder)
+        reports.begin(live and slot)
     except MemoryError:
         return _out_of_memory(slot)
     except FormatError:

@@ -7,6 +7,8 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import errors
+from pymw_server.embedded.project import Project
+from pymw_worker.formats import arguments
 from pymw_worker.supervisor.kept_process import JobOutput
 from pymw_worker.task_process import keeping
 
@@ -183,7 +185,9 @@ def test_each_job_s_output_files_are_whole_and_its_own(tmp_path):
     assert [future.files["out.txt"].read_text() for future in futures] == ["one", "two"]
 
 
-def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it(tmp_path, monkeypatch):
+def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it(
+    tmp_path, monkeypatch, caplog
+):
     monkeypatch.chdir(tmp_path)
     Path("input.txt").write_text("original")
     with pymw.Master(combining(), keep_process=True, files=True) as master:
@@ -191,6 +195,7 @@ def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it
             master.submit(kept_tasks.read_and_change, "input.txt").result(SOON) for _ in range(2)
         )
     assert first == second == (first[0], "original")
+    assert "pymw_arguments" not in caplog.text
 
 
 def test_a_job_s_output_ends_at_its_mark_however_the_stream_is_cut():
@@ -203,3 +208,23 @@ def test_a_job_s_output_ends_at_its_mark_however_the_stream_is_cut():
             if not output.is_complete:
                 output.add(stream[start : start + size])
         assert (output.is_complete, output.read()) == (True, (own, 0))
+
+
+@pytest.mark.parametrize(("quorum", "granted"), [(1, [False, True, True]), (2, [False] * 3)])
+def test_a_project_s_jobs_get_the_grant_but_never_with_a_quorum(tmp_path, quorum, granted):
+    with Project.create(
+        tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/", unsigned=True
+    ) as lab:
+        interface = pymw.BOINCInterface(lab.folder)
+        interface.set_boinc_args(min_quorum=quorum)
+
+        def staged():
+            return [path for path in lab.folder.rglob("arguments_*") if not path.suffix]
+
+        with pymw.Master(interface) as master:
+            master.submit(abs, 1)
+            master.options(keep_process=True).submit(abs, 2)
+            master.map(abs, [3])
+            wait_for(lambda: len(staged()) == 3, "three jobs")
+            assert sorted(bool(arguments.keep(str(path))) for path in staged()) == granted
+            master.shutdown(cancel_futures=True)

@@ -42,6 +42,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blob_files
 from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.own_modules import module_origin
+from pymw.programs.user_function import UserFunction
 from pymw.results.worker_files import Outputs, read_ending
 from pymw.system import files
 from pymw.tasks import checks, ending
@@ -153,10 +154,21 @@ class GenericInterface(Interface):
 
     def open(self, listener: Listener) -> None:
         """Start serving. Raises TypeError for a class that cannot be allowed."""
-        # A bundle has the settings of imported libraries, so a later import would cost the kept processes.
-        if self.allow or self.job_seconds:
+        if self.allow:
             self._check  # noqa: B018  numpy is not imported before it is needed
         super().open(listener)
+
+    def prepare(
+        self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
+    ) -> tuple[CodeBundle | None, Any]:
+        """Return a task's bundle and call, after importing what its value will need.
+
+        A bundle has the settings of all imported libraries. So a later import would give the next task
+        another bundle, and with that a new process.
+        """
+        if not (self.takes_anything or self.trusted):
+            self._check  # noqa: B018
+        return super().prepare(work, args, kwargs)
 
     def read(self, data: bytes) -> Any:
         """Read a value, and warn if a volunteer's would be refused or differ: programs are tried here."""

@@ -25,6 +25,7 @@ from pymw_server.embedded.volunteer import Volunteer
 from tests.support.waiting import wait_for
 
 COMPUTERS, PROCESSORS = 4, 4
+_PATH_OF_SERVICE = "/usr/local/bin:/usr/bin:/bin"
 _NICE = ("nice", "-n", "1")  # marks the slow computer
 
 
@@ -175,7 +176,8 @@ def _client(folder: Path, url: str, key: str, processors: int, prefix: tuple[str
     options = f"<ncpus>{processors}</ncpus><dont_contact_ref_site>1</dont_contact_ref_site>"
     options += "<no_priority_change>1</no_priority_change>"
     (folder / "cc_config.xml").write_text(f"<cc_config><options>{options}</options></cc_config>\n")
-    return ClientProcess(folder, prefix=prefix)
+    # The launcher asks each Python in PATH for its modules, and a developer has many more than a volunteer.
+    return ClientProcess(folder, prefix=(*(prefix or dies_with_us()), "env", f"PATH={_PATH_OF_SERVICE}"))
 
 
 def _start(command: list[str], log: Path, running: ExitStack) -> subprocess.Popen[bytes]:

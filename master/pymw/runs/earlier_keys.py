@@ -2,6 +2,8 @@
 
 These keys cover only those settings and assignments to modules that the release had found in the program. Its
 stored bundle says which they were, and the key is made again from the values that they have now.
+
+The key of a map with a `chunksize` also covers a module of PyMW's own, which any release may change.
 """
 
 from __future__ import annotations
@@ -38,6 +40,17 @@ def candidates(code: CodeBundle, stored: bytes | None) -> Iterator[bytes]:
         if stored is None or _has_same_files(stored, code.data):
             identity = code.identity if code.program is None else _identity(code, stored)
             yield code.key_of(stored or code.data, identity)
+
+
+def calls_module(data: bytes) -> bytes | None:
+    """Return the module by which a bundle makes several calls in a task; None if it makes only one."""
+    box = container.read(data, bundle.KIND)
+    return bytes(box.read(_CALLS)) if _CALLS in box.members else None
+
+
+def with_calls_module(code: CodeBundle, source: bytes) -> bytes:
+    """Return the key that a release with another version of that module has given the same function."""
+    return code.changed({_CALLS: source}).key
 
 
 def _has_same_files(stored: bytes, now: bytes) -> bool:

@@ -21,6 +21,8 @@ class FunctionKeys:
         self._store = store
         self._compared: set[str] = set()  # names of functions
         self._warnings = WarnOnce()
+        self._last_of_earlier_programs = max(store.functions.values(), default=0)
+        self._calls_modules: dict[str, set[bytes]] = {}  # those in the stored bundles, by their entry
         if not store.setting("earlier functions"):  # the number of the last one that 1.0.0 or older has added
             store.set("earlier functions", str(max(store.functions.values(), default=0)))
         self._last_earlier = int(store.setting("earlier functions"))
@@ -40,6 +42,8 @@ class FunctionKeys:
             key = (
                 self._of_other_python(source, bundle) or self._of_earlier_release(key, bundle, options) or key
             )
+        if key not in self._store.functions:
+            key = self._with_other_calls_module(bundle, context) or key
         if bundle.program is not None and bundle.entry not in self._compared:
             self._compared.add(bundle.entry)
             self._compare(bundle, key not in self._store.functions)
@@ -109,6 +113,23 @@ class FunctionKeys:
             if not successor and has_same_options and earlier in earlier_keys.candidates(bundle, data):
                 self._store.set(name, key.hex())
                 return earlier
+        return None
+
+    def _with_other_calls_module(self, bundle: CodeBundle, context: bytes) -> bytes | None:
+        """Return the key under which another release has stored the chunks of this function, if one has."""
+        own = earlier_keys.calls_module(bundle.data)
+        if own is None:
+            return None
+        if bundle.entry not in self._calls_modules:
+            stored = self._store.bundles_up_to(self._last_of_earlier_programs, bundle.entry)
+            sources = map(earlier_keys.calls_module, stored)
+            self._calls_modules[bundle.entry] = set(filter(None, sources))
+        for source in self._calls_modules[bundle.entry] - {own}:
+            key = earlier_keys.with_calls_module(bundle, source)
+            if context:
+                key = fingerprint.of_parts([key, context])
+            if key in self._store.functions:
+                return key
         return None
 
     def _compare(self, bundle: CodeBundle, is_new: bool) -> None:

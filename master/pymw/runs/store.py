@@ -11,6 +11,7 @@ import os
 import sqlite3
 import threading
 from collections import defaultdict
+from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
@@ -216,6 +217,14 @@ class Store:
         """Return key, bundle and options of the first functions, if they have this name. Raises RunError."""
         query = "SELECT key, bundle, options FROM functions LEFT JOIN code ON id = function"
         return self._rows(f"{query} WHERE id <= ? AND name = ? ORDER BY id DESC", last, sqlite_text(name))
+
+    def bundles_up_to(self, last: int, name: str) -> Iterator[bytes]:
+        """Yield the bundles of the same functions, one at a time: they may be large. Raises RunError."""
+        for (number,) in self._rows(
+            "SELECT id FROM functions WHERE id <= ? AND name = ?", last, sqlite_text(name)
+        ):
+            for (data,) in self._rows("SELECT bundle FROM code WHERE function = ?", number):
+                yield data
 
     def has_results(self, function: bytes) -> bool:
         """Return whether the function with this key has values, or may still get some. Raises RunError."""

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import gc
 import itertools
+import operator
 import os
 import platform
 import sys
@@ -19,6 +20,7 @@ import threading
 import time
 import weakref
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -218,6 +220,13 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
     @pytest.mark.sample
     def test_map_gives_values_in_order(self, master: pymw.Master) -> None:
         assert list(master.map(same, range(self.many), timeout=SOON)) == list(range(self.many))
+
+    @pytest.mark.sample
+    def test_rounds_get_their_own_large_data_in_a_partial_and_in_arguments(self, master: pymw.Master) -> None:
+        tables = [bytes([1, 2]) * 600_000, bytes([1, 2]) * 600_001]
+        for weights in (bytes([3]) * 100_000, bytes([4]) * 100_000):
+            joined = master.map(partial(operator.add, weights), tables, timeout=SOON)
+            assert list(joined) == [weights + table for table in tables]
 
     def test_a_map_may_have_no_end_and_keeps_no_value_that_was_handed_out(self, master: pymw.Master) -> None:
         numbers = itertools.count()

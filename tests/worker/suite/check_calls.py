@@ -23,14 +23,18 @@ NOTE = (
 )
 
 
+def bundle_of(source):
+    """Return a code bundle whose source defines `task`."""
+    stream = open(SOURCE, "rb")
+    modules = {"pymw_calls.py": stream.read()}
+    stream.close()
+    return bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(HEAD + NOTE + source), modules)
+
+
 class Calls(running.TaskCase):
     def start_calls(self, source, calls, seconds=None):
         """Start a job that calls the function `one` of a source with each of these, as far as it has time."""
-        stream = open(SOURCE, "rb")
-        modules = {"pymw_calls.py": stream.read()}
-        stream.close()
-        source = HEAD + NOTE + source + "task = pymw_calls.Calls(one)\n"
-        code = bundle.pack(bundle.SOURCE, "task", "2.5-", text.to_bytes(source), modules)
+        code = bundle_of(source + "task = pymw_calls.Calls(one)\n")
         packed = [pickle.dumps(((call,), {}), 2) for call in calls]
         return self.start_bundle(code, pickle.dumps(((packed, seconds), {}), 2))
 
@@ -55,6 +59,17 @@ class Calls(running.TaskCase):
         self.assertEqual(failures[1][0], "ZeroDivisionError")
         self.assertTrue("in call 2 of this job:\nTraceback" in self.traceback())
         self.assertTrue("in call 4 of this job:\nTraceback" in self.traceback())
+
+    def test_one_bundle_serves_jobs_with_one_call_and_with_several(self):
+        source = "def one(self):\n    return 6 // self\n"
+        code = bundle_of(source + "task = pymw_calls.OneOrSeveral(one)\n")
+        several = ([pickle.dumps(((3,), {}), 2)], None), {"pymw_calls": True}
+        for call, value in ((((), {"self": 2}), 3), (several, ([2], {}))):
+            running.finish(self.start_bundle(code, pickle.dumps(call, 2)))
+            self.assertEqual(pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes), value)
+        running.finish(self.start_bundle(code, pickle.dumps(((0,), {}), 2)))
+        self.assertEqual(outcome.read(self.path(names.OUTCOME)).type, "ZeroDivisionError")
+        self.assertFalse("pymw_calls" in self.traceback(), self.traceback())
 
     def test_a_job_makes_no_other_call_when_its_time_is_over(self):
         source = "import time\ndef one(x):\n    time.sleep(x)\n    return x\n"

@@ -246,9 +246,8 @@ class RemoteBackend(DescribedBackend):
         except ProjectError as error:
             if not isinstance(error, LimitExceeded) or len(workunits) == 1:
                 self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
-                if (
-                    isinstance(error, Rejected) and _NOT_STAGED in error.reason
-                ):  # by another program, just now
+                # Another program with the same data may just have released them.
+                if isinstance(error, Rejected) and _NOT_STAGED in error.reason:
                     raise NotStaged(str(error)) from error
                 raise
             half = len(workunits) // 2

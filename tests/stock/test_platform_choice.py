@@ -148,6 +148,43 @@ def test_jobs_that_nobody_takes_leave_most_places_to_those_that_are_taken(progra
     assert seen >= set(unfit)
 
 
+def start_order(project: Project, fits, arrivals: dict[int, list[Kind]], seed: int) -> list[str]:
+    """Let a computer ask for one job every ten seconds; return the program of each, or "" if it got none.
+
+    As in BOINC's source, the feeder fills its first empty slots with the oldest jobs, and the scheduler takes
+    the first job that fits, from a random slot onwards.
+    """
+    chance, slots, order = random.Random(seed), [None] * 100, []
+    for request in range(140):
+        project.submit(arrivals.get(request, ()))
+        project.choose({"a": pool(1, 10 * request - 5, processors=2)}, 10 * request)
+        offered = {job.id: job for job in project.offered}
+        slots = [number if number in offered else None for number in slots]
+        for number in sorted(offered.keys() - set(slots)):
+            slots[slots.index(None)] = number
+        start = chance.randrange(len(slots))
+        scanned = [offered[number] for number in slots[start:] + slots[:start] if number is not None]
+        first = next(filter(fits, scanned), None)
+        project.take(lambda job, first=first: job is first)
+        order.append(first.kind.program if first else "")
+    return order
+
+
+@pytest.mark.parametrize("seed", range(5))
+@pytest.mark.parametrize(("small", "large"), [(0, 3), (3, 0)])
+def test_a_small_program_is_not_overtaken_by_a_large_one(seed: int, small: int, large: int) -> None:
+    arrivals = {small: [Kind("small")] * 20, large: [Kind("large")] * 120}
+    order = start_order(Project("a"), lambda job: True, arrivals, seed)
+    assert "small" not in order[55:]
+    assert "large" in order[:20] and "" not in order
+
+
+def test_jobs_that_nobody_wants_hold_up_the_others_only_rarely() -> None:
+    arrivals = {0: [Kind("unwanted")] * 20 + [Kind("good")] * 200}
+    order = start_order(Project("a"), lambda job: job.kind.program == "good", arrivals, 0)
+    assert order.count("") <= 2
+
+
 def test_a_pass_reads_about_as_many_jobs_as_it_hands_out() -> None:
     kinds = [
         Kind(f"program{number % 500}", memory=1e12 * (number % 2), disk=number) for number in range(5000)

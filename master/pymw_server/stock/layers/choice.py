@@ -5,12 +5,13 @@ most jobs are held back, and each *queue*, which is one kind of job on one platf
 as its computers take. A job that nobody takes moves to another platform.
 
 Each pass deals out the places like cards, in the order of turns.py. A kind first keeps the jobs that it has
-in the feeder; those that get no place are held again.
+in the feeder; those that get no place are held again. A program that the scheduler passes over catches up
+(lags.py).
 """
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice
@@ -18,6 +19,7 @@ from typing import NamedTuple, Protocol
 
 from pymw_server.stock import feeder
 from pymw_server.stock.computers import Computer
+from pymw_server.stock.layers.lags import Lags, Pass
 from pymw_server.stock.layers.turns import Turns, in_turns
 from pymw_server.stock.layers.waiting_jobs import HELD, Kind, Queue, WaitingJob
 
@@ -56,6 +58,7 @@ class Pool(NamedTuple):
         processors: of all together.
         last_request: the latest unix time at which one has asked.
         memory, disk: the most bytes that one has; 0 if unknown.
+        least_memory, least_disk: the same for the fewest.
     """
 
     hosts: frozenset[int]
@@ -63,6 +66,8 @@ class Pool(NamedTuple):
     last_request: float
     memory: float
     disk: float
+    least_memory: float
+    least_disk: float
 
     @classmethod
     def of(cls, computers: Sequence[Computer]) -> Pool:
@@ -73,11 +78,18 @@ class Pool(NamedTuple):
             last_request=max(each.last_request for each in computers),
             memory=max(each.memory for each in computers),
             disk=max(each.disk for each in computers),
+            least_memory=min(each.memory for each in computers),
+            least_disk=min(each.disk for each in computers),
         )
 
     def fits(self, kind: Kind) -> bool:
         """Return whether one of them may be large enough for a kind of job."""
         return not feeder.shortage(kind.memory, kind.disk, self.memory, self.disk)
+
+    def all_take(self, job: WaitingJob) -> bool:
+        """Return whether nothing is known that keeps a job from any of them."""
+        is_too_large = feeder.shortage(job.kind.memory, job.kind.disk, self.least_memory, self.least_disk)
+        return not is_too_large and not job.tried
 
 
 class _Pause(NamedTuple):
@@ -158,6 +170,7 @@ class Chooser:
         self._placed: dict[int, Move] = {}  # in the last pass
         self._stays: dict[int, _Stay] = {}  # by job
         self._pauses: dict[Queue, _Pause] = {}  # of queues that jobs have left: until they get new ones
+        self._lags: defaultdict[str, Lags] = defaultdict(Lags)  # by application
         self._given_up: dict[Kind, Counter[str]] = {}  # places in each application, since a job was taken
 
     def choose(
@@ -179,7 +192,8 @@ class Chooser:
             slots: how many of the feeder's slots these jobs may take.
             now: unix time.
         """
-        self._update(offered, held, now)
+        taken = self._update(offered, held, now)
+        self._update_lags(offered, taken, pools, now)
         by_kind: dict[Kind, list[WaitingJob]] = {}
         for job in offered:
             by_kind.setdefault(job.kind, []).append(job)
@@ -201,17 +215,36 @@ class Chooser:
             self._given_up.setdefault(job.kind, Counter())[job.app] += 1
         return moves + [Move(job, HELD) for job in withdrawn]
 
-    def _update(self, offered: Sequence[WaitingJob], held: HeldJobs, now: float) -> None:
-        """Take note of the jobs that have come and gone since the last pass."""
+    def _update(self, offered: Sequence[WaitingJob], held: HeldJobs, now: float) -> list[Move]:
+        """Take note of the jobs that have come and gone since the last pass; return the taken ones."""
         for kind in held.new_kinds():
             self._turns.add(kind)
         unsent = {job.id: job.unsent for job in offered}
-        for job, _ in self._placed.values():
-            if unsent.get(job.id, 0) < job.unsent:
-                self._turns.note_taken(job.kind)
-                self._given_up.pop(job.kind, None)
+        taken = [move for move in self._placed.values() if unsent.get(move.job.id, 0) < move.job.unsent]
+        for job, _ in taken:
+            self._turns.note_taken(job.kind)
+            self._given_up.pop(job.kind, None)
         self._pauses = {queue: pause for queue, pause in self._pauses.items() if queue.kind in self._turns}
         self._stays = {job.id: self._stays.get(job.id) or _Stay(now) for job in offered}
+        return taken
+
+    def _update_lags(
+        self, offered: Sequence[WaitingJob], taken: Sequence[Move], pools: Mapping[str, Pool], now: float
+    ) -> None:
+        for app, pool in pools.items():
+            jobs = [job for job in offered if job.app == app]
+            latest = Pass(
+                taken=Counter(move.job.kind.program for move in taken if move.app == app),
+                places=Counter(job.kind.program for job in jobs),
+                able={job.kind.program for job in jobs if pool.all_take(job)},
+                last_request=pool.last_request,
+            )
+            self._lags[app].update(latest, now)
+
+    def _gets_places(self, queue: Queue) -> bool:
+        """Return False while other programs catch up on a queue's platform."""
+        overdue = self._lags[queue.app].overdue
+        return not overdue or queue.kind.program in overdue
 
     def _deal(self, kinds: Sequence[Kind], room: _Round) -> Iterator[tuple[WaitingJob, Queue]]:
         """Yield jobs with their queues: one of each program in turn, and of each of its kinds in turn."""
@@ -241,7 +274,7 @@ class Chooser:
             self._given_up.pop(kind, None)
 
     def _first_queue(self, job: WaitingJob, room: _Round, now: float) -> Queue | None:
-        queues = room.queues(job)
+        queues = [queue for queue in room.queues(job) if self._gets_places(queue)]
         unpaused = [
             queue for queue in queues if queue not in self._pauses or self._pauses[queue].is_over(now)
         ]

@@ -20,7 +20,7 @@ from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 
 from tests.embedded.fake_volunteer import Reply, md5
-from tests.embedded.test_histories import empty_project
+from tests.embedded.server_core import empty_project
 
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1:8080/pymw/")
 _BUFFER = 50_000.0  # seconds of work that a client asks for, for each processor

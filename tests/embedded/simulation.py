@@ -12,7 +12,7 @@ import random
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import closing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pymw.boinc.protocol.jobs import Workunit
@@ -144,11 +144,18 @@ class Simulation:
             for number, model in enumerate(models)
         ]
 
-    def run(self, sizes: Sequence[float], **about) -> Run:
-        """Run tasks that take these seconds on a typical computer. `about` is more of their workunits."""
+    def run(self, sizes: Sequence[float], programs: Sequence[str] = (), **about) -> Run:
+        """Run tasks that take these seconds on a typical computer.
+
+        Args:
+            programs: The program of each task, if there are several.
+            about: More of their workunits.
+        """
         self._sizes = list(sizes)
         about = {"delay_bound": 7 * 24 * HOUR, **about}
         workunits = [Workunit(name=f"wu{number}", inputs=INPUTS, **about) for number in range(len(sizes))]
+        if programs:
+            workunits = [replace(job, batch=name) for job, name in zip(workunits, programs, strict=True)]
         with closing(self._server):
             ends, db = self._until_the_end(workunits), self._server.db
             roles = Counter(row["role"] for row in db.execute("SELECT role FROM result"))

@@ -11,6 +11,7 @@ from pymw_server.embedded.records import database, programs, submission
 from pymw_server.embedded.scheduling.work_choice import Assignment, MakeWay
 
 from tests.embedded.computers import Bench, opened
+from tests.embedded.simulation import Model, Simulation
 from tests.support.soak import more
 
 
@@ -105,6 +106,31 @@ def test_a_program_neither_saves_up_turns_nor_pays_for_its_time_alone(bench: Ben
     bench.submit("late", 20, seconds=300)
     turns = Counter(job.partition("_")[0] for job in bench.run(client, 12, lambda name: 300))
     assert all(3 <= count <= 5 for count in turns.values()) and len(turns) == 3, turns
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [0, *more(1, 2, 3)])
+@pytest.mark.parametrize("can_stay", [True, False])
+def test_programs_with_unlike_tasks_get_equal_shares(tmp_path: Path, can_stay: bool, seed: int) -> None:
+    """No program states its run times. What counts is the work done while all have more."""
+    chance = random.Random(seed)
+    lengths = {
+        "short": [15.0] * 400,
+        "mixed": [min(200, 40 * chance.lognormvariate(0, 1)) for _ in range(110)],
+        "long": [150.0] * 40,
+    }
+    names = [program for program, sizes in lengths.items() for _ in sizes]
+    sizes = [size for of_program in lengths.values() for size in of_program]
+    models = [Model(processors=processors) for processors in (1, 3)]
+    settings = {} if can_stay else {"stay_seconds": 0}  # as for workers behind a firewall
+    run = Simulation(tmp_path, models, is_checked=False, **settings).run(sizes, names)
+    done = Counter[str]()
+    for _, program, size in sorted(zip(run.ends, names, sizes, strict=True)):
+        done[program] += size
+        if done[program] > 4000:
+            break
+    assert list(done.values()) == pytest.approx([done.total() / 3] * 3, rel=0.1)
+    assert bool(run.guests) == can_stay and run.waste < 0.01
 
 
 def test_long_tasks_of_unknown_length_get_half_of_the_processors(bench: Bench) -> None:

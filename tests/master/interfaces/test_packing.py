@@ -154,7 +154,7 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         many = master.for_many_calls()
-        for x in range(600):
+        for x in range(1800):
             many.options(memory=1e8 * (1 + x % 2), priority=x % 3).submit(square, x)
         wait_for(lambda: any(isinstance(job, Job) for job in list(interface.sent)))
         jobs = [job for job in list(interface.sent) if isinstance(job, Job)]
@@ -162,6 +162,14 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
             assert {task.options.memory for task in job.tasks.values()} == {job.options.memory}
             assert {task.options.priority for task in job.tasks.values()} == {job.options.priority}
         interface.finish(master)
+
+
+def test_jobs_are_as_short_as_a_turn_unless_they_cost_too_much() -> None:
+    limits = Limits(seconds=600, processors=2, turn=10)
+    for cost, calls_per_job in ((0.2, 20), (2.0, 80)):
+        sizes = Sizes(may_stop=True)
+        sizes.note(20, 10 + cost, 10, 100)
+        assert sizes.next(limits, 5000, 5000) == pytest.approx(calls_per_job, abs=1)
 
 
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:

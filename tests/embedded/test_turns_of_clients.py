@@ -7,9 +7,10 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.embedded.conftest import opened
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.only_soaking]
+pytestmark = [pytest.mark.slow, *only_soaking("real clients take minutes")]
 
 SECONDS = 180
 

@@ -426,7 +426,8 @@ INSERT INTO program (name) SELECT program FROM function_tally GROUP BY program O
 DROP INDEX result_queue;
 UPDATE result SET {_PLACE_IN_QUEUE} WHERE {_UNSENT} OR {_RUNNING};
 CREATE INDEX result_turn ON result (card, program, retry, priority DESC, id) WHERE {_UNSENT};
-CREATE TRIGGER result_in_turn AFTER INSERT ON result BEGIN
+CREATE TRIGGER result_in_turn AFTER INSERT ON result
+WHEN EXISTS (SELECT 1 FROM workunit WHERE id = NEW.workunit) BEGIN
     UPDATE result SET {_PLACE_IN_QUEUE} WHERE id = NEW.id;
     INSERT INTO program (name, lowest_priority) SELECT program, priority FROM result WHERE id = NEW.id
     ON CONFLICT (name) DO UPDATE SET
@@ -516,7 +517,7 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
     "result.stay": "ALTER TABLE result ADD COLUMN stay TEXT NOT NULL DEFAULT '';",
     "pace": _FORECASTS,
     "function_time": _TIME_LEFT,
-    "stays_gone": _STAYS,
+    "stay_staying": _STAYS,
     "run_time": _RUN_TIMES,
     "result_turn": _TURNS,
     "time_account": time_schema.ADDITION,

@@ -21,7 +21,7 @@ def rounds(pool):
     sampler = emcee.EnsembleSampler(16, 2, log_probability, pool=pool)
     first = emcee.State(start, random_state=numpy.random.RandomState(1).get_state())
     for state in sampler.sample(first, iterations=None, store=False):
-        yield [state.coords, state.log_prob]
+        yield state.coords  # the last digit of a probability may differ in the volunteer's Python
 
 
 if __name__ == "__main__":

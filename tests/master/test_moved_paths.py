@@ -115,6 +115,19 @@ def test_a_path_that_cannot_be_replaced_gets_a_warning(generic, caplog):
     assert "wrote a worker's path in the place of yours into a.bin" in caplog.text
 
 
+def where():
+    import os
+
+    return os.getcwd()  # noqa: PTH109
+
+
+def test_python_2_warns_of_a_worker_s_path(find_python, caplog):
+    interface = pymw.GenericInterface(python_loc=str(find_python("2.7")))
+    with pymw.Master(interface, portable=True) as master:
+        master.submit(where).result(60)
+    assert "a value of where has a worker's path" in caplog.text
+
+
 @pytest.mark.parametrize("home", ["/scratch/study", r"D:\lab\study"])
 def test_volunteers_of_all_systems_return_the_same_texts(home):
     def texts(folder, separator):

@@ -26,6 +26,7 @@ __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
 VERSION = 2  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
+MISMATCH = "pymw: the value has a path of this computer\n"  # a line of stderr, which the master takes out
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
 
 ANEW = "anew"  # written from its start, whatever it held

@@ -21,7 +21,6 @@ from pymw_worker import file_watch, value_strings
 from pymw_worker.file_watch import below, is_absolute, slashed
 
 VERSION = 1  # a worker that has another one uses the file that comes with the function
-MISMATCH = "pymw: the value has a path of this computer\n"  # a line of stderr, which the master takes out
 
 _CHUNK = 1 << 20  # bytes
 _MAX_SUSPECTS = 100
@@ -141,7 +140,7 @@ class Paths(object):
             return value
         value = value_strings.replaced(value, _Restorer(self._originals(folder)).of_string, words)
         if value_strings.holds(value, list(_spellings(folder))):
-            sys.stderr.write(MISMATCH)
+            sys.stderr.write(file_watch.MISMATCH)
         return value
 
     def _words(self, folder):

@@ -129,6 +129,8 @@ class Places(object):
             function.function = self.paths.around(function.function)
         elif self.paths:
             called = self.paths.around(function)
+        elif not text.PYTHON_3:
+            called = _telling_of_paths(function)
         if self.is_worker:  # it has this one task, and keeps them for the arguments and for new processes
             self._depth = 0
         else:
@@ -522,6 +524,21 @@ class _Entry(object):
 
     def __getattr__(self, name):
         return getattr(self._entry, name)
+
+
+def _telling_of_paths(function):
+    """Return a function that reports a value with the task's folder: moved_paths.py needs Python 3."""
+
+    def call(*args, **kwargs):
+        value = function(*args, **kwargs)
+        try:
+            if names.TASK_FOLDER in repr(value):
+                sys.stderr.write(file_watch.MISMATCH)
+        except Exception:  # the value's own code may raise anything
+            pass
+        return value
+
+    return call
 
 
 def _starting(initialize):

@@ -12,6 +12,7 @@ from pymw_worker import text
 VERSION = 1  # a worker that has another one uses the file that comes with the function
 
 _CODE = (type, types.FunctionType, types.ModuleType)
+_LONG = 1000  # elements of a container that is searched before it is walked through, which is slower
 _MAX_SEARCHES = 200  # of parts of one value; each may lead to all the others
 
 
@@ -117,7 +118,7 @@ class _Replacement(object):
             self._enter(obj)
         if isinstance(obj, _CODE):
             return obj
-        if kind.__module__ == "builtins":
+        if kind.__module__ == "builtins" and not (kind in (list, tuple, dict) and len(obj) > _LONG):
             return None
         if kind.__module__ == "pyarrow.lib" and "string" in str(getattr(obj, "type", "")):
             return self._of_column(obj)  # pandas keeps strings in these

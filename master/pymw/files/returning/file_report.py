@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from pymw_worker.files import file_watch
-from pymw_worker.files.moved_paths import MISMATCH
+from pymw_worker.files.file_watch import MISMATCH
 from pymw_worker.formats import bundle
 
 from pymw.files.file_names import relative_name, second_name

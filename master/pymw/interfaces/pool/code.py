@@ -109,8 +109,8 @@ class Code:
                 self._fill(own)
             try:
                 home = Path.cwd()
-            except OSError:  # it was deleted
-                home = folder.parent
+            except OSError:  # it was deleted; the master deletes the task's folders at any time, too
+                home = Path(folder.anchor)
             large_files.protect(self._large.values())
             os.chdir(folder)
             try:

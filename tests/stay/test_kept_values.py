@@ -70,8 +70,8 @@ def program(chance):
     """Return the source of a program that maps two functions in turns, and changes variables in between."""
     source = HEAD
     for name, lasting in (("harmless", []), ("lasting", chance.sample(LASTING, chance.randint(1, 2)))):
-        # A cache would make the changes of a partial's values and of the process stay without a warning.
-        choices = HARMLESS[:5] + HARMLESS[8:] if lasting else HARMLESS
+        # Once a cache is filled, changed settings and environment variables stay, and no warning is promised.
+        choices = HARMLESS[:6] + HARMLESS[8:] if lasting else HARMLESS
         statements = chance.sample(choices, chance.randint(3, len(choices))) + lasting
         chance.shuffle(statements)
         body = "".join(f"    {statement}\n" for statement in statements)

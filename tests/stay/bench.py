@@ -83,6 +83,7 @@ class ScriptedProject:
         self.asks, self.paths, self.uploads, self.raw = [], [], [], []
         self.signs = []
         self.to_beats = messages.NOTHING
+        self.expects_work = False
         self._offers = queue.Queue()
         self._numbers = itertools.count(1)
         self._server = _Server(("127.0.0.1", 0), _Handler)
@@ -108,6 +109,7 @@ class ScriptedProject:
         if self.raw:
             return self.raw.pop(0)
         answer = Answer(messages.NOTHING)
+        answer.expects_work = self.expects_work
         if ask.state in (messages.RUNNING, messages.SUSPENDED):
             answer = Answer(self.to_beats)
         elif ask.left:
@@ -161,14 +163,14 @@ class Carrier(Job):
         (folder / f"account_{name}.xml").write_text(account)
         self.set_projects()
 
-    def set_projects(self, own="", other=None):
-        """Write the client's state, with these flags for our project and for another one."""
+    def set_projects(self, own="", other=None, tasks=""):
+        """Write the client's state, with these flags for our project and for another one, and its tasks."""
         flags = {self.url: own} | ({} if other is None else {"http://127.0.0.1:9/other/": other})
         projects = [
             f"<project>\n    <master_url>{url}</master_url>\n{text}\n</project>\n"
             for url, text in flags.items()
         ]
-        (self.home / "next.xml").write_text(f"<client_state>\n{''.join(projects)}</client_state>\n")
+        (self.home / "next.xml").write_text(f"<client_state>\n{''.join(projects)}{tasks}</client_state>\n")
         (self.home / "next.xml").replace(self.home / "client_state.xml")
 
     def set_preferences(self, preferences="", proxy=""):

@@ -87,9 +87,11 @@ def test_a_guest_needs_the_signatures_of_any_job_whatever_its_command_line_says(
 @pytest.mark.parametrize(
     ("inputs", "command_line", "reason"),
     [
-        ({"pymw_layer_0": "bundle"}, "", "a layer"),
+        ({"pymw_layer_0": "bundle"}, "", "neither the project nor the client"),
         ({}, "--data=a=../../init_data.xml", "other input files"),
-        *more(({"pymw_data_0": "unsent"}, "", "has not sent"), ({}, "--serve", "cannot be understood")),
+        *more(
+            ({"pymw_data_0": "unsent"}, "", "neither the project"), ({}, "--serve", "cannot be understood")
+        ),
     ],
 )
 def test_a_job_that_does_not_fit_is_given_back(carrier, project, inputs, command_line, reason):

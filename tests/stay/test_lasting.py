@@ -84,6 +84,20 @@ def test_a_guest_resumes_from_its_checkpoint_and_is_the_last(carrier, project, h
     assert not carrier.path(messages.SPARE).exists()
 
 
+def test_a_guest_uses_a_file_that_only_the_client_holds_also_after_a_restart(carrier, project):
+    carrier.path("table").write_text("1 2 3")
+    job = project.job(SAVING.replace("return starts", "return starts, open('a.txt').read()"))
+    job.inputs["pymw_data_0"] = "table"
+    job.command_line += " --data=a.txt=pymw_data_0"
+    project.offer(job)
+    carrier.begin().attend(
+        lambda: any(each["checkpoint_cpu_time"] for each in carrier.reports), "a checkpoint"
+    )
+    stop(carrier, "quit")
+    release(carrier)
+    assert value_in(carrier.begin().hear(job.name, messages.DONE)) == (2, "1 2 3")
+
+
 def test_the_client_hears_only_of_true_checkpoints_and_then_no_guest_follows(carrier, project):
     carrier.begin().call(RETURN)
     carrier.attend(lambda: len(carrier.reports) > 1, "reports")

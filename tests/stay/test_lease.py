@@ -62,11 +62,21 @@ def test_after_no_new_tasks_the_running_guest_is_the_last(carrier, project):
 @pytest.mark.slow
 def test_a_stay_hardly_waits_if_another_project_could_use_the_processor(carriers, project):
     shared, alone = carriers(), carriers()
-    shared.set_projects(other="")
+    project.expects_work = True
+    shared.set_projects(other=NO_NEW_TASKS, tasks="<result>\n    <state>2</state>\n</result>\n")
     assert "the project has no more" in shared.begin().finish()
     assert sum(ask.wait for ask in project.asks) <= lease.WAIT_IF_SHARED
-    alone.set_projects(other=NO_NEW_TASKS)
+    alone.set_projects(other="")  # attached, but without work
     alone.begin().attend(lambda: project.asks[-1].wait == messages.HOLD, "a long wait")
+
+
+@pytest.mark.slow
+def test_a_stay_waits_longer_while_a_program_is_connected(carrier, project):
+    project.expects_work = True
+    carrier.begin(seconds={"lease.WAIT": 0.2, "messages.HOLD": 0.25})
+    carrier.attend(lambda: sum(ask.wait for ask in project.asks) > 1, "a wait beyond the usual one")
+    project.expects_work = False
+    assert "the project has no more" in carrier.finish()
 
 
 @pytest.mark.slow

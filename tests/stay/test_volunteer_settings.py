@@ -8,7 +8,7 @@ import time
 from types import SimpleNamespace
 
 import pytest
-from pymw_worker.stay import connection, project_url, proxies, settings
+from pymw_worker.stay import connection, contact, project_url, proxies, settings
 from pymw_worker.stay.project_url import ProjectUrl
 from pymw_worker.stay.settings import Forbidden, Preferences, VolunteerSettings
 from pymw_worker.system import durable
@@ -172,6 +172,43 @@ def test_transfers_follow_the_volunteer_s_hours_and_mode(
     assert volunteer_settings(tmp_path, preferences, state).allows_transfers() == is_allowed
 
 
+def task(state, more=""):
+    return f"<result>\n    <name>a</name>\n    <state>{state}</state>\n{more}</result>\n"
+
+
+FOR_CARD = "    <plan_class>opencl</plan_class>\n"
+CARD_VERSION = f"<app_version>\n{FOR_CARD}    <coproc>\n    </coproc>\n</app_version>\n"
+
+
+@pytest.mark.parametrize(
+    ("flags", "tasks", "has_work"),
+    [
+        ("", "", False),
+        ("", task(1), True),
+        ("<dont_request_more_work/>", task(5) + task(2), True),
+        ("", task(5, "<stderr_out><state>2</state></stderr_out>\n"), False),
+        ("<suspended_via_gui/>", task(2), False),
+        ("", task(2, "<suspended_via_gui/>\n"), False),
+        ("", CARD_VERSION + task(2, FOR_CARD), False),
+        ("", CARD_VERSION + task(2), True),
+    ],
+)
+def test_another_project_wants_the_processor_if_it_has_a_task_for_it(tmp_path, flags, tasks, has_work):
+    other = f"<project>\n<master_url>http://other.example/</master_url>\n{flags}\n</project>\n{tasks}"
+    assert volunteer_settings(tmp_path, state=task(2) + other).others_have_work == has_work
+
+
+@pytest.mark.parametrize(("is_hidden", "obstacle"), [(False, ""), (True, "the network is suspended")])
+def test_with_hidden_files_a_suspended_network_stays_suspended(monkeypatch, is_hidden, obstacle):
+    known = SimpleNamespace(is_state_hidden=is_hidden, refresh=lambda: None, allows_transfers=lambda: True)
+    monkeypatch.setattr(contact, "VolunteerSettings", lambda *_: known)
+    client = SimpleNamespace(has_network=False)
+    link = contact.Contact("slot", SimpleNamespace(secret=""), client, Clock())
+    assert link.obstacle() == "the network is suspended"
+    client.has_network = True  # as after Update, although the mode may still be "never"
+    assert link.obstacle() == obstacle
+
+
 @pytest.mark.parametrize(
     ("account", "url"),
     [
@@ -255,7 +292,7 @@ def test_a_url_comes_through_its_logical_name():
 def test_with_hidden_files_plain_http_needs_a_private_address(tmp_path, project, monkeypatch):
     hide_files(monkeypatch)
     hidden = volunteer_settings(tmp_path, url=project.url)
-    assert (hidden.wants_tasks, hidden.has_other_projects) == (True, False)
+    assert (hidden.wants_tasks, hidden.others_have_work, hidden.is_state_hidden) == (True, False, True)
     link = connection.Connection(hidden)
     link._connect()
     link._http.close()

@@ -167,9 +167,13 @@ class Contact(object):
     def _suspension(self):
         if self._client.has_network is None:
             return "the client does not say whether the network may be used"
-        if not (self._client.has_network and self.settings.allows_transfers()):
-            return "the network is suspended"
-        return ""
+        if self._client.has_network and self.settings.allows_transfers():
+            return ""
+        reason = "the network is suspended"
+        if not self._client.has_network and self.settings.is_state_hidden:
+            # After *Update* the heartbeat allows it again, even if the hidden state says "never".
+            self._refusal = reason
+        return reason
 
     def _require_permission(self):
         reason = self.obstacle()

@@ -152,8 +152,8 @@ class GuestRoom(object):
             return None
         for name in set(job.inputs.values()) - set(self._invitation.inputs):
             path = os.path.join(self.inputs, name)
-            if not os.path.isfile(path):
-                return None
+            if not os.path.isfile(path):  # the client has it; if it was lost instead, the digests differ
+                continue
             self._digests[name] = digests.sha256_of(durable.read_plain(path, messages.MOST_BYTES))
             self._kept.append((name, os.path.getsize(path)))
         # After a power failure, files that were not synced may have any contents.
@@ -211,14 +211,23 @@ class GuestRoom(object):
         if name in self._invitation.inputs:
             return self._invitation.inputs[name]
         if logical_name.startswith(names.LAYER):
-            raise Unfit("it needs a layer that the client has not downloaded")
+            if not workspace.can_be_sealed(self._folder):
+                raise Unfit("its layers would be unpacked in the slot, which may have no room for them")
+            return self._of_client(name)
         path = os.path.join(self.inputs, name)
         if name in job.files:
             durable.write_in_place(path, job.files[name])
             self._digests[name] = digests.sha256_of(job.files[name])
         elif name not in self.kept():
-            raise Unfit("the project has not sent the file %s" % name)
+            return self._of_client(name)
         self._kept = [entry for entry in self._kept if entry[0] != name] + [(name, os.path.getsize(path))]
+        return path
+
+    def _of_client(self, name):
+        """Return the path of a file that the client holds. The project could give it to any job, too."""
+        path = os.path.join(self._invitation.folder, name)
+        if not _is_plain_file(path):
+            raise Unfit("neither the project nor the client has given it the file %s" % name)
         return path
 
     def _forget(self, files):
@@ -237,7 +246,7 @@ class GuestRoom(object):
 
     def _digest_of(self, job):
         """Return one digest of all files that the project has sent for a job."""
-        sent = sorted(set(job.inputs.values()) - set(self._invitation.inputs))
+        sent = sorted(set(job.inputs.values()) & set(self.kept()))
         return digests.sha256_of(" ".join([self._digests[name] for name in sent]).encode("ascii"))
 
 

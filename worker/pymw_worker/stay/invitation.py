@@ -16,16 +16,20 @@ class Invitation(object):
 
     Args:
         secret: of the stay.
-        project: the name of the project's folder.
+        folder: the path of the project's folder.
         init_data: the bytes of the client's file, without passwords.
         inputs: the paths of the job's input files, by their names in the project.
         stated_url: the URL that the project states as its own; "" if it states none.
         spares: the paths of the job's spare outputs, by logical name.
+
+    Attributes:
+        project: the name of the project's folder.
     """
 
-    def __init__(self, secret, project, init_data, inputs, stated_url, spares):
+    def __init__(self, secret, folder, init_data, inputs, stated_url, spares):
         self.secret = secret
-        self.project = project
+        self.folder = folder
+        self.project = os.path.basename(folder)
         self.init_data = init_data
         self.inputs = inputs
         self.stated_url = stated_url
@@ -52,5 +56,5 @@ def find(slot, options):
         if path != slot.path(name) and os.path.isfile(path):
             inputs[os.path.basename(path)] = path
     data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
-    project = os.path.basename(os.path.dirname(result))
-    return Invitation(secrets[0], project, data, inputs, project_url.stated_in(logical_names), spares)
+    folder = os.path.dirname(result)
+    return Invitation(secrets[0], folder, data, inputs, project_url.stated_in(logical_names), spares)

@@ -8,6 +8,7 @@ from pymw_worker.system.clock import Stopwatch
 
 LENGTH = 300.0  # seconds for which a stay takes new jobs, on average
 WAIT = 20.0  # seconds for which it waits for a job
+WAIT_IF_EXPECTED = 240.0  # the same, while a program is connected: a person thinks between two maps
 WAIT_IF_SHARED = 1.0  # the same, if another project could use the processor
 OUTAGE = 120.0  # seconds for which it waits for a project that cannot be reached
 OUTAGE_IF_SHARED = 10.0
@@ -80,9 +81,11 @@ class Lease(object):
         """Make the present job the stay's last."""
         self._end = self._clock.now()
 
-    def patience(self):
-        """Return the seconds for which the stay may wait for a job."""
-        return WAIT_IF_SHARED if self._is_shared() else WAIT
+    def patience(self, expects_work):
+        """Return the seconds for which the stay may wait for a job, given what the project has last said."""
+        if self._is_shared():
+            return WAIT_IF_SHARED
+        return WAIT_IF_EXPECTED if expects_work else WAIT
 
     def patience_in_outage(self):
         """Return the seconds for which the stay may wait for its project."""
@@ -126,4 +129,4 @@ class Lease(object):
         self.take_no_more()
 
     def _is_shared(self):
-        return self._settings is None or self._settings.has_other_projects
+        return self._settings is None or self._settings.others_have_work

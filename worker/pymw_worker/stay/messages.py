@@ -160,9 +160,13 @@ class Answer(object):
         next: what the worker must do.
         job: the Job, if that is JOB.
         outputs: after STARTED, an Output for each logical name of the job that has started.
+
+    Attributes:
+        expects_work: whether it has no job now, but a program is connected that may soon have one.
     """
 
     def __init__(self, next, job=None, outputs=None):
+        self.expects_work = False
         self.next = next
         self.job = job
         self.outputs = outputs or {}
@@ -170,6 +174,8 @@ class Answer(object):
     def pack(self):
         """Return its bytes."""
         facts, members, job = {"next": self.next}, {}, self.job
+        if self.expects_work:
+            facts["expects"] = "1"
         if self.outputs:
             facts["outputs"] = _lines(self.outputs)
         if job is not None:
@@ -186,6 +192,7 @@ def read_answer(data):
     """Return the Answer in these bytes. Raises FormatError."""
     box = _opened(data, _ANSWER)
     answer = Answer(_one_of((JOB, NOTHING, CANCEL, LEAVE), box.facts.get("next")))
+    answer.expects_work = box.facts.get("expects") == "1"
     inputs, outputs = {}, {}
     for line in _parts(box, "outputs", "\n"):
         logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")

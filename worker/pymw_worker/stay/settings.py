@@ -9,7 +9,7 @@ import sys
 import time
 
 from pymw_worker.boinc import init_data
-from pymw_worker.stay import project_url, proxies
+from pymw_worker.stay import client_state, project_url, proxies
 from pymw_worker.stay.client_fields import Forbidden, number
 from pymw_worker.stay.transfer_hours import TransferHours
 from pymw_worker.system import durable
@@ -21,8 +21,6 @@ _STATE_PERIOD = 1.0  # seconds; the client writes its state no more often
 # Not network_wifi_only: only Android obeys it, and others set it whenever a web site has sent preferences.
 _LIMITS = ("max_bytes_sec_up", "max_bytes_sec_down", "daily_xfer_limit_mb")
 _THROTTLES = ("cpu_usage_limit", "niu_cpu_usage_limit")  # percent; the second holds while the user is away
-_NO_NEW_TASKS, _SUSPENDED = "<dont_request_more_work/>", "<suspended_via_gui/>"
-_ALWAYS, _BY_PREFERENCES, _NEVER = 1, 2, 3  # the network's modes in the Manager's menu
 
 
 class Preferences(object):
@@ -68,7 +66,8 @@ class VolunteerSettings(object):
         preferences: the current Preferences.
         wants_tasks: whether the volunteer allows new tasks of this project. If the client's state is hidden
             from tasks, it is true: the client tells the project, which then ends the stay.
-        has_other_projects: whether another project could use the processor.
+        others_have_work: whether another project could use the processor.
+        is_state_hidden: whether tasks run under a separate user, and cannot read the client's state.
     """
 
     def __init__(self, folder, invitation, clock):
@@ -77,8 +76,10 @@ class VolunteerSettings(object):
         self._clock = clock
         self.project = project_url.find(self._home, invitation.project, invitation.stated_url)
         self.preferences = Preferences(invitation.init_data, self.project)
-        self.wants_tasks, self.has_other_projects = True, True
-        self._network_mode = _BY_PREFERENCES
+        self.wants_tasks = True
+        self.others_have_work = self.preferences.shares
+        self.is_state_hidden = False
+        self._network_mode = client_state.BY_PREFERENCES
         self._preferences_stamp = self._state_stamp = None
         self._next_look = clock.now()
         self.refresh()
@@ -89,9 +90,11 @@ class VolunteerSettings(object):
 
     def allows_transfers(self):
         """Return whether the volunteer's network mode and hours allow transfers now."""
-        if self._network_mode == _ALWAYS:
+        if self._network_mode == client_state.ALWAYS:
             return True
-        return self._network_mode != _NEVER and self.preferences.transfer_hours.include(time.localtime())
+        if self._network_mode == client_state.NEVER:
+            return False
+        return self.preferences.transfer_hours.include(time.localtime())
 
     def refresh(self):
         """Read the files that have changed. Raises Forbidden."""
@@ -102,7 +105,7 @@ class VolunteerSettings(object):
                 self._refresh_projects()
         except EnvironmentError:  # the client is replacing the file, and the next look will find the new one
             if sys.exc_info()[1].errno == errno.EACCES and self._state_stamp is None:
-                self.has_other_projects = self.preferences.shares  # tasks run under a separate user
+                self.is_state_hidden = True
             elif self._state_stamp is None:
                 raise Forbidden("the client's settings cannot be read")
 
@@ -125,21 +128,11 @@ class VolunteerSettings(object):
         if stamp == self._state_stamp:
             return
         state = durable.read_bytes(path, _MOST_STATE).decode("latin-1")
-        own = "<master_url>%s</master_url>" % self.project.url
-        projects = [part.partition("\n</project>")[0] for part in state.split("\n<project>")[1:]]
-        willing = [
-            project for project in projects if _NO_NEW_TASKS not in project and _SUSPENDED not in project
-        ]
-        others = [project for project in willing if own not in project]
-        self.wants_tasks = len(others) < len(willing)
-        self.has_other_projects = bool(others) or self.preferences.shares
-        self._network_mode = _network_mode(state)
+        projects = client_state.projects(state)
+        own = [project for project in projects if project.url == self.project.url]
+        self.wants_tasks = bool([project for project in own if project.wants_tasks])
+        self.others_have_work = bool(
+            [project for project in projects if project.has_work and project not in own]
+        )
+        self._network_mode = client_state.network_mode(state)
         self._state_stamp = stamp
-
-
-def _network_mode(state):
-    """Return the network mode in the client's state. It follows the projects, which have servers' texts."""
-    start = state.rfind("<user_network_request>")
-    if start < 0:
-        return _BY_PREFERENCES
-    return int(number(state[start:], "user_network_request"))

@@ -170,14 +170,15 @@ class Stay(object):
 
     def _serve(self, ask):
         """Ask for jobs and run them. It ends only by one of the _ENDINGS."""
-        idle_since = self._lease.active_seconds()
+        idle_since, expects_work = self._lease.active_seconds(), False
         while True:
-            may_wait = self._lease.patience() - (self._lease.active_seconds() - idle_since)
+            may_wait = self._lease.patience(expects_work) - (self._lease.active_seconds() - idle_since)
             ask.left = self._lease.left() if may_wait > 0 else 0.0
             if self._is_open and ask.left and not self._lease.is_suspended():
                 ask.wait = min(may_wait, ask.left, messages.HOLD)
             outages = self._contact.outages
             answer = self._ask(ask)
+            expects_work = answer.expects_work
             if answer.next == messages.LEAVE or not ask.left:
                 self._leave(ask, may_wait)
             if answer.next == messages.JOB:

@@ -16,6 +16,7 @@ from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, submission, waiting
 from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.work_choice import Fit
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 
@@ -138,8 +139,12 @@ class Bench:
 
     def next_guest(self, client: Client, stay: str, fits: Callable[..., bool]) -> object:
         """Return the scheduler's answer to a worker that stays."""
+
+        def fit(*job: object) -> Fit:
+            return Fit.NOW if fits(*job) else Fit.NO
+
         with database.transaction(self.db):
-            return self.scheduler.next_job(self.db, client.hostid, fits, self.now, stay)
+            return self.scheduler.next_job(self.db, client.hostid, fit, self.now, stay)
 
     def tidy(self) -> None:
         with database.transaction(self.db):

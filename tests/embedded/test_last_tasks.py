@@ -15,6 +15,7 @@ from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, functions, submission, waiting
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.work_choice import Fit
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines, transitions
 from pymw_server.embedded.web import display, timeline
@@ -445,7 +446,7 @@ def test_a_computer_that_cannot_run_the_task_changes_nothing(site):
 
 def test_a_worker_that_waits_gets_a_task_when_it_becomes_late(site):
     def next_job():
-        return site.scheduler.next_job(site.db, staying.hostid, lambda *_: True, site.now, "carrier_0")
+        return site.scheduler.next_job(site.db, staying.hostid, lambda *_: Fit.NOW, site.now, "carrier_0")
 
     site.submit("wu")
     late, staying = site.join(), site.join()

@@ -194,16 +194,13 @@ def test_a_task_that_reads_the_secret_cannot_open_the_stay_without_a_value(
 
 def misfits(project: Project) -> dict[str, dict[str, object]]:
     bundle = Input(project.stage(b"code", "bundle"), names.BUNDLE, sticky=True)
-    layer = Input(project.stage(b"numpy", "large"), f"{names.LAYER}0", sticky=True)
-    large = Input(project.stage(bytes(messages.MOST_FILES + 1), "large"), "pymw_data_0", sticky=True)
+    large = Input(project.stage(bytes(messages.MOST_FILES + 1), "large"), "pymw_data_0")
     return {
-        "memory": {"memory_bound": 1e9},
-        "disk": {"disk_bound": 2e9},
+        "disk": {"disk_bound": 3e9},
         "cores": {"cores": 2},
         "Python": {"command_line": "--python 2.7"},
         "long": {"rsc_fpops_est": 1e9 * 3600},
-        "layer": {"inputs": (bundle, layer)},
-        "large file": {"inputs": (bundle, large)},
+        "own large file": {"inputs": (bundle, large)},
     }
 
 

@@ -8,11 +8,13 @@ from __future__ import annotations
 import functools
 import json
 import sqlite3
-from dataclasses import fields
+from collections.abc import Collection
+from dataclasses import fields, replace
 
 from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
 
 _OF_COMPUTER = [each.name for each in fields(Computer) if each.name != "cards"]  # no guest gets a card
+_MOST_FILES = 500  # of the sticky files that a client has; it lists the newest last
 _KEEP = """
 INSERT INTO last_request (host, request) VALUES (?, ?)
 ON CONFLICT (host) DO UPDATE SET request = excluded.request WHERE request != excluded.request"""
@@ -25,9 +27,17 @@ def keep(db: sqlite3.Connection, host: int, request: SchedulerRequest) -> None:
         "platforms": request.platforms,
         "no_new_tasks": request.no_new_tasks,
         "has_other_projects": request.has_other_projects,
+        "others_have_work": request.others_have_work,
+        "files": [name for name in request.files if name not in request.downloads][-_MOST_FILES:],
         "computer": {name: getattr(request.computer, name) for name in _OF_COMPUTER},
     }
     db.execute(_KEEP, (host, json.dumps(facts)))
+
+
+def forget_files(db: sqlite3.Connection, host: int, files: Collection[str]) -> None:
+    """Record that a client has been told to delete these files. Call it in a transaction."""
+    if (request := find(db, host)) is not None:
+        keep(db, host, replace(request, files=[name for name in request.files if name not in files]))
 
 
 def find(db: sqlite3.Connection, host: int) -> SchedulerRequest | None:
@@ -53,4 +63,6 @@ def _read(host: int, text: str) -> SchedulerRequest:
         computer=Computer(**known),
         no_new_tasks=facts["no_new_tasks"],
         has_other_projects=facts["has_other_projects"],
+        others_have_work=facts["others_have_work"],
+        files=facts["files"],
     )

@@ -389,7 +389,7 @@ CREATE TABLE stay (
     name TEXT PRIMARY KEY, secret BLOB NOT NULL UNIQUE, nonce INTEGER NOT NULL, app_version INTEGER NOT NULL,
     host INTEGER NOT NULL, deadline REAL NOT NULL, time_limit REAL NOT NULL, active_time REAL NOT NULL,
     started REAL, began REAL, ended REAL, heard REAL, address TEXT NOT NULL, is_lasting INTEGER NOT NULL,
-    guest INTEGER, was_interrupted INTEGER NOT NULL, job TEXT NOT NULL
+    guest INTEGER, was_interrupted INTEGER NOT NULL, memory REAL NOT NULL, job TEXT NOT NULL
 );
 CREATE INDEX stay_host ON stay (host);
 CREATE INDEX stay_staying ON stay (address) WHERE began IS NOT NULL AND ended IS NULL;
@@ -419,7 +419,7 @@ ALTER TABLE result ADD COLUMN advance REAL NOT NULL DEFAULT 0;
 CREATE TABLE program (
     id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT NOT NULL UNIQUE, used REAL NOT NULL DEFAULT 0, lease REAL,
     advance REAL NOT NULL DEFAULT 0, lowest_priority REAL NOT NULL DEFAULT 0,
-    overtaking INTEGER NOT NULL DEFAULT 0
+    overtaking INTEGER NOT NULL DEFAULT 0, heard REAL
 );
 CREATE INDEX program_lease ON program (lease) WHERE lease IS NOT NULL;
 INSERT INTO program (name) SELECT program FROM function_tally GROUP BY program ORDER BY min(created);

@@ -50,6 +50,7 @@ class Carrier:
             don't.
         guest: The id of the result that its worker has been given, and has neither delivered nor given back.
         was_interrupted: Whether its worker has signed off in the middle of a guest.
+        memory: The bytes that the job which its worker holds may need.
     """
 
     name: str
@@ -68,6 +69,7 @@ class Carrier:
     is_lasting: bool = False
     guest: int | None = None
     was_interrupted: bool = False
+    memory: float = 0.0
 
     @property
     def workunit(self) -> Workunit:

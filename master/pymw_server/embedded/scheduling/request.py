@@ -22,7 +22,7 @@ _ELEMENTS = 30_000  # the same, with all else that is in it
 _MESSAGES = 1000
 _PRESENT = 1  # the status of a file that a client has downloaded
 _PREFERENCES = re.compile(
-    "<(cpu_usage_limit|max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20}"
+    "<(cpu_usage_limit|(?:niu_)?max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20}"
     "|(?:niu_)?suspend_cpu_usage)>([^<]*)</"
 )
 _GIGABYTE = 2**30  # in preferences
@@ -68,6 +68,8 @@ class Computer:
     Attributes:
         cpid: the client's own id of it.
         ncpus: its processors, of which the volunteer gives `processors`, for `on_fraction` of the time.
+        fewest_processors: those that the volunteer gives at least, while the computer is in use or while it
+            is not; 0 stands for `processors`. processors.py finds out which of the two holds now.
         fpops: floating-point operations per second of a processor.
         memory: bytes.
         processor_vendor, processor_model, processor_features: in the system's words, "GenuineIntel",
@@ -95,6 +97,7 @@ class Computer:
     cards: tuple[Cards, ...] = ()
     usage: float = 1.0
     yields_to_programs: bool = False
+    fewest_processors: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,6 +131,7 @@ class SchedulerRequest:
         no_new_tasks: whether the volunteer wants no tasks, not even lost ones again.
         taken: how many of the reports the database has already.
         has_other_projects: whether any has a resource share.
+        others_have_work: whether any of them has tasks to run.
         free_processors: if its workers stay, the most processors for which it may get tasks; else None.
         remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
     """
@@ -152,6 +156,7 @@ class SchedulerRequest:
     no_new_tasks: bool = False
     taken: int = 0
     has_other_projects: bool = False
+    others_have_work: bool = False
     free_processors: int | None = None
     clocks: Clocks = Clocks()
     remaining: dict[str, float] | None = None
@@ -264,6 +269,7 @@ def _read(text: str) -> SchedulerRequest:
         multiple_clients=fields.integer("allow_multiple_clients") != 0,
         no_new_tasks=fields.integer("dont_send_work") != 0,
         has_other_projects=fields.number("resource_share_fraction", 1) < 1,
+        others_have_work=fields.number("rrs_fraction", 1) != 1,  # above 1 if we have none ourselves
         clocks=Clocks(
             session=times.number("client_start_time"),
             uptime=times.number("total_duration"),
@@ -281,6 +287,7 @@ def _computer(request: Fields, times: Fields) -> Computer:
     # A client starts a task if it fits while the computer is idle.
     lent = max(preferences.number(f"ram_max_used_{when}_pct", 0, 0, 100) for when in ("busy", "idle"))
     usage = (preferences.number("cpu_usage_limit") or 100) / 100  # 0 stands for no limit, too
+    processors = _processors(ncpus, preferences)
     on_fraction = usage
     for name in ("on_frac", "active_frac"):  # of the time, and of the time in which the client runs
         on_fraction *= times.number(name, 1)
@@ -295,7 +302,8 @@ def _computer(request: Fields, times: Fields) -> Computer:
         processor_vendor="".join(fields.text("p_vendor", 60).split()),
         processor_model=fields.text("p_model", 256),
         processor_features=fields.text("p_features", 10_000),
-        processors=max(1, min(ncpus, int(ncpus * (preferences.number("max_ncpus_pct") or 100) / 100))),
+        processors=max(processors),
+        fewest_processors=min(processors),
         on_fraction=min(1.0, max(_LEAST_ON, on_fraction)),
         lent_memory=memory * (lent or 100) / 100,
         lent_disk=_lent_disk(fields, Fields(request.get("disk_usage", "")), preferences),
@@ -303,6 +311,14 @@ def _computer(request: Fields, times: Fields) -> Computer:
         usage=min(1.0, max(_LEAST_ON, usage)),
         yields_to_programs=any(preferences.number(f"{when}suspend_cpu_usage") for when in ("", "niu_")),
     )
+
+
+def _processors(ncpus: int, preferences: Fields) -> list[int]:
+    """Return the processors that a client uses while its computer is in use, and while it is not."""
+    in_use = preferences.number("max_ncpus_pct")
+    not_in_use = preferences.number("niu_max_ncpus_pct", -1, -1)
+    percents = (in_use, in_use if not_in_use < 0 else not_in_use)  # older clients have only the first
+    return [max(1, min(ncpus, int(ncpus * (percent or 100) / 100))) for percent in percents]
 
 
 def _lent_disk(computer: Fields, usage: Fields, preferences: Fields) -> float:

@@ -68,11 +68,13 @@ from pymw_server.embedded.scheduling import (
 )
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.learning import Estimates
+from pymw_server.embedded.scheduling.processors import UsedProcessors
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.work_choice import (
     Assignment,
+    Fit,
     MakeWay,
     ResultQueue,
     StayingWorker,
@@ -89,6 +91,7 @@ from pymw_server.embedded.scheduling.workload import (
 )
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays.carriers import Carriers
+from pymw_server.embedded.stays.client_files import Fetches
 from pymw_server.embedded.validation import transitions
 
 log = logging.getLogger("pymw.server")
@@ -111,6 +114,7 @@ _HELD = f"""
 SELECT result.name, result.state, result.outcome, workunit.error_mask, workunit.canonical
 FROM json_each(?) CROSS JOIN result ON result.name = value JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? OR (result.account = ? AND result.state = {State.IN_PROGRESS:d})"""
+_STAGED = "SELECT name, nbytes, md5 FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
 _REMOVED = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM input_file WHERE name = value)"""
 _IN_PROGRESS = f"""
@@ -152,6 +156,8 @@ class Scheduler:
         self._queue = ResultQueue(settings.one_result_per_account)
         self._speculations = SpeculationCache(settings)
         self._carriers = Carriers(settings, forget)
+        self._processors = UsedProcessors()
+        self.fetches = Fetches()
         self._versions: Sequence[AppVersion] = ()
         self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -216,7 +222,7 @@ class Scheduler:
         self,
         db: sqlite3.Connection,
         host_id: int,
-        fits: Callable[[jobs.Workunit, AppVersion], bool],
+        fits: Callable[[jobs.Workunit, AppVersion], Fit],
         now: float,
         stay: str,
     ) -> Assignment | MakeWay | None:
@@ -280,6 +286,7 @@ class Scheduler:
         attended = attendance.note(db, host.id, request, pause.maximum, now)
         processor_time.advance(db, host.id, request, now, attended.computed)
         self._speculations.note_request(now)
+        request = self._processors.note(db, host.id, request, attended, now)
         last_requests.keep(db, host.id, request)
         if attended.is_paused:  # it asks for work even so, which would only wait there
             request = replace(request, wants_work=False)
@@ -326,12 +333,17 @@ class Scheduler:
         python = versions.get("")
         disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
-        disk.note_sent([assignment.workunit for assignment in assigned], now)
+        for_guests = self.fetches.take(host.id)
+        disk.note_sent([*for_guests, *(assignment.workunit for assignment in assigned)], now)
         assigned = self._carriers.invite(db, assigned, request, host, now)
         # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
         if not assigned and not self._carriers.any_on(db, host) and (tidying := disk.tidying_task()):
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
-        parts = [log_lines, *(element("delete_file_info", name) for name in disk.deletions())]
+        deletions = disk.deletions()
+        if deletions:  # no guest may count on them any more
+            last_requests.forget_files(db, host.id, deletions)
+        parts = [log_lines, *(element("delete_file_info", name) for name in deletions)]
+        parts.append(_sticky_files(db, for_guests, deletions, self._urls))
         if assigned:
             parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self.secret, self._urls))
         return "".join(parts)
@@ -537,6 +549,17 @@ def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:
     """Return the elements that make the client delete input files which the project has removed."""
     removed = db.execute(_REMOVED, (json.dumps(names[:_MAX_TASKS]),))
     return "".join(element("delete_file_info", row["value"]) for row in removed)
+
+
+def _sticky_files(
+    db: sqlite3.Connection, workunits: Sequence[jobs.Workunit], deletions: Sequence[str], urls: ProjectUrls
+) -> str:
+    """Return the elements that make a client fetch or keep the sticky inputs of these workunits."""
+    names = {file.file for workunit in workunits for file in workunit.inputs if file.sticky} - set(deletions)
+    if not names:
+        return ""
+    rows = db.execute(_STAGED, (json.dumps(sorted(names)),))  # the program may have removed some
+    return "".join(replies.input_file(Staged(*row), True, urls) for row in rows)
 
 
 def _staged(db: sqlite3.Connection, assigned: Sequence[Assignment]) -> dict[str, Staged]:

@@ -103,6 +103,14 @@ class MakeWay:
     """Tells a worker to end its stay, because its client must fetch a job."""
 
 
+class Fit(Enum):
+    """Whether a worker that stays can run a workunit."""
+
+    NOW = auto()
+    SOON = auto()  # when a client has fetched its files
+    NO = auto()
+
+
 @dataclass(frozen=True, slots=True)
 class StayingWorker:
     """A worker that asks for a job itself, instead of its client.
@@ -113,7 +121,7 @@ class StayingWorker:
     """
 
     stay: str
-    fits: Callable[[Workunit, AppVersion], bool]
+    fits: Callable[[Workunit, AppVersion], Fit]
 
 
 @dataclass(slots=True, kw_only=True)
@@ -433,7 +441,8 @@ def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: 
     if isinstance(wanted.receiver, StayingWorker):
         if lacking(wanted.request.computer, workunit, present=workunit.disk_bound):
             return _Choice.UNSUITABLE
-        return None if wanted.receiver.fits(workunit, offer.version) else _Choice.NEEDS_ROOM
+        fit = wanted.receiver.fits(workunit, offer.version)
+        return {Fit.NOW: None, Fit.SOON: _Choice.FOR_OTHERS, Fit.NO: _Choice.NEEDS_ROOM}[fit]
     if _waits_for_disk(wanted, wanted.receiver, workunit):
         return _Choice.LATER
     if _lacks(wanted, wanted.receiver, workunit):

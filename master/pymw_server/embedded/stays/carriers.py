@@ -194,6 +194,7 @@ class Carriers:
             deadline=assignment.deadline,
             time_limit=fitting.time_limit(assignment.workunit, host.fpops),
             active_time=request.clocks.active_time,
+            memory=assignment.workunit.memory_bound,
         )
         stays.add(db, carrier, secret)
         # They name a file that the job has anyway, so that nothing is downloaded.

@@ -37,8 +37,8 @@ from pymw_server.embedded.scheduling.request import (
     UploadedFile,
 )
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import MakeWay
-from pymw_server.embedded.stays import client_queue, fitting, guests
+from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay
+from pymw_server.embedded.stays import client_files, client_queue, fitting, guests
 from pymw_server.embedded.stays.silence import Silence
 from pymw_server.embedded.validation.transitions import Role
 
@@ -171,11 +171,12 @@ class Exchange:
         return _Worker(carrier, host, request)
 
     def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
-        carrier, host = worker.carrier, worker.host
+        carrier, host, fetches = worker.carrier, worker.host, self._scheduler.fetches
 
-        def fits(workunit: Workunit, version: AppVersion) -> bool:
-            may_be_guest = db.execute(_RETURNS, (workunit.name,)).fetchone()[0] < _MAX_RETURNS
-            return may_be_guest and fitting.fits(db, carrier, workunit, version, host.fpops)
+        def fits(workunit: Workunit, version: AppVersion) -> Fit:
+            if db.execute(_RETURNS, (workunit.name,)).fetchone()[0] >= _MAX_RETURNS:
+                return Fit.NO
+            return fitting.fit(db, carrier, worker.request, workunit, version, fetches, now)
 
         guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
         if isinstance(guest, MakeWay):
@@ -183,7 +184,11 @@ class Exchange:
         if guest is None:
             return NOTHING
         time_limit = fitting.time_limit(guest.workunit, host.fpops)
-        stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
+        memory = guest.workunit.memory_bound
+        stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit, memory=memory)
+        fetches.keep(
+            host.id, guest.workunit, client_files.borrowed(carrier, worker.request, guest.workunit), now
+        )
         return Next(wire.JOB, HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit))
 
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:

@@ -1,27 +1,43 @@
-"""Decides which jobs may stay, and which guests fit into them: a client never raises a job's bounds."""
+"""Decides which jobs may stay, and which guests fit into them.
+
+A guest is judged by what the volunteer lends, not by its carrier's own task. Only two things of a carrier
+bind it, because a client never changes them: what the launcher has chosen, and the bound of disk space.
+"""
 
 from __future__ import annotations
 
 import json
 import re
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from pymw.boinc.protocol.jobs import MOST_FPOPS, Workunit
 from pymw_worker import names
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle
 from pymw_worker.stay import messages
 
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import learning
-from pymw_server.embedded.scheduling.request import Computer
+from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
+from pymw_server.embedded.scheduling.work_choice import Fit
+from pymw_server.embedded.stays import client_files
+from pymw_server.embedded.stays.client_files import Fetches
 
 _LONGEST_SECONDS = 300.0  # a longer job gains nothing from a stay, and its client can plan with it
-_LEAST_MEMORY = 256e6  # bytes: the next guest may be known to need more than the first
+# Bytes of a carrier's memory bound, within which its worker keeps processes. A client starts a job only if
+# that bound fits, also while the computer is in use and lends about half as much.
+_LEAST_MEMORY, _USEFUL_MEMORY = 256e6, 1e9
+_DISK_MARGIN = 2  # times a carrier's own bound: those of guests differ with their arguments
 _SHORTEST_LIMIT, _INSTEAD = 120.0, 12 * 3600.0  # seconds; a client replaces a shorter time limit (app.cpp)
 _PYTHON = re.compile(r"(?:^| )--python[ =](\S+)")
 _BYTES = "SELECT total(nbytes) FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
+# Of the tasks that a computer's other carriers are running.
+_MEMORY_IN_USE = """
+SELECT total(memory) FROM stay WHERE host = ? AND name != ? AND ended IS NULL
+    AND (guest IS NOT NULL OR (started IS NOT NULL AND began IS NULL))"""
 
 
 def may_carry(workunit: Workunit, fpops: float) -> bool:
@@ -32,12 +48,14 @@ def may_carry(workunit: Workunit, fpops: float) -> bool:
 
 def with_room(workunit: Workunit, computer: Computer) -> Workunit:
     """Return a carrier's workunit with bounds that leave room for guests."""
-    memory = min(_LEAST_MEMORY, computer.lent_memory / computer.processors or _LEAST_MEMORY)
+    share = computer.lent_memory / computer.processors or _LEAST_MEMORY
+    memory = max(min(_LEAST_MEMORY, share), min(_USEFUL_MEMORY, share / 2))
+    disk = _DISK_MARGIN * workunit.disk_bound
     return replace(
         workunit,
         rsc_fpops_bound=max(workunit.rsc_fpops_bound, MOST_FPOPS),  # see `time_limit`
         memory_bound=max(workunit.memory_bound, memory),
-        disk_bound=workunit.disk_bound + messages.MOST_KEPT,
+        disk_bound=max(workunit.disk_bound, min(disk, computer.lent_disk or disk)) + messages.MOST_KEPT,
     )
 
 
@@ -51,33 +69,109 @@ def kind(carrier: Carrier) -> object:
     """Return what is equal for the stays that get the same guests."""
     own = carrier.workunit
     shared_files = tuple(file.file for file in own.inputs if file.sticky)
-    return carrier.host, carrier.app_version, shared_files, own.cores, own.memory_bound, own.disk_bound
+    return carrier.host, carrier.app_version, shared_files, own.cores, _python(own), own.disk_bound
 
 
-def missing_files(carrier: Carrier, guest: Workunit, kept: Collection[str]) -> set[str]:
-    """Return the inputs of a guest that an answer must bring, given those that the worker has `kept`."""
-    return {file.file for file in guest.inputs} - {file.file for file in carrier.workunit.inputs} - set(kept)
+def files_to_send(db: sqlite3.Connection, guest: Workunit, present: Collection[str]) -> set[str]:
+    """Return the inputs of a guest that an answer brings, given those that its worker can find.
 
-
-def fits(
-    db: sqlite3.Connection, carrier: Carrier, workunit: Workunit, version: AppVersion, fpops: float
-) -> bool:
-    """Return whether a workunit can be a carrier's guest, if `version` is the computer's app version for it.
-
-    The app version decides the runtime, and whether the volunteer sees the mark "(network)".
+    If they are too large, the client has deleted a file since the guest was chosen. Then the answer brings
+    none, and the worker gives the guest back.
     """
-    own, guest = carrier.workunit, workunit.on(version.platform)
-    if version.id != carrier.app_version or not may_carry(guest, fpops):
+    missing = {file.file for file in guest.inputs} - set(present)
+    return missing if _fit_into_an_answer(db, missing) else set()
+
+
+def fit(
+    db: sqlite3.Connection,
+    carrier: Carrier,
+    request: SchedulerRequest,
+    workunit: Workunit,
+    version: AppVersion,
+    fetches: Fetches,
+    now: float,
+) -> Fit:
+    """Return whether a workunit can be a carrier's guest; have the client fetch the files that it lacks.
+
+    Args:
+        request: The last one of the carrier's client.
+        version: The computer's app version for the workunit. It decides the runtime, and whether the
+            volunteer sees the mark "(network)".
+    """
+    own, guest, computer = carrier.workunit, workunit.on(version.platform), request.computer
+    if version.id != carrier.app_version or not may_carry(guest, computer.fpops):
+        return Fit.NO
+    if guest.cores != own.cores or not _includes(_python(guest), _python(own)):
+        return Fit.NO
+    if len(guest.inputs) > messages.MOST_NAMES or not _has_memory(db, carrier, guest, computer):
+        return Fit.NO
+    # Layers lie in the project's directory, which a client does not count towards a job's bound.
+    in_slot = guest.disk_bound - _disk_of_one_platform(db, workunit)
+    if in_slot > own.disk_bound - messages.MOST_KEPT:
+        return Fit.NO
+    return _fit_of_files(db, carrier, request, guest, in_slot, fetches, now)
+
+
+def _fit_of_files(
+    db: sqlite3.Connection,
+    carrier: Carrier,
+    request: SchedulerRequest,
+    guest: Workunit,
+    in_slot: float,
+    fetches: Fetches,
+    now: float,
+) -> Fit:
+    """Return whether a worker can get a guest's inputs. `in_slot` is its disk space without its layers."""
+    held = client_files.held(db, carrier, request)
+    missing = [file for file in guest.inputs if file.file not in held]
+    has_layers = not any(file.is_layer for file in missing)
+    if has_layers and _fit_into_an_answer(db, {file.file for file in missing}):
+        return Fit.NOW
+    lacking = {file.file for file in missing if file.sticky}
+    if not _fit_into_an_answer(db, {file.file for file in missing} - lacking):
+        return Fit.NO
+    # A client with other projects asks so seldom that an ordinary job brings the files sooner.
+    if not carrier.is_lasting or request.has_other_projects:
+        return Fit.NO
+    # An ordinary job also makes room on the disk, and replaces damaged files (volunteer_disk.py).
+    needed_disk = in_slot + client_files.disk_of_layers(db, lacking)
+    if 0 < request.computer.lent_disk < needed_disk or lacking & client_files.damaged(db, carrier.host):
+        return Fit.NO
+    return Fit.SOON if fetches.expect(carrier.host, guest, lacking, now) else Fit.NO
+
+
+def _has_memory(db: sqlite3.Connection, carrier: Carrier, guest: Workunit, computer: Computer) -> bool:
+    """Return whether the volunteer lends enough. Clients go by what a job uses, and not by its bound."""
+    if guest.memory_bound <= carrier.workunit.memory_bound or not computer.lent_memory:
+        return True
+    in_use: float = db.execute(_MEMORY_IN_USE, (carrier.host, carrier.name)).fetchone()[0]
+    return in_use + guest.memory_bound <= computer.lent_memory
+
+
+def _disk_of_one_platform(db: sqlite3.Connection, workunit: Workunit) -> float:
+    """Return the part of a workunit's disk bound that is for layers: those of its largest platform."""
+    if not any(file.is_layer for file in workunit.inputs):
+        return 0.0
+    choices = [workunit.on(platform) for platform in workunit.platforms] or [workunit]
+    return max(client_files.disk_of_layers(db, [file.file for file in each.inputs]) for each in choices)
+
+
+def _fit_into_an_answer(db: sqlite3.Connection, files: Iterable[str]) -> bool:
+    nbytes: float = db.execute(_BYTES, (json.dumps(sorted(files)),)).fetchone()[0]
+    return nbytes <= messages.MOST_FILES
+
+
+def _includes(versions: str, chosen_from: str) -> bool:
+    """Return whether a range of Pythons has whichever one the launcher has chosen from another range."""
+    if not versions or versions == chosen_from:
+        return True
+    try:
+        oldest, newest = bundle.check_python(chosen_from)
+        if newest is None:
+            return bundle.check_python(versions)[1] is None and bool(bundle.accepts(versions, oldest))
+        return bool(bundle.accepts(versions, oldest) and bundle.accepts(versions, newest))
+    except FormatError:  # there was no range, or a program of another kind has written the command line
         return False
-    if guest.cores != own.cores or _python(guest) != _python(own):
-        return False
-    if guest.memory_bound > own.memory_bound or guest.disk_bound > own.disk_bound - messages.MOST_KEPT:
-        return False
-    missing = missing_files(carrier, guest, ())
-    if any(file.is_layer and file.file in missing for file in guest.inputs):
-        return False
-    nbytes: float = db.execute(_BYTES, (json.dumps(sorted(missing)),)).fetchone()[0]
-    return nbytes <= messages.MOST_FILES and len(guest.inputs) <= messages.MOST_NAMES
 
 
 def _is_short(workunit: Workunit, fpops: float) -> bool:

@@ -24,11 +24,11 @@ from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.uploads import Digest, UploadRefused
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import stays
+from pymw_server.embedded.records import last_requests, programs, stays
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.stays import exchange, fitting, outputs
+from pymw_server.embedded.stays import client_files, exchange, fitting, outputs
 from pymw_server.embedded.stays.exchange import Exchange, Next
 from pymw_server.embedded.stays.long_polls import LongPolls
 from pymw_server.embedded.validation.validator import Validator
@@ -100,8 +100,10 @@ class StayHandler:
             log.info("%s: outputs refused: %s", address, error)
             return request_limits.busy()
         if step.guest is not None:
-            return _response(await self._files.disk.run(partial(self._packed, carrier, step.guest, ask.has)))
+            files = self._files_to_send(carrier, step.guest, ask.has)
+            return _response(await self._files.disk.run(partial(self._packed, step.guest, files)))
         answer = wire.Answer(step.action)
+        answer.expects_work = exchange.wants_job(ask) and self._expects_work(carrier)
         if ask.state == wire.STARTED:
             answer.outputs = outputs.certified(
                 carrier.name, carrier.nonce, carrier.workunit, self._files.secret
@@ -142,12 +144,25 @@ class StayHandler:
             self._validator.wake()
         return step
 
-    def _packed(self, carrier: Carrier, guest: HeldJob, kept: Collection[str]) -> bytes:
-        """Return the answer with a guest and the files that its worker lacks. Raises OSError."""
+    def _expects_work(self, carrier: Carrier) -> bool:
+        """Return whether a worker without a job should wait long: its computer has nothing better to do."""
+        db = self._files.reader
+        request = last_requests.find(db, carrier.host)
+        if request is None or request.others_have_work:
+            return False
+        return programs.is_any_running(db, time.time())
+
+    def _files_to_send(self, carrier: Carrier, guest: HeldJob, kept: Collection[str]) -> set[str]:
+        """Return the inputs of a guest that neither its worker has kept nor its client holds."""
+        db = self._files.reader
+        held = client_files.held(db, carrier, last_requests.find(db, carrier.host))
+        return fitting.files_to_send(db, guest.workunit, held | set(kept))
+
+    def _packed(self, guest: HeldJob, missing: Collection[str]) -> bytes:
+        """Return the answer with a guest and these files. Raises OSError."""
         workunit = guest.workunit
         inputs = {file.logical_name: file.file for file in workunit.inputs}
         certified = outputs.certified(guest.name, guest.nonce, workunit, self._files.secret)
-        missing = fitting.missing_files(carrier, workunit, kept)
         files = {name: self._layout.download(name).read_bytes() for name in missing}
         job = wire.Job(guest.name, workunit.command_line, inputs, certified, files)
         packed: bytes = wire.Answer(wire.JOB, job).pack()

@@ -1,0 +1,124 @@
+"""The files that a client holds for its stays: guests use them, and the client fetches those that they lack.
+
+A client downloads a sticky file even if no job names it, and each repetition renews the file's lifetime
+(client/cs_files.cpp). So a worker never downloads a layer or large data, and no stay ends for them.
+
+    worker asks           a job fits, but lacks a layer      `expect`: the job waits
+    client's request      reply: the layer's <file_info>     `take`
+    client's request      lists the layer as present         the job becomes a guest
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections import OrderedDict
+from collections.abc import Collection
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from pymw.boinc.protocol.jobs import Workunit
+
+from pymw_server.embedded.records.stays import Carrier
+from pymw_server.embedded.scheduling.request import SchedulerRequest
+
+# Seconds after which a job no longer waits for a download. It then goes to a client as an ordinary job.
+PATIENCE = 120.0
+_RENEWAL = 3600.0  # seconds after which a file in use is repeated; its lifetime is two weeks
+_REMEMBERED = 10_000  # computers, and jobs
+
+_DAMAGED = "SELECT file FROM host_file WHERE host = ? AND is_damaged"
+_DISK = "SELECT total(disk) FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
+
+_Key = TypeVar("_Key")
+_Value = TypeVar("_Value")
+
+
+def held(db: sqlite3.Connection, carrier: Carrier, request: SchedulerRequest | None) -> set[str]:
+    """Return the files that a carrier's guests can take from its client, given that client's last request."""
+    files = {file.file for file in carrier.workunit.inputs}
+    if carrier.is_lasting and request:  # browsers and workers of PyMW 1.3 know only their own job's
+        files |= set(request.files) - damaged(db, carrier.host)
+    return files
+
+
+def borrowed(carrier: Carrier, request: SchedulerRequest, guest: Workunit) -> set[str]:
+    """Return the inputs that a guest takes from the client, and that none of the client's own jobs keeps."""
+    own = {file.file for file in carrier.workunit.inputs}
+    return ({file.file for file in guest.inputs} - own) & set(request.files)
+
+
+def damaged(db: sqlite3.Connection, host: int) -> set[str]:
+    """Return the files that a computer must delete before it can download them again."""
+    return {row["file"] for row in db.execute(_DAMAGED, (host,))}
+
+
+def disk_of_layers(db: sqlite3.Connection, files: Collection[str]) -> float:
+    """Return the bytes that the layers among these files add to a workunit's disk bound."""
+    nbytes: float = db.execute(_DISK, (json.dumps(sorted(files)),)).fetchone()[0]
+    return nbytes
+
+
+@dataclass(slots=True)
+class _Client:
+    """What one client is asked for.
+
+    Attributes:
+        workunits: Whose sticky files its next reply names.
+        asked: When it was asked for each file, unix time.
+    """
+
+    workunits: list[Workunit] = field(default_factory=list)
+    asked: dict[str, float] = field(default_factory=dict)
+
+
+class Fetches:
+    """The files that clients are asked to fetch or to keep. A restart may drop them: they are asked anew."""
+
+    def __init__(self) -> None:
+        self._clients = OrderedDict[int, _Client]()
+        self._reasons = OrderedDict[str, float]()  # by workunit: when a download has begun for it
+
+    def expect(self, host: int, workunit: Workunit, lacking: Collection[str], now: float) -> bool:
+        """Have a computer fetch what a workunit lacks there; return False if that has taken too long.
+
+        Each waiting workunit makes only one computer download, as if it were sent there.
+        """
+        asked = self._asked(host, now)
+        if all(file in asked for file in lacking):
+            return now - min(asked[file] for file in lacking) < PATIENCE
+        if workunit.name in self._reasons:
+            return now - self._reasons[workunit.name] < PATIENCE
+        _remember(self._reasons, workunit.name, now)
+        self._ask(host, workunit, now)
+        return True
+
+    def keep(self, host: int, workunit: Workunit, used: Collection[str], now: float) -> None:
+        """Have a computer keep the files that a guest takes from it: their use alone renews nothing."""
+        if not self._asked(host, now).keys() >= set(used):
+            self._ask(host, workunit, now)
+
+    def take(self, host: int) -> list[Workunit]:
+        """Return the workunits whose sticky files a client's reply must name."""
+        client = self._clients.get(host)
+        if client is None:
+            return []
+        workunits, client.workunits = client.workunits, []
+        return workunits
+
+    def _asked(self, host: int, now: float) -> dict[str, float]:
+        client = self._clients.get(host, _Client())
+        client.asked = {file: when for file, when in client.asked.items() if 0 <= now - when < _RENEWAL}
+        return client.asked
+
+    def _ask(self, host: int, workunit: Workunit, now: float) -> None:
+        client = self._clients.pop(host, None) or _Client()
+        client.workunits.append(workunit)
+        client.asked |= {file.file: now for file in workunit.inputs if file.sticky}
+        _remember(self._clients, host, client)
+
+
+def _remember(memory: OrderedDict[_Key, _Value], key: _Key, value: _Value) -> None:
+    memory[key] = value
+    if len(memory) > _REMEMBERED:
+        memory.popitem(last=False)

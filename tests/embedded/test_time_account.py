@@ -1,5 +1,6 @@
 """The account of the processors' time says where it went, and its parts add up to what was lent."""
 
+import asyncio
 import html
 import json
 import logging
@@ -199,8 +200,18 @@ def test_a_suspended_or_absent_computer_lends_nothing(project, new_client, jobs,
     assert 2 * 10 <= seconds(project).total <= 2 * (10 + 13)
 
 
+def test_the_time_of_other_projects_is_left_out(project, new_client, jobs, clock) -> None:
+    jobs()
+    client, shared = new_client(ncpus=8), "<resource_share_fraction>0.5</resource_share_fraction>"
+    client.ask(extra=shared)
+    clock.wait(2)
+    client.finish("sweep_0_0")
+    client.ask(extra=shared)
+    assert seconds(project) == TimeShares(calls=2)
+
+
 def test_the_page_and_the_status_show_the_account(
-    project, new_client, jobs, clock, logged, site: Site, capsys
+    project, new_client, jobs, clock, logged, site: Site, capsys, caplog
 ) -> None:
     jobs()
     (worker,) = start_workers(new_client())
@@ -223,6 +234,10 @@ def test_the_page_and_the_status_show_the_account(
     reason = "doesn't stay: its workers do not reach the project"
     for page in ("overview", "computers", "computer/2"):
         assert reason in html.unescape(read(site, f"{OWNER}/{page}"))
+    caplog.set_level(logging.INFO, "pymw.server")
+    for _ in range(2):
+        asyncio.run(site.application._log_stay_problems())
+    assert caplog.messages.count(f"computer 2 {reason}") == 1
     assert main(["project", "status", str(project.folder)]) == 0
     lines = [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()]
     assert {"sweep 8 s 38% 12% 25% 0% 25%", "computer 2 4 s 50% 0% 50% 0% 0%", f"computer 2 {reason}"} <= {

@@ -48,6 +48,7 @@ from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays.handler import StayHandler
+from pymw_server.embedded.stays.problem_log import ProblemLog
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.validator import Validator
 from pymw_server.embedded.web.public import Pages
@@ -57,6 +58,7 @@ log = logging.getLogger("pymw.server")
 TIDY_SECONDS = 2.0
 PRUNE_SECONDS = 3600.0
 VERSIONS_SECONDS = 3.0  # between checks for new app versions
+STAYS_SECONDS = 10.0  # between checks for computers that don't stay
 _ACCOUNT = 10  # making or looking up an account counts as this many requests of an address
 _GUESS = 10  # a wrong password counts as this many of those
 UNREADABLE_SECONDS = 60.0  # until a client asks again whose request could not be read
@@ -91,6 +93,7 @@ class Application:
         )
         self._validator = Validator(layout, self._writer)
         self._stays = StayHandler(layout, self._scheduler, self._writer, self._files, news, self._validator)
+        self._stay_problems = ProblemLog(time.time())
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
@@ -125,6 +128,7 @@ class Application:
             regularly("cannot remove orphaned files", lambda: PRUNE_SECONDS, self._remove_left_files),
             regularly("cannot remove unused inputs", lambda: PRUNE_SECONDS, self._remove_unused_inputs),
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
+            regularly("cannot check who stays", lambda: STAYS_SECONDS, self._log_stay_problems),
             self._validator.run(),
             self._bell.run(),
             self._stays.long_polls.run(),
@@ -177,6 +181,9 @@ class Application:
             await self.note("app version", "")
             if problem:
                 await self.note("app version", f"Volunteers do not get an app version: {problem}.")
+
+    async def _log_stay_problems(self) -> None:
+        await self._pages.read(partial(self._stay_problems.look, now=time.time()))
 
     async def _remove_expired(self) -> None:
         if self._clock.is_trusted:

@@ -81,7 +81,8 @@ def of_programs(db: sqlite3.Connection, most: int = -1, name: str | None = None)
     names = [each for each in running | ended if name in (None, each)]
     shares = {each: _shares(ended.get(each), running.get(each)) for each in names}
     names = [each for each in names if shares[each].total]
-    return {each: shares[each] for each in (names if most < 0 else names[:most])}
+    shown = names if most < 0 else names[:most]
+    return {each: shares[each] for each in shown}
 
 
 def of_computers(db: sqlite3.Connection, computers: Collection[int]) -> dict[int, TimeShares]:

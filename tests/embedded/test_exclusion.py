@@ -125,7 +125,7 @@ def test_old_batches_and_computers_are_removed(
         def submit(name: str) -> None:
             project.submit([Workunit(name=name, inputs=inputs, batch=f"batch_of_{name}")])
 
-        client = FakeVolunteer(http, project.volunteer_key(), "e" * 32)
+        client = FakeVolunteer(http, project.volunteer_key(), "e" * 32, ncpus=2)  # one keeps "unfinished"
         account(http, "never@example.org")
         for name in ("old", "unfinished", "new"):
             if name == "new":

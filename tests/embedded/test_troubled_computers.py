@@ -148,7 +148,7 @@ def test_a_volunteer_who_demands_a_full_sandbox_gives_other_tasks_back(
         confined.answer("--project", confined.url, "allowmorework")
         assert not Path(future.result(SECONDS)).exists()
         assert future.log["sandbox-stopped"] == "reading, writing, network"
-        wait_for(lambda: all(host.sandbox for host in lab.project.hosts()), "both reports")
+        wait_for(lambda: all(host.sandbox for host in lab.project.hosts()), "both reports", SECONDS)
     assert "Found app_config.xml" in confined.log() and " in app_config.xml" not in confined.log()
     assert commands.main(["doctor", str(lab.project.folder)]) == 1
     said = capsys.readouterr().out

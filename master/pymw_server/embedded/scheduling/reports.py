@@ -92,6 +92,8 @@ def take(
         processor_time.advance(db, host, request, now)
     successes = 0
     for report in reports:
+        # Also from a repeated report: of a job that has stayed, only that one has the stderr.
+        sandboxes.note(db, host, report.stderr)
         row = rows.pop(report.name, None)
         if row is None:
             continue
@@ -153,7 +155,6 @@ def _take(
     times = next((output.times for output in outputs if output.times), None)
     processor_time.note_report(db, row["id"], report.elapsed, times, now)
     db.execute(_END, values)
-    sandboxes.note(db, host, stderr)
     if digest is not None:
         messages.forget(db, row["id"])
     elif _note_cause(db, row, host, report) == Cause.DAMAGED:

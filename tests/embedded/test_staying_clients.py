@@ -95,7 +95,7 @@ def meddle(seed, nbytes):
 def staying_lab(
     boinc_client: None, packages: Packages, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Lab]:
-    with opened(tmp_path_factory.mktemp("staying"), packages, stay_seconds=400) as lab:
+    with opened(tmp_path_factory.mktemp("staying"), packages) as lab:
         lab.add_client(ncpus=2)
         yield lab
 
@@ -269,7 +269,7 @@ def test_if_the_connection_is_blocked_values_come_through_the_client(
 ) -> None:
     with (
         closing(Proxy(0, cut=2**40, blocked=b"POST /pymw/stay ")) as firewall,
-        opened(tmp_path, packages, firewall.port, stay_seconds=400) as lab,
+        opened(tmp_path, packages, firewall.port) as lab,
     ):
         firewall.target = lab.server.port
         lab.project.submit(work.workunit(lab.project, f"job{number}", len_of, "x") for number in range(3))

@@ -182,7 +182,7 @@ class Guest:
 
 @pytest.fixture(scope="module")
 def lab(boinc_client: None, packages: Packages, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
-    with opened(tmp_path_factory.mktemp("settings"), packages, stay_seconds=400) as created:
+    with opened(tmp_path_factory.mktemp("settings"), packages) as created:
         created.add_client()
         yield created
 

@@ -2,8 +2,10 @@
 
 import functools
 import logging
+import os
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 import pymw
@@ -64,10 +66,6 @@ CASES = {
     "hidden_output": ({"files": True}, "Path('out/.done').touch(); Path('new.txt').write_text('new')"),
     "input_above": ({"files": True}, "return [open(p).read() for p in sorted(glob.glob('../data/*.txt'))]"),
     "absolute_input_above": ({"files": True}, "return (ROOT / 'data/a.txt').read_text()"),
-    "input_above_for_a_program": (
-        {"files": True},
-        "return subprocess.check_output(' '.join(['cat', '../data/a.txt']), shell=True)",
-    ),
     "output_above": ({"files": True}, "open(f'../results/{n}.txt', 'w').close(); Path('new.txt').touch()"),
     "absolute_output_above": (
         {"files": True},
@@ -111,6 +109,23 @@ def test_a_listed_directory_is_read_and_written_wherever_it_is(interface, study,
         "data/b.txt!",
     ]
     assert study / "new/deep/x" in pymw.load_run("r")[0].files.values() and caplog.text == ""
+
+
+def test_a_shell_finds_the_listed_directories_beside_the_program_s(master, study, caplog):
+    def show():
+        return subprocess.check_output("cat ../data/a.txt", shell=True)
+
+    advice = master.options(files=True).submit(show).exception(SOON) and caplog.text
+    assert master.options(**pasted(advice)).submit(show).result(SOON) == b"data/a.txt"
+    caplog.clear()
+
+    def convert():
+        Path("../results/new").mkdir()
+        os.system("cat ../data/a.txt > ../results/new/a.txt; cp ../data/b.txt ../results")
+
+    master.options(files=[True, "../data/"], outputs=[True, "../results/"]).submit(convert).result(SOON)
+    assert [(study / "results" / name).read_text() for name in ("new/a.txt", "b.txt")] == FILES.split()[:2]
+    assert caplog.text == ""
 
 
 def test_code_that_a_directory_brings_back_is_named(master, study, caplog):

@@ -46,9 +46,10 @@ def of_results(
     for path, name in roots.items():
         if Path(path).is_absolute() and Path(path) != home / name:
             origins.setdefault(name, str(Path(path)))
-        elif path.startswith("../") and not path.startswith("../.."):  # as for abspath("../results/1.txt")
+        elif _is_beside(path):  # as for abspath("../results/1.txt")
             origins[path] = str(home.parent / path.removeprefix("../"))
-    for module in code.program.snapshot.modules.imported if code.program else ():
+    modules = code.program.snapshot.modules.imported if code.program else ()
+    for module in modules:
         record = imported.of(module)
         if record is not None and Path(record.root) != home:
             for name in (top_of(module), f"{top_of(module)}.py"):
@@ -66,7 +67,7 @@ def for_compiled_code(
         in_code |= _absolute(
             strings.in_values(reached.code for reached in code.program.snapshot.reached.codes)
         )
-    names = {path: name for path in in_variables if (name := _name_of(path, roots))}
+    names = _names_of(in_variables, roots, Path(results.origins["."]))
     staying = {path for path in in_code | (in_variables - names.keys()) if _is_related(path, roots)}
     while stuck := {path for path in names if _is_related(path, staying)}:
         staying |= stuck
@@ -78,6 +79,19 @@ def for_compiled_code(
         variables=dict(sorted(names.items())),
         suspects=suspects if is_rehearsal else None,
     )
+
+
+def _names_of(paths: set[str], roots: Mapping[str, str], home: Path) -> dict[str, str]:
+    """Return the name in the task's folder for each of these paths that has one."""
+    names = {path: name for path in paths if (name := _name_of(path, roots))}
+    if any(map(_is_beside, roots)):  # as in ROOT / "data"; task_folder.py puts that folder there
+        names |= {path: ".." for path in paths - names.keys() if Path(os.path.normpath(path)) == home.parent}
+    return names
+
+
+def _is_beside(path: str) -> bool:
+    """Return whether a relative path goes exactly one step up."""
+    return path.startswith("../") and not path.startswith("../..")
 
 
 def _in_variables(code: CodeBundle) -> Iterable[str]:

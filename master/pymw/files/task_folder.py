@@ -46,6 +46,8 @@ from pymw.tasks.options import Options
 
 _OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
 _OF_PYMW = ("pymw", "cloudpickle")
+# A path one step up, unless a worker or a process pool may have such a name there.
+_BESIDE = re.compile(r"\.\./(?!\.\.|pymw|boinc|(files|task)(/|\Z)).+")
 _MAX_FOLDERS = 10_000
 _MAX_CACHED_BUNDLES = 1000
 _MAX_SEARCHED_BYTES = 1 << 20  # of a function or module; larger ones hold data
@@ -170,19 +172,20 @@ class TaskFolders:
         key = code.digest, options.files, options.outputs, wanted, folders, room
         wrapped = self._bundles.get(key)
         if wrapped is None:
-            layout = _layout(code, options, wanted, folders)
-            returned = layout.outputs or options.listed_outputs
-            layout = layout._replace(room=room, has_outputs=bool(returned))
-            if options.files or self._looks_for_files(code):
-                layout.modules.extend(["glob", "pathlib"])
-            translation = absolute_paths.of_results(code, wanted.home, layout.roots, returned)
-            if self._has_worker and (layout.roots or self._is_rehearsal) and _opens_files_unseen(code):
-                translation = absolute_paths.for_compiled_code(
-                    translation, code, layout.roots, self._is_rehearsal
-                )
-            wrapped = _wrapped(code, layout, translation)
-            self._bundles[key] = wrapped
+            layout = _layout(code, options, wanted, folders)._replace(room=room)
+            wrapped = self._bundles[key] = self._with_layout(code, options, layout, wanted.home)
         return wrapped
+
+    def _with_layout(self, code: CodeBundle, options: Options, layout: _Layout, home: Path) -> CodeBundle:
+        returned = layout.outputs or options.listed_outputs
+        if options.files or self._looks_for_files(code):
+            layout.modules.extend(["glob", "pathlib"])
+        translation = absolute_paths.of_results(code, home, layout.roots, returned)
+        if self._has_worker and (layout.roots or self._is_rehearsal) and _opens_files_unseen(code):
+            translation = absolute_paths.for_compiled_code(
+                translation, code, layout.roots, self._is_rehearsal
+            )
+        return _wrapped(code, layout._replace(has_outputs=bool(returned)), translation)
 
     def _folders_of_call(self, home: Path, implied: ImpliedOutputs, group: object) -> tuple[str, ...]:
         """Return the program's folders in which a call's outputs may be."""
@@ -257,6 +260,8 @@ def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple
     for pattern in wanted.patterns:  # the task may create these folders
         known_folders.update(_parents(pattern))
     layout = _with_outputs_outside(layout, options, wanted.home)
+    if _opens_files_unseen(code):
+        layout = _with_folders_beside(layout, options)
     if options.files or layout.outputs:
         known_folders.add(".")
     layout.known.extend(sorted(known_folders))
@@ -286,12 +291,30 @@ def _with_outputs_outside(layout: _Layout, options: Options, home: Path) -> _Lay
     for name in outside_folders(patterns):
         path = path_of(name, home)
         layout.roots.update(dict.fromkeys(_spellings_of(str(path)), name))
-        # os.makedirs asks for the folders above it first.
-        for parent in _parents(name)[:-1]:
-            for spelling in _spellings_of(str(path_of(parent, home))):
-                layout.roots.setdefault(spelling, parent)
         folders.update(each for each in (name, *_parents(name)[:-1]) if path_of(each, home).is_dir())
     return layout._replace(folders=tuple(sorted(folders)), outputs=(*layout.outputs, *patterns))
+
+
+def _with_folders_beside(layout: _Layout, options: Options) -> _Layout:
+    """Return a layout in which a listed folder such as ../data is beside the task's, for compiled code.
+
+    The sandbox allows no symbolic links, and no changes further up.
+    """
+    folders = list(layout.folders)
+    read = {Path(path).resolve() for _, path in options.listed_files}
+    written = outside_folders(options.listed_outputs)
+    for root, name in layout.roots.items():
+        is_folder = Path(root).is_dir() or not (Path(root).exists() or Path(root).suffix)
+        if not (_BESIDE.fullmatch(root) and is_folder):
+            continue
+        if name in written:
+            folders += [
+                root,
+                *(root + each[len(name) :] for each in layout.folders if each.startswith(f"{name}/")),
+            ]
+        if Path(root).resolve() in read:
+            layout.links.append((name, root))
+    return layout._replace(folders=tuple(folders))
 
 
 def _spellings_of(path: str) -> list[str]:

@@ -75,7 +75,7 @@ class Places(object):
         links: Pairs of a name in the bundle and the program's relative path for it.
         roots: The name in the folder of each file or folder that was sent, by the program's other paths.
         homes: The program's current folder, with and without links in its path.
-        folders: Folders to create.
+        folders: Folders to create. One such as ../results is for compiled code, which `find` cannot serve.
         known: Folders that stand for the program's folders of the same name.
         outputs: Patterns of files that go back to the program's folder.
         in_home: Pairs of a name in the folder and its path from the user's home folder.
@@ -95,7 +95,6 @@ class Places(object):
             )
         self._in_home, self._modules, self._room = in_home, modules, room
         self._links, self._roots, self._homes = links, roots, homes
-        self._beside = []  # the links that `_link_beside` has made
         self._folders, self._known, self._outputs = folders, set(known), outputs
         # Other processes are on the program's computer, where its absolute paths work.
         self.is_worker = names.SLOT_VARIABLE in os.environ
@@ -188,8 +187,9 @@ class Places(object):
             self._folder = folder
             for name, path in self._links:
                 self._link(os.path.join(folder, name), os.path.join(folder, path))
-            if self.is_worker:
-                self._link_beside()
+            for name in self._folders:  # later, `find` would take these for their places
+                if name.startswith("../"):
+                    self._make_folder(os.path.normpath(os.path.join(folder, name)))
             self.watch = self._new_watch()
             self._replace_functions()
             self._activate()
@@ -223,11 +223,10 @@ class Places(object):
             if getattr(holder, name) == ours:
                 setattr(holder, name, before)
         if has_called:
+            _quietly(self._collect_beside)
             _quietly(self._report)
         if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's own files into the folder
             sys.modules["pymw_parcels"].remove()
-        while self._beside:
-            _quietly(os.remove, self._beside.pop())
         for path, state in self._made[::-1]:  # or they would count as output files
             if state is None:
                 _quietly(os.rmdir, path)
@@ -255,19 +254,39 @@ class Places(object):
                 return
             self._made.append((target, _state(source)))
 
-    def _link_beside(self):
-        """Let compiled code find ../data, too. Above the task's folder, it may change only the slot."""
-        for root, name in self._roots.items():
-            if not root.startswith("../") or root.startswith("../..") or not hasattr(os, "symlink"):
-                continue
-            link = os.path.normpath(os.path.join(self._folder, root))
-            is_below_other = [
-                other for other in self._roots if other not in (root, "..") and below(root, [other])
-            ]
-            if not (is_below_other or os.path.lexists(link)):
-                self._make_folder(os.path.dirname(link))
-                _quietly(os.symlink, os.path.join(self._folder, name), link)
-                self._beside.append(link)
+    def _beside(self):
+        """Return the folders for outputs that really exist beside the task's, as ../results."""
+        return [name for name in self._folders if name.startswith("../") and name in self._roots]
+
+    def find_above_outputs(self, given):
+        """Return the task's folder for one above a folder for outputs: os.makedirs tests for that first."""
+        path = self.is_worker and self._outputs and _text(given)
+        if path and is_absolute(path):
+            for root, name in self._roots.items():
+                if name.startswith("pymw_parent/") and root.startswith(path + "/"):
+                    return self._folder
+        return given
+
+    def repeat_beside(self, mkdir, given):
+        """Create a folder where compiled code will look for it, after `find` has put it elsewhere."""
+        path = _text(given) or ""
+        if is_absolute(path):
+            path = file_watch.from_folder(path, slashed(self._folder))
+        if below(path, self._beside()):
+            _quietly(mkdir, given)
+
+    def _collect_beside(self):
+        """Move what compiled code has written beside the task's folder to its place."""
+        for root in self._beside():
+            from pymw_worker import outputs
+
+            inputs = dict([(os.path.normpath(path), state) for path, state in self._made])
+            folder = os.path.normpath(os.path.join(self._folder, root))
+            for name, path in outputs.left_in(folder).items():
+                if inputs.get(os.path.normpath(os.path.join(folder, name))) != _state(path):
+                    place = os.path.join(self._folder, self._roots[root], name)
+                    self._make_folder(os.path.dirname(place))
+                    outputs.move(path, place)
 
     def _replace_functions(self):
         for module, inside, functions in _HOLDERS:
@@ -326,14 +345,16 @@ class Places(object):
         if os.path.islink(place):  # a large file; os.path.realpath would read the given path as a link
             return os.path.join(os.path.dirname(place), os.readlink(place))
         name = self._roots[root] + rest
-        if os.path.exists(place) or (name.split("/")[0] in _OUTSIDE and self._is_output(name)):
+        # The "**" of files=True is only for the current folder.
+        listed = [pattern for pattern in self._outputs if pattern.split("/")[0] in _OUTSIDE]
+        if os.path.exists(place) or self._is_output(name, listed):
             return place
         return None
 
     def _place_of_output(self, path):
         """Return the place of one of the program's folders, or of a file that goes back there; or None."""
         name = below(path, self._homes)
-        if name and (name in self._known or self._is_output(name)):
+        if name and (name in self._known or self._is_output(name, self._outputs)):
             return os.path.normpath(os.path.join(self._folder, name))
         return None
 
@@ -342,12 +363,12 @@ class Places(object):
         paths = [home + "/" for home in self._homes] + list(self._roots)
         return bool([path for path in paths if is_absolute(path) and path.strip("/") and path in message])
 
-    def _is_output(self, name):
-        if not self._outputs or not os.path.isdir(os.path.dirname(os.path.join(self._folder, name))):
+    def _is_output(self, name, patterns):
+        if not patterns or not os.path.isdir(os.path.dirname(os.path.join(self._folder, name))):
             return False
         from pymw_worker import outputs
 
-        return bool(outputs.chosen({name: None}, self._outputs, {}))
+        return bool(outputs.chosen({name: None}, patterns, {}))
 
     def _report(self):
         changes = self.watch.changes()
@@ -446,6 +467,8 @@ class _Redirected(object):
             places.note_opening(args[0])
         count = 2 if self._name in ("rename", "replace") else 1
         given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
+        if self._name in ("stat", "exists") and args:
+            args = (places.find_above_outputs(args[0]),) + args[1:]
         try:
             result = self.original(*args, **kwargs)
         except EnvironmentError:
@@ -453,6 +476,8 @@ class _Redirected(object):
             raise
         # Some functions answer False instead of raising an error.
         self._show(places.watch, args, kwargs, errno.ENOENT if result is False else None)
+        if self._name == "mkdir" and given:
+            places.repeat_beside(self.original, given[0])
         if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
         return result

@@ -26,7 +26,7 @@ from pymw_worker.files import file_watch
 
 from pymw.errors import LoadError
 from pymw.files import companions
-from pymw.files.file_names import name_in_home, path_of, relative_name
+from pymw.files.file_names import as_typed, name_in_home, path_of, relative_name
 from pymw.files.returning import file_hints, wanted_files, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.implied_outputs import given_options, listed_patterns, matching
@@ -97,7 +97,7 @@ class Differences:
             if end.status in (ending.VALUE, ending.EXCEPTION):
                 self._tell_changes(task, end, report)
                 self._tell_code(task, end)
-                self._tell_outside(task, report)
+                self._tell_outside(task, end, report)
                 self._tell_permissions(task, report)
             # If a volunteer's sandbox refuses a path, that is not a result: another computer may allow it.
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
@@ -175,7 +175,7 @@ class Differences:
             after += f". {advice}"
         self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
 
-    def _tell_outside(self, task: Task, report: FileReport) -> None:
+    def _tell_outside(self, task: Task, end: Ending, report: FileReport) -> None:
         """Name the files that a task has used only because it runs on the program's computer."""
         listed = [Path(path) for _, path in task.options.listed_files]
 
@@ -185,7 +185,7 @@ class Differences:
             return bool(is_of_user or task.options.files) and not _REMADE.search(name_in_home(name) or "")
 
         written = list(filter(counts, report.of_kind(file_watch.WRITTEN_OUTSIDE)))
-        self._tell_written_outside(task, written)
+        self._tell_written_outside(task, end, written)
         read = [name for name in report.of_kind(file_watch.READ_OUTSIDE) if file_watch.is_absolute(name)]
         if read and not self._workers.on_volunteers:
             inputs = inputs_of(task)
@@ -206,7 +206,9 @@ class Differences:
             "the file with the option files, and use its relative path",
         )
 
-    def _tell_written_outside(self, task: Task, paths: list[str]) -> None:
+    def _tell_written_outside(self, task: Task, end: Ending, written: list[str]) -> None:
+        returned = set(map(as_typed, end.files or ()))
+        paths = [path for path in written if path not in returned]
         line = _remedy_for(task, paths)
         remedy = f"set {line}" if line else "use a relative path below the program's directory"
         self._naming.warn(

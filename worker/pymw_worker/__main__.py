@@ -145,14 +145,14 @@ def _stay(slot, client, clock, task_options, interruption, python):
 
     from pymw_worker.stay import kept_processes
 
-    made, keeper = [], kept_processes.keeper_of(slot, invitation, client)
+    created, keeper = [], kept_processes.keeper_of(slot, invitation, client)
 
     def stay():
-        if not made:
+        if not created:
             from pymw_worker.stay.staying import Stay  # only now: the task may be a fork of this process
 
-            made.append(Stay(invitation, slot, client, clock, task_options, interruption, python, keeper))
-        return made[0]
+            created.append(Stay(invitation, slot, client, clock, task_options, interruption, python, keeper))
+        return created[0]
 
     return stay, keeper
 

@@ -93,7 +93,8 @@ def _omitted(attributes, reduced):
 def _named(state):
     """Return the attributes in a state, which is a dictionary, or a pair of two if the class has slots."""
     by_name = {}
-    for part in state if type(state) is tuple else (state,):
+    parts = state if type(state) is tuple else (state,)
+    for part in parts:
         if isinstance(part, dict):
             by_name.update(part)
     return by_name
@@ -266,7 +267,8 @@ class Copies(state_comparison.Comparison):
             return originals[id(part)]
         if kind not in _CONTAINERS:
             raise ValueError(kind)
-        return kind([self._of_originals(each) for each in (part.items() if kind is dict else part)])
+        items = part.items() if kind is dict else part
+        return kind([self._of_originals(each) for each in items])
 
     def give_up_if_entangled(self):
         """Return whether an instance has set attributes of another one, such as the link to its parent.

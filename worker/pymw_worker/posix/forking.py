@@ -31,7 +31,8 @@ class Forker(object):
         The Starter `starter` starts those that need another Python.
         """
         process.adopt_orphans()
-        for name in _FOR_SANDBOX if sys.platform.startswith("linux") else ():
+        modules = _FOR_SANDBOX if sys.platform.startswith("linux") else ()
+        for name in modules:
             try:
                 __import__(name)  # imported here, because it would take twice as long in a fork
             except ImportError:

@@ -69,7 +69,10 @@ def for_compiled_code(
         )
     names = _names_of(in_variables, roots, Path(results.origins["."]))
     staying = {path for path in in_code | (in_variables - names.keys()) if _is_related(path, roots)}
-    while stuck := {path for path in names if _is_related(path, staying)}:
+    while True:
+        stuck = {path for path in names if _is_related(path, staying)}
+        if not stuck:
+            break
         staying |= stuck
         names = {path: name for path, name in names.items() if path not in stuck}
     suspects = sorted(path.replace("\\", "/") for path in (in_code | in_variables) - names.keys())

@@ -118,27 +118,39 @@ def _close_files(folder, is_also_finalized):
     Args:
         is_also_finalized: Tells of a class whether all its objects are finalized.
     """
+    objects = _objects_with_finalizers()
+    files = _identities_of_files(folder)
+    # They come first, because their finalizers may write to any open file.
+    due = [obj for obj in objects if is_also_finalized(type(obj))]
+    # The collector does not list Python 2's files.
+    if not text.PYTHON_3 or any([_writes_to(obj, files) for obj in objects]):
+        writers = _writers_among(objects, files)
+        writer_ids = set(map(id, writers))
+        due = [obj for obj in due if id(obj) not in writer_ids] + writers
+    for obj in due:
+        _run_handler(obj.close if _is_stream(type(obj)) else obj.__del__)
+    for library in leaving.c_libraries():
+        library.fflush(None)
+
+
+def _objects_with_finalizers():
     objects = gc.get_objects()
     kinds = list(map(type, objects))
     by_id = dict(zip(map(id, kinds), kinds))  # a metaclass may have no hash
     classes = set([number for number, cls in by_id.items() if _has_finalizer(cls)])
-    objects = [obj for obj in objects if id(type(obj)) in classes]
-    files = _identities_of_files(folder)
-    # The collector does not list Python 2's files.
-    if text.PYTHON_3 and not [obj for obj in objects if _writes_to(obj, files)]:
-        objects = [obj for obj in objects if is_also_finalized(type(obj))]
-    due = []
+    return [obj for obj in objects if id(type(obj)) in classes]
+
+
+def _writers_among(objects, files):
+    """Return the objects that hold one of these files, each before those that it holds and may write to."""
+    ids = set(map(id, objects))
+    writers = []
     for obj in objects:
         parts = _parts_of(obj)
-        is_writer = bool([part for part in parts if _writes_to(part, files)])
-        if is_writer or is_also_finalized(type(obj)):
-            due.append((len([part for part in parts if id(type(part)) in classes]), is_writer, obj))
-    # An object comes before those that it holds, because it may still write to them.
-    due.sort(key=lambda entry: (entry[1], -entry[0]))
-    for _, _, obj in due:
-        _run_handler(obj.close if _is_stream(type(obj)) else obj.__del__)
-    for library in leaving.c_libraries():
-        library.fflush(None)
+        if any([_writes_to(part, files) for part in parts]):
+            writers.append((len(ids.intersection(map(id, parts))), obj))
+    writers.sort(key=lambda pair: -pair[0])
+    return [obj for _, obj in writers]
 
 
 def _is_stream(cls):

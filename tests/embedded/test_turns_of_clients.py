@@ -27,7 +27,7 @@ def test_an_urgent_task_overtakes_a_client_s_queue(boinc_client, packages, tmp_p
         try:
             usual = [master.submit(rest, 15) for _ in range(12)]
             client = lab.add_client()
-            wait_for(lambda: len(client.tasks()) == len(usual), "a full queue", SECONDS)
+            wait_for(lambda: client.tasks().count("WU name") == len(usual), "a full queue", SECONDS)
             urgent = master.options(priority=1).submit(rest, 0)
             urgent.result(SECONDS)
             assert 1 <= sum(future.done() for future in usual) <= 3
@@ -40,12 +40,13 @@ def test_an_urgent_task_overtakes_a_client_s_queue(boinc_client, packages, tmp_p
 def test_a_task_whose_arguments_do_not_arrive_goes_to_an_idle_computer(
     boinc_client, packages, tmp_path
 ) -> None:
-    with opened(tmp_path, packages) as lab, lab.explaining():
+    # A guest's arguments would come with the project's answer.
+    with opened(tmp_path, packages, stay_seconds=0) as lab, lab.explaining():
         holder = lab.add_client()
         master = pymw.Master(BOINCInterface(lab.project.folder), portable=True)
         try:
-            wait_for(lab.project.hosts, "the first computer", SECONDS)
-            # A used-up limit on concurrent downloads looks to the project like a download in back-off.
+            master.submit(rest, 0).result(SECONDS)  # now it has all other files
+            # A download that may not begin looks to the project like one in back-off.
             config = holder.folder / "cc_config.xml"
             limit = "<max_file_xfers>0</max_file_xfers></options>"
             config.write_text(config.read_text().replace("</options>", limit))

@@ -139,7 +139,7 @@ def test_a_table_gives_arguments_by_name(here: Path) -> None:
         (["--from", "sim", "--", "./sim"], "the command names no column"),
         (["--from", "sim", "--", "./sim", "{x}"], "sim has no column x"),
         (["-i", "boinc", "--", "./sim", ":::", 1], "needs a project"),
-        (["--outputs", "../x", "--", "./sim", ":::", 1], "outputs holds '../x'"),
+        (["--outputs", "../*", "--", "./sim", ":::", 1], "outputs holds '../*'"),
         (["--timeout", -1, "--", "./sim", ":::", 1], "timeout is -1"),
         (["--retries", -1, "--", "./sim", ":::", 1], "retries is -1"),
         (["-n", 0, "--", "./sim", ":::", 1], "number of workers is 0"),

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 from pymw.files import settings
 from pymw.files.named_files import NamedFiles
-from pymw.files.search import Search
+from pymw.files.search import Search, Wanted
 
 NAMED = ["data/dark #2.fits", "data/ü.csv"]
 
@@ -24,7 +24,9 @@ def folder(tmp_path, monkeypatch):
 
 def found(name, text):
     Path(name).write_text(text, encoding="utf-8")
-    return [named.name for named in Search().of_paths([name], are_of_function=True) if named.name != name]
+    return [
+        named.name for named in Search().of_paths([Wanted(name)], are_of_function=True) if named.name != name
+    ]
 
 
 @pytest.mark.parametrize(
@@ -37,7 +39,7 @@ def found(name, text):
 )
 def test_escapes_count_but_comments_and_keys_do_not(name, text):
     assert found(name, text) == NAMED
-    (file,) = [named for named in Search().of_paths([name], True) if named.name == name]
+    (file,) = [named for named in Search().of_paths([Wanted(name)], True) if named.name == name]
     assert Search().folders_in_settings(file) == []
 
 
@@ -74,4 +76,4 @@ def test_a_run_is_known_by_its_database_and_not_by_a_name():
     for name in ("pymw_runs/mine.json", "sweeps/first/run.sqlite", "sweeps/first/files/account.json"):
         Path(name).parent.mkdir(parents=True, exist_ok=True)
         Path(name).write_text(json.dumps({}))
-    assert [named.name for named in Search().of_paths(["**/*.json"], True)] == ["pymw_runs/mine.json"]
+    assert [named.name for named in Search().of_paths([Wanted("**/*.json")], True)] == ["pymw_runs/mine.json"]

@@ -78,11 +78,10 @@ def _new_owner_key(project: Administration) -> list[str]:
 
 
 def _of_old_account(project: Administration) -> str:
-    folder = typed(project.folder)
     return (
         "The old key attaches no more computers. Those that it has attached continue, including a thief's: "
-        f"find them with `pymw project status {folder} --computers`, and stop one with `pymw project ban "
-        f"{folder} --computer N`."
+        f"find them with `pymw project status {typed(project.folder)} --computers`, and ban them on the "
+        "owner's page."
     )
 
 

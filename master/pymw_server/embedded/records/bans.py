@@ -72,10 +72,12 @@ def _find_account(db: sqlite3.Connection, who: str) -> int:
             f"the account {who} does not exist: `pymw project accounts {_typed_folder(db)}` lists them"
         )
     if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
-        option = " --volunteers" if row["email"] == accounts.VOLUNTEERS else ""
+        command = f"`pymw project key {_typed_folder(db)} --new`"
+        if row["email"] == accounts.VOLUNTEERS:
+            command = f"`pymw project key {_typed_folder(db)} --new --volunteers`"
         raise ProjectError(
             f"the account {row['email']} is the project's own: name a --computer, or replace its key with "
-            f"`pymw project key {_typed_folder(db)} --new{option}`"
+            f"{command}"
         )
     return int(row["id"])
 

@@ -284,9 +284,9 @@ class Scheduler:
         parts.append(_client_identity(account, host))
         load_pauses.note(db, host.id, request, now)
         attended = attendance.note(db, host.id, request, pause.maximum, now)
-        processor_time.advance(db, host.id, request, now, attended.computed)
         self._speculations.note_request(now)
         request = self._processors.note(db, host.id, request, attended, now)
+        processor_time.advance(db, host.id, request, now, attended.computed)
         last_requests.keep(db, host.id, request)
         if attended.is_paused:  # it asks for work even so, which would only wait there
             request = replace(request, wants_work=False)

@@ -98,15 +98,15 @@ class CodeBundle:
     large: tuple[LargeFile, ...] = field(default=(), repr=False)
     sends_installed: bool = False
     stored: tuple[Stored, ...] = field(default=(), repr=False)
-    blobs: tuple[Blob, ...] = field(default=(), repr=False, compare=False)
-    bound: Named | None = field(default=None, repr=False, compare=False)
-    whole_function: bytes = field(default=b"", repr=False, compare=False)
     speaks_of: frozenset[str] = field(default=frozenset(), repr=False)
     function: Callable[..., Any] | None = field(default=None, repr=False, compare=False)
     for_settings: Mapping[str, list[Import]] = field(default_factory=dict, repr=False, compare=False)
     without_arguments: CodeBundle | None = field(default=None, repr=False, compare=False)
     program: Program | None = field(default=None, repr=False, compare=False)
     settings: Settings = field(default=(), repr=False, compare=False)
+    blobs: tuple[Blob, ...] = field(default=(), repr=False, compare=False)
+    bound: Named | None = field(default=None, repr=False, compare=False)
+    whole_function: bytes = field(default=b"", repr=False, compare=False)
 
     @property
     def shown_name(self) -> str:

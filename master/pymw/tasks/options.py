@@ -275,7 +275,6 @@ class Options:
         Support.WARNS,
         'fresh=True has no effect on this interface, whose workers run many tasks: use "multicore"',
     )
-    keep_process: bool | None = _of_computer(None, _optional_flag, Interfaces.WITH_WORKER)
     live_output: bool = _option(
         False,
         checks.flag,
@@ -322,6 +321,7 @@ class Options:
     gpu_memory: int | None = _option(
         None, _card_memory, Changes.HANDLING, Sharing.EQUAL, Interfaces.BUILT_IN_PROCESSES
     )
+    keep_process: bool | None = _of_computer(None, _optional_flag, Interfaces.WITH_WORKER)
 
     def __post_init__(self) -> None:
         for name, declaration in DECLARATIONS.items():

@@ -478,7 +478,6 @@ class TaskOptions(TypedDict, total=False):
     files: bool | str | PathLike[str] | Files
     outputs: str | PathLike[str] | Iterable[str | PathLike[str] | bool]
     fresh: bool
-    keep_process: bool | None
     live_output: bool
     network: bool
     agreement: Agreement | None
@@ -495,6 +494,7 @@ class TaskOptions(TypedDict, total=False):
     in_place: bool
     gpu: str | None
     gpu_memory: float | None
+    keep_process: bool | None
 
 
 DECLARATIONS: dict[str, Declaration] = {

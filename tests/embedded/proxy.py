@@ -45,6 +45,7 @@ class Proxy:
     def _serve(self, client: socket.socket) -> None:
         client.settimeout(60)
         with client, suppress(OSError), socket.create_connection(("127.0.0.1", self.target), 10) as server:
+            server.settimeout(120)  # an upload through a slow uplink is answered late
             back = threading.Thread(target=self._pass_back, args=(server, client), daemon=True)
             back.start()
             seen, uploading, size = b"", False, 0

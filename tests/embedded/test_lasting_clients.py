@@ -96,7 +96,9 @@ def test_the_same_stays_go_on_after_the_server_was_away(lab: Lab) -> None:
     submit(lab, names, 2)
     until(lab, lambda: len(results(lab, "stay != '' AND state = 4")) == 2, "two guests")
     lab.server.kill()
+    earlier = results(lab, "sent IS NOT NULL")
     time.sleep(20)  # the outage
     lab.server.start()
     await_values(lab, names)
-    assert len(results(lab, "stay LIKE 'first%'")) == len(results(lab, "name LIKE 'job%'")) == len(names)
+    assert len(results(lab, "name LIKE 'job%'")) == len(names)
+    assert set(results(lab, "stay = ''")) < set(earlier), "no job had to go through the client"

@@ -132,6 +132,7 @@ def test_a_guest_s_failure_counts_like_any_other(
     worker.ask(DONE, **fields)
     (finished,) = project.finished(["guest"])
     assert not isinstance(finished.outcome, Success)
+    assert project.hosts()[0].errors == 0, "it is the task's fault"
 
 
 def test_a_computer_never_gets_two_results_of_a_quorum(project: Project, stay: Stay, submit: Submit) -> None:

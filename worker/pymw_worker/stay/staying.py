@@ -148,9 +148,8 @@ class Stay(object):
             return None
         if self._delivery is not None:
             self._delivery.keep()
-        elif (
-            self._is_open and not self._has_signed_off
-        ):  # so that the project need not wait for the client's report
+        elif self._is_open and not self._has_signed_off:
+            # The project then need not wait for the client's report.
             self._contact.say_last(self._contact.new_ask())
         cpu = self._total_cpu()
         self._starter.close()

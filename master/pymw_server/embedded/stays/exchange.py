@@ -10,7 +10,7 @@ import sqlite3
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 
-from pymw.boinc.protocol import task_messages
+from pymw.boinc.protocol import jobs, task_messages
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
 from pymw.boinc.protocol.waiting_reasons import Stage
@@ -44,6 +44,7 @@ from pymw_server.embedded.validation.transitions import Role
 
 MAX_STAYS = 2000  # each has a connection, and clients need the others
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
+_TOO_LARGE = -131  # the exit status with which a client fails a job whose output is too large
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
 
 _RETURNS = f"""
@@ -130,10 +131,7 @@ class Exchange:
             return self._leave(db, carrier, now)
         if not wants_job(ask):
             return self._answer_occupied(db, worker, named, ask, now)
-        if carrier.guest is not None and (named or held is None or ask.left <= 0):
-            is_unfinished = held is not None and held.is_in_progress and ask.state != wire.DONE
-            stays.change(db, carrier, was_interrupted=is_unfinished and ask.left <= 0)
-            guests.give_back(db, carrier, now)  # which leaves a finished one as it is
+        _release_guest(db, carrier, held, ask, now)
         return self.next_guest(db, carrier, ask, now)
 
     def next_guest(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
@@ -271,14 +269,31 @@ class Exchange:
             elapsed = ask.elapsed
             if worker.carrier.guest is not None:  # as for a client's job, it includes the time of transfers
                 elapsed = max(elapsed, min(now - job.sent, elapsed + _MAX_TRANSFER))
-            request = replace(worker.request, reports=[_report(ask, elapsed, digests)])
+            request = replace(worker.request, reports=[_report(job, ask, elapsed, digests)])
             reports.take(db, request, host, digests, now, self._settings)
 
 
-def _report(ask: wire.Ask, elapsed: float, digests: Mapping[str, Digest]) -> ReportedResult:
+def _release_guest(
+    db: sqlite3.Connection, carrier: Carrier, held: HeldJob | None, ask: wire.Ask, now: float
+) -> None:
+    """Part a worker that wants a job from its guest, unless it has only missed the answer that brought it."""
+    is_sign_off = ask.left <= 0
+    if carrier.guest is None or (held and held.name != ask.job and not is_sign_off):
+        return
+    is_unfinished = held is not None and held.is_in_progress and ask.state != wire.DONE
+    stays.change(db, carrier, was_interrupted=is_unfinished and is_sign_off)
+    guests.give_back(db, carrier, now)  # which leaves a finished one as it is
+
+
+def _report(job: HeldJob, ask: wire.Ask, elapsed: float, digests: Mapping[str, Digest]) -> ReportedResult:
+    # An output that is too large is not stored. That is the task's fault, as a client would report.
+    is_whole = all(
+        output.optional or jobs.output_name(job.name, job.nonce, position) in digests
+        for position, output in enumerate(job.workunit.outputs)
+    )
     return ReportedResult(
         name=ask.job,
-        exit_status=ask.status,
+        exit_status=ask.status or (0 if is_whole else _TOO_LARGE),
         state=reports.FILES_UPLOADED,
         cpu=ask.cpu,
         elapsed=elapsed,

@@ -12,6 +12,8 @@ import pymw
 import pytest
 from hypothesis.database import DirectoryBasedExampleDatabase
 from pymw.files import strings
+from pymw.files.returning import file_hints
+from pymw.tasks.options import Options
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::ResourceWarning")]
 
@@ -64,6 +66,11 @@ CASES = {
         "Path(f'out/{n}.pkl').write_bytes(pickle.dumps(n)); Path(f'new_{n}.txt').write_text('new')",
     ),
     "hidden_output": ({"files": True}, "Path('out/.done').touch(); Path('new.txt').write_text('new')"),
+    "outputs_in_hidden_directory": (
+        {"files": True},
+        "os.makedirs(f'.parts/{n}', exist_ok=True)\n"
+        "    for k in range(5): Path(f'.parts/{n}/{k}.txt').write_text('new')",
+    ),
     "input_above": ({"files": True}, "return [open(p).read() for p in sorted(glob.glob('../data/*.txt'))]"),
     "absolute_input_above": ({"files": True}, "return (ROOT / 'data/a.txt').read_text()"),
     "output_above": ({"files": True}, "open(f'../results/{n}.txt', 'w').close(); Path('new.txt').touch()"),
@@ -91,6 +98,11 @@ def test_one_paste_gives_what_a_direct_call_does(name, master, study, caplog):
     _, advice = attempt(**options)
     future, warnings = attempt(**options | pasted(advice))
     assert (future.result(), tree(study), warnings) == (value, files, ""), advice
+
+
+def test_a_hidden_directory_that_the_code_does_not_name_gets_no_wildcard():
+    line = file_hints.line_for_withheld(["out/.vscode/tasks.json"], Options(files=True), of_code=("out/*",))
+    assert pasted(f"set {line}") == {"outputs": [True, "out/.vscode/tasks.json"]}
 
 
 @pytest.mark.parametrize("interface", ["generic", "multicore"])

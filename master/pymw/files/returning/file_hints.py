@@ -134,11 +134,27 @@ def outputs_line(names: Iterable[str], options: Options, as_flags: bool) -> str:
     return _outputs_option(map(_pattern_for, _unlisted(names, options)), options, as_flags)
 
 
-def line_for_withheld(names: list[str], options: Options) -> str:
-    """Return the options that let these files into the program's folder, but no other kind of code."""
+def line_for_withheld(names: list[str], options: Options, of_code: tuple[str, ...]) -> str:
+    """Return the options that let these files into the program's folder, but no other kind of code.
+
+    `of_code` has the patterns of the places in which the task's own code writes. Any other hidden name may be
+    a stranger's choice, and gets no wildcard.
+    """
     hidden = [name for name in names if is_hidden(name, ())]
     code = _unlisted([name for name in names if name not in hidden], options)
-    return _outputs_option([*map(_pattern_for_kind, code), *hidden[:_MAX_HIDDEN]], options, as_flags=False)
+    own = [name for name in hidden if not is_hidden(name, of_code)]
+    others = [name for name in hidden if is_hidden(name, of_code)]
+    patterns = [*map(_pattern_for_kind, code), *map(_pattern_for_hidden, own[:_MAX_OUTPUTS])]
+    return _outputs_option([*patterns, *others[:_MAX_HIDDEN]], options, as_flags=False)
+
+
+def _pattern_for_hidden(name: str) -> str:
+    """Return a pattern for a hidden file and for its like. It spells out each part that is hidden."""
+    path = PurePosixPath(name)
+    if is_hidden(path.name, ()):
+        return name
+    folder = next(parent for parent in path.parents if is_hidden(parent.name, ()))
+    return f"{folder}/**/{_pattern_for_kind(path.name)}"
 
 
 def _unlisted(names: Iterable[str], options: Options) -> list[str]:

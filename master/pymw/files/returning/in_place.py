@@ -231,7 +231,9 @@ class ProgramFolder:
             if step.action is _Action.WITHHOLD:
                 after = f", which is kept in {delivery.kept} instead, because {step.reason}"
                 if step.reason in (withheld.CODE, withheld.HIDDEN):
-                    line = file_hints.line_for_withheld(names, given_options(delivery.task))
+                    implied = implied_of(delivery.task)
+                    of_code = implied.certain if implied else ()
+                    line = file_hints.line_for_withheld(names, given_options(delivery.task), of_code)
                     after += f". If you trust the workers, set {line}"
             elif step.action is _Action.MOVE_KEEPING_OLD:
                 after = f". The old version is kept in {delivery.kept}, because {step.reason}"

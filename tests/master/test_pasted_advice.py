@@ -53,7 +53,7 @@ def pasted(advice):
     """Return the options of the lines in some advice."""
     lines = re.findall(r"(?:set|with) ((?:files|outputs)=(?:True|\[.*?\])(?:, in_place=True)?)", advice)
     assert lines, advice
-    return eval(f"dict({lines[-1]})")
+    return {name: value for line in lines for name, value in eval(f"dict({line})").items()}
 
 
 HIDDEN = "bytes.fromhex('7461626c65732f742e747874').decode()"  # tables/t.txt
@@ -74,6 +74,11 @@ CASES = {
     "input_above": ({"files": True}, "return [open(p).read() for p in sorted(glob.glob('../data/*.txt'))]"),
     "absolute_input_above": ({"files": True}, "return (ROOT / 'data/a.txt').read_text()"),
     "output_above": ({"files": True}, "open(f'../results/{n}.txt', 'w').close(); Path('new.txt').touch()"),
+    "input_and_output_above": (
+        {"files": True},
+        "Path(f'new_{n}.txt').write_text(open('../data/a.txt').read())\n"
+        "    open(f'../results/{n}.txt', 'w').close()",
+    ),
     "absolute_output_above": (
         {"files": True},
         "os.makedirs(ROOT / 'results', exist_ok=True); (ROOT / 'results' / f'{n}.txt').write_text('new')",
@@ -98,6 +103,7 @@ def test_one_paste_gives_what_a_direct_call_does(name, master, study, caplog):
     _, advice = attempt(**options)
     future, warnings = attempt(**options | pasted(advice))
     assert (future.result(), tree(study), warnings) == (value, files, ""), advice
+    assert "'new" not in advice or not options, "the outputs of one call do not suit the others"
 
 
 def test_a_hidden_directory_that_the_code_does_not_name_gets_no_wildcard():

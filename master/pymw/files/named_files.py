@@ -273,7 +273,8 @@ class NamedFiles:
         every_use = uses.shared | uses.own
         written = used_paths.outputs(every_use, search)
         room = self._interface.room_for_outputs(task.options)
-        task.writes = implied_outputs.expected(task, written.certain, written.possible, written.folders, room)
+        implied = implied_outputs.expected(task, written.certain, written.possible, written.folders, room)
+        task.writes = implied._replace(elsewhere=used_paths.outputs_elsewhere(every_use, search))
         task.skipped = used_paths.skipped(every_use, search)
 
     def as_paths(self, arguments: Iterable[Any]) -> list[Any]:

@@ -108,6 +108,7 @@ class ImpliedOutputs(NamedTuple):
         folders: The program's folders that the task needs, and that its inputs do not bring.
         room: The bytes that they may have together.
         listed: The patterns that the user has added, as in `outputs=[True, "*.pkl"]`.
+        elsewhere: The paths outside of the program's folder that the code writes. They serve only for advice.
     """
 
     patterns: tuple[str, ...] = ()
@@ -115,6 +116,7 @@ class ImpliedOutputs(NamedTuple):
     folders: tuple[str, ...] = ()
     room: int = 0
     listed: tuple[str, ...] = ()
+    elsewhere: tuple[str, ...] = ()
 
 
 class _Layout(NamedTuple):

@@ -14,7 +14,7 @@ from pymw.files import strings
 from pymw.files.search import NamedPath, Search, Wanted
 from pymw.files.uses import reading
 from pymw.files.uses.reading import CallUses, FunctionUses
-from pymw.files.uses.record import INPUTS, Doubt, Kind, Use
+from pymw.files.uses.record import INPUTS, OUTPUTS, Doubt, Kind, Use
 from pymw.files.uses.values import ANY, DIGITS, perhaps
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import shown_name
@@ -183,6 +183,12 @@ def outputs(uses: Iterable[Use], search: Search) -> Written:
             if is_new or kind is Kind.MAY_WRITE:
                 possible.add(pattern)
     return Written(frozenset(certain), frozenset(possible), frozenset(folders))
+
+
+def outputs_elsewhere(uses: Iterable[Use], search: Search) -> tuple[str, ...]:
+    """Return the paths outside of the program's folder that some code writes, with * for unknown parts."""
+    paths = {use.path for use in uses if use.kind in OUTPUTS and use.doubt is not Doubt.NEVER}
+    return tuple(sorted(_UNKNOWN_PARTS.sub("*", path) for path in paths if search.name_for(path) is None))
 
 
 def _could_be_created(path: str) -> bool:

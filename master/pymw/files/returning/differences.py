@@ -149,7 +149,7 @@ class Differences:
         missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]
         as_flags, named = _is_from_shell(task), self._named_by(task)
         # Also as a warning: many programs never ask for the values of tasks that only write files.
-        if hint := file_hints.explain(error, end.traceback, task.options, missed, as_flags, named):
+        if hint := file_hints.explain(error, end.traceback, given_options(task), missed, as_flags, named):
             self._warnings.warn(f"{task.work.name} has failed. {hint}", task.work.name)
 
     def _tell_unwritten(self, task: Task, report: FileReport) -> None:

@@ -95,6 +95,9 @@ def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
     if not has_failed_to_write:
         paths = _wanted(failure, in_error, options)
         for_inputs = _for_inputs(paths, options, as_flags, failure)
+    # The task has ended before it could write, and would fail again after the first paste.
+    if for_inputs and (refused := _unlisted_elsewhere(failure.of_call, options)):
+        return f"{for_inputs}\nIf it writes {refused[0]}, also set {outputs_line(refused, options, as_flags)}"
     # A LoadError has no traceback, so a file that exists may be an old output, too.
     is_undecided = type(failure.error) is LoadError or (
         type(failure.error) is CommandFailed and not for_inputs
@@ -103,6 +106,13 @@ def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:
         return for_inputs
     start = f"{for_inputs}\n" if for_inputs else "The task runs in another directory than the program. "
     return f"{start}If it writes there, set {outputs_line(written, options, as_flags)}"
+
+
+def _unlisted_elsewhere(of_call: Named, options: Options) -> list[str]:
+    """Return the paths outside of the program's folder that a call writes, and that `outputs` lacks."""
+    paths = filter(None, (_writable_outside(Path(path)) for path in of_call.written[:_MAX_NAMES]))
+    outside = [path for path in paths if path.startswith("../") and path.isprintable()]
+    return [path for path in outside if _unlisted([name_outside(path)], options)]
 
 
 def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Path]:

@@ -48,12 +48,14 @@ class Named(NamedTuple):
         certain: Those of them that are plainly paths, unlike a word such as "data".
         outside: The files that are not in the program's folder.
         words: The parts of all its strings, between slashes.
+        written: The paths outside of the program's folder that it writes, which need not exist.
     """
 
     inside: tuple[Path, ...] = ()
     certain: tuple[Path, ...] = ()
     outside: tuple[Path, ...] = ()
     words: frozenset[str] = frozenset()
+    written: tuple[str, ...] = ()
 
 
 class NamedByTasks:
@@ -84,7 +86,8 @@ class NamedByTasks:
             if path not in inside_paths and _is_users_file(path):
                 outside.append(path)
         words = frozenset("/".join(of_call | of_function).split("/"))
-        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside), words)
+        written = task.writes.elsewhere if task.writes else ()
+        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside), words, written)
 
 
 def mentioned_in(paths: Iterable[Path]) -> list[Path]:

@@ -176,6 +176,7 @@ def test_pymwignore_keeps_files_even_if_they_are_listed(encoding):
         "notes.doc, patients.csv",
         "notes.doc patients.csv (not for the others)",
         "patients.{{csv,sav}}",
+        "data/patients",
     ],
 )
 def test_a_line_of_pymwignore_keeps_what_its_writer_has_meant(line, tmp_path, monkeypatch):
@@ -184,6 +185,11 @@ def test_a_line_of_pymwignore_keeps_what_its_writer_has_meant(line, tmp_path, mo
         write(name, "1")
     write(".pymwignore", "my data.csv\n$RECYCLE.BIN/\n~$*\n" + line.format(here=tmp_path, name=tmp_path.name))
     assert published(["data/"]) == ["data/data.csv", "data/public.csv"]
+
+
+def test_a_suffix_in_pymwignore_keeps_its_files_but_a_word_is_no_stem():
+    write(".pymwignore", ".sav\nmodel")
+    assert [reason(str(write(name, "1"))) for name in ("data/a.sav", "model.py")] == [IGNORED, ""]
 
 
 @pytest.mark.parametrize("name", [".pymwignore.txt", "pymwignore", "data/.pymwignore"])

@@ -22,6 +22,7 @@ _COMMENT = re.compile(r"(?<!\\)#.*|\s//.*")
 _BULLET = re.compile("\\A[-*\u2022]\\s+")
 _QUOTED = re.compile('["\'`\u2018\u201c]([^"`\u201d]+?)["\'`\u2019\u201d]')
 _WHOLE_NAME = re.compile(r".*(\.\w+|/|\*)")  # unlike the first word of "my data.csv"
+_SUFFIX = re.compile(r"\.\w+")
 _ALTERNATIVES = re.compile(r"\{([^{}]*,[^{}]*)\}")
 _VARIABLE = re.compile(r"\A(\$\w+|\$\{\w+\}|%\w+%)(?=/)")
 _ABSOLUTE = re.compile(r"/|[A-Za-z]:/")
@@ -107,6 +108,7 @@ def _add_path(meaning: Meaning, path: str, folder: str) -> None:
     else:
         meaning.below.extend(_patterns("/".join(parts), is_anchored=path.startswith("./")))
         meaning.below.extend(_from_above(parts, folder))
+        meaning.below.extend(_completed(path, folder))
 
 
 def _add_whole_path(meaning: Meaning, parts: tuple[str, ...], folder: str) -> None:
@@ -135,6 +137,20 @@ def _from_above(parts: tuple[str, ...], folder: str) -> list[str]:
     above = Path(folder).parts
     starts = [count for count in range(1, len(parts)) if parts[:count] == above[-count:]]
     return [pattern for start in starts for pattern in _patterns("/".join(parts[start:]), is_anchored=True)]
+
+
+def _completed(path: str, folder: str) -> list[str]:
+    """Return the patterns for a suffix without a name, and for a path without the suffix that Windows hides.
+
+    A single word stays as it is, because "data" and "test" are also the names of modules.
+    """
+    if _exists(folder, path):
+        return []
+    if _SUFFIX.fullmatch(path):
+        return [f"*{path}"]
+    if "/" in path and not _WHOLE_NAME.fullmatch(path):
+        return _patterns(f"{PurePosixPath(path)}.*", is_anchored=True)
+    return []
 
 
 def _patterns(path: str, is_anchored: bool) -> list[str]:

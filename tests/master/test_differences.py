@@ -152,11 +152,11 @@ def test_generic_names_a_file_of_the_home_without_any_option_and_none_that_is_li
 def test_generic_names_the_programs_and_packages_that_volunteers_would_not_get(generic, caplog):
     body = """
         import importlib.metadata, iniconfig
-        return [*map(importlib.metadata.version, ['iniconfig', 'pluggy']), shutil.which('sort')]
+        return [*map(importlib.metadata.version, ['iniconfig', 'pluggy']), *map(shutil.which, ['sort', 'nl'])]
     """
     assert all(generic.submit(task_of(body)).result(SOON))
     (message,) = caplog.messages
-    assert "for pluggy and sort" in message and "packages=['pluggy'], files=" in message
+    assert "for pluggy and nl," in message and "packages=['pluggy'], files=" in message
 
 
 @pytest.mark.parametrize("missed", ["~/.config/lab/settings.ini", "~/lab/settings.ini"])

@@ -63,3 +63,14 @@ def _reading(project: Project) -> Iterator[sqlite3.Connection]:
     with closing(sqlite3.connect(address, uri=True, timeout=30)) as db:
         db.row_factory = sqlite3.Row
         yield db
+
+
+def rows(project: Project, query: str) -> list[tuple[object, ...]]:
+    with project._reading() as db:
+        return [tuple(row) for row in db.execute(query)]
+
+
+def guests_done(project: Project) -> set[tuple[object, ...]]:
+    """The workunits whose value a worker that stays has delivered, with their results."""
+    done = "SELECT workunit.name, result.name FROM workunit JOIN result ON result.id = canonical"
+    return set(rows(project, f"{done} WHERE stay != ''"))

@@ -165,6 +165,13 @@ def http(project: Project, packages: Packages) -> Iterator[httpx.Client]:
 
 
 @pytest.fixture
+def running(project: Project) -> Iterator[None]:
+    """Hold the server's lock, which the fixtures' servers in threads don't take."""
+    with serve.only_server(Layout(project.folder)):
+        yield
+
+
+@pytest.fixture
 def new_client(project: Project, http: httpx.Client) -> Callable[..., FakeVolunteer]:
     """Creates simulated clients, each with its own identity."""
     count = itertools.count()

@@ -1,42 +1,19 @@
 """The interface boinc adopts the jobs of a killed program, in whatever state they are."""
 
 import time
-from collections.abc import Callable, Iterable
-from typing import Any
+from collections.abc import Callable
 
 import pytest
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.future import Future, Owner
-from pymw.interfaces.base import Task
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.programs.user_function import UserFunction
-from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-
-BATCH = "pymw_0123456789ab"  # of the program that was killed
-
-
-class Heard:
-    """A master that records the messages to it."""
-
-    def __init__(self) -> None:
-        self.ends: list[Task] = []
-
-    def started(self, task: Task, worker: Any = None) -> bool:
-        return True
-
-    def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:
-        self.ends += [task for task, _ in reports]
-
-    def room_again(self) -> None:
-        pass
-
-    def note(self, handles: list[tuple[Task, str]]) -> None:
-        pass
+from tests.embedded.listeners import BATCH, Heard
 
 
 def no_news(backend: EmbeddedBackend, seconds: float) -> list[object]:

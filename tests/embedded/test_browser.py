@@ -11,33 +11,10 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
 from tests.embedded import filled
-from tests.embedded.browser import Browser, chromium
+from tests.embedded.browser import Browser, chromium, fits_and_is_readable
 
 pytestmark = pytest.mark.slow
 
-# For each element that itself contains text: its contrast with the nearest background, by WCAG's formula.
-CONTRAST = r"""
-const light = (c) => c.map((v) => (v /= 255) <= 0.04045 ? v / 12.92 : ((v + 0.055) / 1.055) ** 2.4)
-    .reduce((sum, v, i) => sum + v * [0.2126, 0.7152, 0.0722][i], 0);
-const parts = (text) => text.match(/[\d.]+/g).map(Number);
-const behind = (e) => {
-    for (; e; e = e.parentElement) {
-        const c = parts(getComputedStyle(e).backgroundColor);
-        if (c.length === 3 || c[3] === 1) return c.slice(0, 3);
-    }
-    return [255, 255, 255];
-};
-const low = [];
-for (const e of document.body.querySelectorAll("*")) {
-    const own = [...e.childNodes].some((n) => n.nodeType === 3 && n.textContent.trim());
-    if (!own || e.closest("svg")) continue;
-    const a = light(parts(getComputedStyle(e).color).slice(0, 3)), b = light(behind(e));
-    const ratio = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
-    if (ratio < 4.5) low.push(`${e.outerHTML.slice(0, 80)}: ${ratio.toFixed(2)}`);
-}
-return low;
-"""
-TOO_WIDE = "return document.documentElement.scrollWidth - document.documentElement.clientWidth"
 PAGES = (
     *("overview?still", "running", "failed", "all", "batches", "computers"),
     *("computer/3", "task/23", "task/560", "task/9999"),
@@ -69,15 +46,6 @@ def sign_in(browser: Browser, url: str, key: str) -> None:
     browser.open(f"{url}owner")
     browser.type("#key", key)
     browser.click("main button")
-
-
-def fits_and_is_readable(browser: Browser, url: str) -> None:
-    browser.open(url)
-    for width in (390, 1280):
-        for dark in (False, True):
-            browser.size(width, dark=dark)
-            assert browser.script(TOO_WIDE) == 0, (url, width)
-            assert browser.script(CONTRAST) == [], (url, dark)
 
 
 def test_the_front_page_fits_a_phone_and_a_desk_by_day_and_night(project: Project, browser: Browser) -> None:

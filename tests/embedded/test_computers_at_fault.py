@@ -12,9 +12,8 @@ from pymw_server.embedded.records.job_queries import Success
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.site import OWNER, Site
-from tests.embedded.test_waiting import change, running, why
+from tests.embedded.situations import change, why
 
-__all__ = ["running"]
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 VERIFY = "<verify_files_on_app_start/>"

@@ -14,9 +14,9 @@ from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project, Success
 
+from tests.embedded.command import run
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, md5
-from tests.embedded.test_project_cli import run
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 

@@ -17,11 +17,11 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project, Success
 
 from tests.embedded import tasks, work
+from tests.embedded.command import run
 from tests.embedded.conftest import Lab, served
 from tests.embedded.control import executing
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
-from tests.embedded.test_project_cli import run
 from tests.support.waiting import wait_for
 
 

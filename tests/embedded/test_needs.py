@@ -8,9 +8,8 @@ from pymw.boinc.protocol.waiting_reasons import size
 from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_waiting import running, why
+from tests.embedded.situations import why
 
-__all__ = ["running"]
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 

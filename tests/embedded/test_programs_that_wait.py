@@ -14,7 +14,7 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
-from tests.embedded.test_waiting import change
+from tests.embedded.situations import change
 from tests.master.interfaces.tasks import SOON, same
 from tests.support.waiting import wait_for
 

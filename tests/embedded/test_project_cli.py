@@ -24,19 +24,12 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.settings import Settings
 
 from tests.embedded import filled
+from tests.embedded.command import run
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.support.packages import Packages
 
 pytestmark = pytest.mark.slow
-
-
-def run(*arguments: object, status: int = 0) -> str:
-    command = [sys.executable, "-m", "pymw.project", *map(str, arguments)]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == status, done.stderr
-    assert "Traceback" not in done.stderr
-    return done.stdout if status == 0 else done.stderr
 
 
 def create(folder: Path) -> list[str]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import pickle
 from collections.abc import Callable
 
 import pymw
@@ -22,20 +21,9 @@ from pymw_worker.supervisor import live
 from pymw_worker.task_api import reports
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_adoption import BATCH, Heard
+from tests.embedded.listeners import BATCH, Heard
+from tests.embedded.trickles import message, records
 from tests.support.waiting import wait_for
-
-
-def records(*numbers: int, size: int = 0) -> bytes:
-    """Records of reports with these numbers."""
-    return b"".join(reports.pack(number, pickle.dumps(number) + b"x" * size) for number in numbers)
-
-
-def message(result: str, content: TaskMessages, time: int = 1, variety: str = "pymw") -> str:
-    """A trickle-up message as a client sends it."""
-    head = f"      <result_name>{result}</result_name>\n      <time>{time}</time>\n"
-    body = task_messages.text(content)
-    return f"  <msg_from_host>\n{head}<variety>{variety}</variety>\n{body}\n  </msg_from_host>\n"
 
 
 def heard(project: Project) -> list[TaskMessages]:

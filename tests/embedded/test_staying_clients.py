@@ -15,11 +15,12 @@ from pathlib import Path
 import httpx
 import pytest
 from pymw_packager.client_process import dies_with_us
-from pymw_server.embedded.project import Project, Success
+from pymw_server.embedded.project import Success
 from pymw_worker import names
 from pymw_worker.stay import messages
 
 from tests.embedded import work
+from tests.embedded.books import guests_done, rows
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.proxy import Proxy
 from tests.support.packages import Packages
@@ -98,17 +99,6 @@ def staying_lab(
     with opened(tmp_path_factory.mktemp("staying"), packages) as lab:
         lab.add_client(ncpus=2)
         yield lab
-
-
-def rows(project: Project, query: str) -> list[tuple[object, ...]]:
-    with project._reading() as db:
-        return [tuple(row) for row in db.execute(query)]
-
-
-def guests_done(project: Project) -> set[tuple[object, ...]]:
-    """The workunits whose value a worker that stays has delivered, with their results."""
-    done = "SELECT workunit.name, result.name FROM workunit JOIN result ON result.id = canonical"
-    return set(rows(project, f"{done} WHERE stay != ''"))
 
 
 def result_bytes(lab: Lab, name: str) -> bytes:

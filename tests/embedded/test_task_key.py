@@ -11,7 +11,7 @@ from pymw_packager import task_keys as trusted_keys
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.project import Project
 
-from tests.embedded.test_project_cli import run
+from tests.embedded.command import run
 from tests.support.packages import Packages
 
 LINUX = "x86_64-pc-linux-gnu"

@@ -1,21 +1,16 @@
 """A computer that cannot load or start a task: the task moves on or fails soon, and the computer stays."""
 
-import time
 from collections.abc import Callable
-from contextlib import closing
 
 import pytest
 from pymw.boinc.protocol.jobs import Workunit
-from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import database
 from pymw_server.embedded.records.job_queries import Failure, Success
-from pymw_server.embedded.validation import deadlines, transitions
+from pymw_server.embedded.validation import transitions
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_waiting import running
+from tests.embedded.situations import tidy
 
-__all__ = ["running"]
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 STDERR = "2026-12-18 13:15:39 (42): no numpy\npymw unloadable: module\npymw exit status: 206"
@@ -29,11 +24,6 @@ def give_back(client: FakeVolunteer) -> None:
         client.finish(name)
     client.done = [report.replace("words", STDERR) for report in client.done]
     client.ask(0)
-
-
-def tidy(project: Project, later: float = 0) -> None:
-    with closing(database.connect(Layout(project.folder).database)) as db, database.transaction(db):
-        deadlines.tidy(db, project.settings, 1000, time.time() + later)
 
 
 def test_the_task_waits_for_an_active_computer_and_the_reason_is_known(

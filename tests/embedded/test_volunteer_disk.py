@@ -23,7 +23,7 @@ from pymw_server.embedded.validation import deadlines
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
-from tests.embedded.test_unfit_computers import tidy
+from tests.embedded.situations import tidy
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 

@@ -3,9 +3,8 @@
 import html
 import logging
 import shutil
-import sqlite3
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -24,30 +23,14 @@ from pymw_server.embedded.project import Project
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.site import OWNER, Site, read
-from tests.embedded.test_running_tasks import message
+from tests.embedded.situations import change, why
+from tests.embedded.trickles import message
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
-
-
-@pytest.fixture
-def running(project: Project) -> Iterator[None]:
-    """Hold the server's lock, which the fixtures' servers in threads don't take."""
-    with serve.only_server(Layout(project.folder)):
-        yield
-
-
-def change(project: Project, statement: str, *values: object) -> None:
-    with sqlite3.connect(Layout(project.folder).database) as db:
-        db.execute(statement, values)
-    db.close()
-
-
-def why(project: Project, name: str = "wu") -> str:
-    return project.reasons([name])[name].text
 
 
 def no_version(project: Project) -> str:

@@ -30,7 +30,7 @@ from pymw_server.embedded.validation import deadlines
 from pymw_worker.formats import outcome
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.test_waiting import change
+from tests.embedded.situations import change
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.master.programs import run_files, run_program, write
-from tests.master.test_modules import END, call, sent
+from tests.master.sent_modules import END, call, sent
 
 FILES = {
     "helper.py": "def double(x): return 2 * x\n",

@@ -17,7 +17,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw_worker.files import file_watch
 
-from tests.master.test_in_place import SOON, task_of
+from tests.master.in_place_tasks import SOON, task_of
 
 pytestmark = pytest.mark.slow
 

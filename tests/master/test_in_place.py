@@ -1,20 +1,17 @@
 """A file is replaced only by a task that has succeeded, and had its contents or wrote it anew."""
 
-import itertools
 import logging
 import mmap
 import sqlite3
-import textwrap
 from contextlib import closing
 from pathlib import Path
 
 import pymw
 import pytest
 
-pytestmark = pytest.mark.slow
+from tests.master.in_place_tasks import SOON, task_of
 
-SOON = 120
-_numbers = itertools.count()
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])
@@ -35,14 +32,6 @@ def home(tmp_path, monkeypatch, caplog):
     monkeypatch.chdir(tmp_path)
     caplog.set_level(logging.WARNING, "pymw")
     return tmp_path
-
-
-def task_of(body, parameters=""):
-    """Return a function that is sent by value. It has its own name, because warnings are given once."""
-    name, names = f"task{next(_numbers)}", {"__name__": "__main__"}
-    imports = "import glob, os, shutil, sqlite3, subprocess\nfrom pathlib import Path\n"
-    exec(f"{imports}def {name}({parameters}):\n{textwrap.indent(textwrap.dedent(body), '    ')}", names)
-    return names[name]
 
 
 def kept_in(text):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.master.test_modules import call
+from tests.master.sent_modules import call
 
 PROGRAM = '''
 from __future__ import annotations

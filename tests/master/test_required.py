@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.master.programs import write
-from tests.master.test_modules import call, make, required
+from tests.master.sent_modules import call, make, required
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import pytest
 from pymw_worker.formats import bundle
 
 from tests.master.programs import run_files, run_program, write
-from tests.master.test_modules import sent
+from tests.master.sent_modules import sent
 
 FILES = {
     "a/__init__.py": "",

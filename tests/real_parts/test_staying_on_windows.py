@@ -9,8 +9,8 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import task_keys
 from pymw_server.embedded.layout import Layout
 
+from tests.embedded.books import guests_done, rows
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.test_staying_clients import guests_done, rows
 from tests.reach import roots
 from tests.reach.plugin import Reached
 from tests.real_parts import parts

@@ -17,7 +17,6 @@ import pymw
 import pytest
 from pymw import errors
 from pymw.boinc.protocol.backend import FinishedJob, Job, Unreachable
-from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.remote import submission
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.http import HttpClient
@@ -28,16 +27,9 @@ from pymw_server.embedded.rpc.input_uploads import InputFiles
 from pymw_server.embedded.rpc.queries import Refusal
 
 from tests.master.interfaces.tasks import SOON, announce_and_sleep, same
+from tests.remote.batches import BATCH, jobs
 from tests.remote.conftest import Site
 from tests.support.waiting import wait_for
-
-BATCH = "pymw_0123456789ab"
-
-
-def jobs(backend: RemoteBackend, count: int, batch: str = BATCH, **demand: Any) -> list[Job]:
-    bundle = backend.stage(os.urandom(10), batch)
-    asked = Demand(**demand)
-    return [Job(f"{batch}_{number}", bundle, os.urandom(10), "--python 3", asked) for number in range(count)]
 
 
 @pytest.fixture

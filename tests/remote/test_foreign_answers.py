@@ -2,10 +2,8 @@
 
 import itertools
 import threading
-from contextlib import contextmanager
 from urllib.parse import urlsplit
 
-import httpx
 import pymw
 import pytest
 from pymw.boinc.protocol.backend import Unreachable
@@ -16,7 +14,7 @@ from pymw.errors import ProjectError
 
 from tests.embedded.conftest import served
 from tests.master.interfaces.tasks import same
-from tests.remote.web_server import web_server
+from tests.remote.foreign import proxy
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -35,26 +33,6 @@ REQUESTS = [
     *(b"query_files", b"upload_files", b"create_batch", b"submit_batch", b"query_batch2"),
     *(b"query_completed_job", b"query_job", b"get_output.php"),
 ]
-
-
-@contextmanager
-def proxy(site, intercept):
-    """Yield a URL that leads to a project, except when `intercept` returns an answer for a request."""
-    with httpx.Client(trust_env=False, timeout=60) as http:
-
-        def answer(path, body):
-            if foreign := intercept(path.encode() + body):
-                return foreign
-            headers = {"Content-Type": "application/x-www-form-urlencoded"}
-            if body.startswith(b"--"):
-                headers["Content-Type"] = b"multipart/form-data; boundary=" + body.split()[0][2:]
-            reply = http.request(
-                "POST" if body else "GET", site.url + path[1:], content=body, headers=headers
-            )
-            return reply.status_code, {"Content-Type": reply.headers["Content-Type"]}, reply.content
-
-        with web_server(answer) as url:
-            yield url
 
 
 @pytest.fixture(autouse=True)

@@ -8,7 +8,7 @@ from pymw.boinc.remote.account_key import VARIABLE
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.master.interfaces.tasks import same
 from tests.remote.conftest import opened, quick
-from tests.remote.test_limits import Limits, as_stock_server
+from tests.remote.stock_limits import Limits, as_stock_server
 from tests.remote.volunteers import volunteers
 from tests.support.waiting import wait_for
 

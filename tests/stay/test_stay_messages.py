@@ -6,11 +6,10 @@ import pytest
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container
 from pymw_worker.stay import messages
-from pymw_worker.stay.messages import Answer, Ask, Job, Output
+from pymw_worker.stay.messages import Ask
 
+from tests.stay.example_messages import SECRET, an_answer
 from tests.support.soak import rounds
-
-SECRET = "0123456789abcdef" * 2
 
 
 def an_ask():
@@ -19,12 +18,6 @@ def an_ask():
     ask.stderr, ask.message, ask.has = "größe\n", b"<progress>0</progress>", ["a.1", "b+2"]
     ask.outputs = {"pymw_result": b"\0\xff", "pymw_log": b""}
     return ask
-
-
-def an_answer():
-    outputs = {"pymw_result": Output("job_2_0_r5_0", 1000, "00ff\n.\n")}
-    job = Job("job_2_0", '--task job_2 "--data=a b=c"', {"pymw_bundle": "b"}, outputs, {"b": b"code"})
-    return Answer(messages.JOB, job)
 
 
 def test_an_ask_arrives_as_it_was_written():

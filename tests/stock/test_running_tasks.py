@@ -11,7 +11,7 @@ from pymw_server.stock.assimilator.conventions import Level, Log
 from pymw_server.stock.assimilator.running_tasks import RunningTasks
 from pymw_server.stock.task_folder import MessageFiles
 
-from tests.embedded.test_running_tasks import records
+from tests.embedded.trickles import records
 from tests.stock.stock_project import StockProject
 
 BATCH = "pymw_0123456789ab"

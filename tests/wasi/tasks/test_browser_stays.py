@@ -22,7 +22,7 @@ from pymw_worker.stay import messages
 from tests.embedded import stock_page
 from tests.embedded.browser import Browser
 from tests.embedded.conftest import Lab, opened
-from tests.stay.test_stay_messages import SECRET, an_answer
+from tests.stay.example_messages import SECRET, an_answer
 from tests.support.packages import Packages
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for

@@ -27,11 +27,10 @@ from pymw_server.embedded.records import database
 
 from tests.client import jobs
 from tests.embedded import stock_page, work
-from tests.embedded.browser import Browser, chromium, webkit
+from tests.embedded.browser import Browser, chromium, fits_and_is_readable, webkit
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.firefox import firefox
 from tests.embedded.server import Server
-from tests.embedded.test_browser import fits_and_is_readable
 from tests.support.packages import Packages
 from tests.support.require import require
 from tests.support.soak import SOAKING

@@ -168,6 +168,24 @@ def test_a_stay_ends_for_a_job_that_an_urgent_one_has_displaced(lab, seconds):
     assert (client.aborted, lab.results()[0]["state"]) == ([], State.IN_PROGRESS)
 
 
+@pytest.mark.parametrize("state", [SUSPENDED, None], ids=["suspended", "ended at its checkpoint"])
+def test_a_stay_ends_for_a_guest_that_its_client_has_set_aside(lab, state):
+    """The volunteer lends fewer processors than before, and the client has kept the other stay running."""
+    lab.submit("own0"), lab.submit("own1")
+    worker, idle = lab.join(ncpus=2).workers
+    assert (worker.finish(), idle.finish()) == (NOTHING, NOTHING)
+    lab.submit("wu", seconds=250)
+    assert worker.ask("") == JOB
+    lab.wait(100)
+    worker.state = state
+    lab.wait(20)
+    assert LEAVE not in idle.answers
+    lab.wait(20)
+    assert idle.answers[-1] == LEAVE
+    worker.finish()
+    assert (lab.outcomes(), worker.client.aborted) == ([Outcome.SUCCESS], [])
+
+
 def test_a_job_that_never_announces_its_start_does_not_wait_behind_a_stay(lab):
     """The client runs fewer jobs than it has processors, so the announcements never add up."""
     for number in range(4):

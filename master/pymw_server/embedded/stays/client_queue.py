@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.statuses import State
 
-from pymw_server.embedded.records import stages, stays
+from pymw_server.embedded.records import attendance, stages, stays
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.scheduling.work_choice import may_have_effects
 from pymw_server.embedded.validation import transitions
@@ -26,6 +26,9 @@ SELECT result.id, result.name, result.sent, result.started, result.app_version, 
     workunit.network, stay.name IS NOT NULL AS is_invited, stay.started IS NOT NULL AS is_announced
 FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN stay ON stay.name = result.name
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = '' AND result.card = ''"""
+_STALLED_GUEST = f"""
+SELECT 1 FROM stay JOIN result ON result.id = stay.guest
+WHERE stay.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stalled < ?"""
 
 
 def clear(
@@ -46,6 +49,15 @@ def clear(
         for row in waiting:
             transitions.take_back(db, row["id"], now)
     return True
+
+
+def has_waiting_guest(db: sqlite3.Connection, host: int, now: float) -> bool:
+    """Return whether a client has set a guest aside, given that another of its workers runs.
+
+    It does so when its volunteer lends fewer processors or less memory. It takes the other stay for a running
+    job, even if that one is idle, and so resumes the guest only when that stay has ended.
+    """
+    return db.execute(_STALLED_GUEST, (host, now - attendance.BRIEF_PAUSE)).fetchone() is not None
 
 
 def _beyond(rows: list[sqlite3.Row], free: int) -> list[sqlite3.Row]:

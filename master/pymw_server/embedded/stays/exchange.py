@@ -147,6 +147,8 @@ class Exchange:
             guests.give_back(db, carrier, now)
         if not self._takes_more(worker, ask, now) or not self._clear_queue(db, worker, now):
             return self._leave(db, carrier, now)
+        if client_queue.has_waiting_guest(db, carrier.host, now):
+            return self._leave(db, carrier, now)
         return self._choose_guest(db, worker, now)
 
     def look_after(self, db: sqlite3.Connection, now: float, asking: Collection[str] = ()) -> None:

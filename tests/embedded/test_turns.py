@@ -108,6 +108,38 @@ def test_a_program_neither_saves_up_turns_nor_pays_for_its_time_alone(bench: Ben
     assert all(3 <= count <= 5 for count in turns.values()) and len(turns) == 3, turns
 
 
+@pytest.mark.parametrize("at_once", [1, 4])
+def test_a_series_of_new_programs_overtakes_nobody_for_ever(bench: Bench, at_once: int) -> None:
+    """As with `xargs -P`, the next program starts when one has got its only value."""
+    client, order = bench.client(), list[str]()
+    names = (f"new{number:02d}" for number in range(100))
+    bench.submit("sweep", 100, seconds=30)
+    bench.run(client, 1, lambda name: 30)
+    for _ in range(at_once):
+        bench.submit(next(names), seconds=30)
+    for _ in range(40):
+        bench.ask(client, free_processors=1 - len(client.tasks))
+        (result,) = client.running
+        bench.now += 30
+        client.end(result, 30)
+        order.append(result.partition("_")[0])
+        if order[-1] != "sweep":
+            bench.submit(next(names), seconds=30)
+    assert order[20:].count("sweep") == pytest.approx(20 / (at_once + 1), abs=1)
+    served = [program for program in order if program != "sweep"]
+    assert served == [f"new{number:02d}" for number in range(len(served))]
+
+
+def test_a_series_of_new_programs_does_not_hold_back_a_task_with_two_cores(bench: Bench) -> None:
+    client, answers = bench.client(2), []
+    bench.submit("wide", cores=2)
+    for number in range(10):
+        bench.submit(f"new{number}", seconds=5)
+        answers.append(type(bench.next_guest(client, "stay", narrow)))
+        bench.now += 5
+    assert MakeWay in answers
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *more(1, 2, 3)])
 @pytest.mark.parametrize("can_stay", [True, False])

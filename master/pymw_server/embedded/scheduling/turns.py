@@ -7,12 +7,16 @@ has to be right. Programs whose values cannot be collected come after all others
 
 Turns cannot be saved up: a program that gets work after a pause starts level with the others, and so does
 every program after a restart of the server. One whose tasks a computer cannot take keeps only a small claim.
+A series of new programs, as from a shell's loop, cannot keep the others waiting: each starts a little further
+behind than the one before it, as if that had had its share of the time in between.
 """
 
 from __future__ import annotations
 
 import heapq
+import math
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from pymw_server.embedded.records.programs import Program
 
@@ -24,26 +28,45 @@ _HEAD_START = 0.001  # of a program that has just come, which settles the tie
 _REMEMBERED = 10_000  # programs
 
 
+class _Arrival(NamedTuple):
+    """The id of the latest new program, the unix time at which it has come, and its balance then."""
+
+    program: int
+    time: float
+    balance: float
+
+
 class Turns:
     """The balances of the programs in one queue: that of processors, or that of cards."""
 
     def __init__(self) -> None:
         self._offsets: dict[int, float] = {}  # by program: its balance minus the seconds that it has used
         self._waiting: set[int] = set()  # at the previous request
+        self._arrival = _Arrival(0, 0.0, 0.0)
 
-    def line(self, programs: Sequence[Program]) -> Line:
+    def line(self, programs: Sequence[Program], now: float) -> Line:
         """Return the order for one request, given all programs that have work."""
         old = [each for each in programs if each.id in self._waiting and not each.is_abandoned]
         start = min(map(self.balance, old), default=0.0) - _HEAD_START
         if not old or len(self._offsets) > _REMEMBERED:  # time for which no program has waited is not owed
             self._offsets = {each.id: self._offsets[each.id] for each in old}
+        if new := [each.id for each in programs if each.id not in self._offsets]:
+            self._arrival = _Arrival(max(new), now, max(start, self._next_in_series(old, now)))
         for program in programs:
             if program.id not in self._offsets:
-                self._offsets[program.id] = start - program.used
+                self._offsets[program.id] = self._arrival.balance - program.used
             elif program.id not in self._waiting and not program.is_abandoned:
                 self.add(program, max(0.0, start - self.balance(program)))
         self._waiting = {each.id for each in programs if not each.is_abandoned}
         return Line(self, programs)
+
+    def _next_in_series(self, old: Sequence[Program], now: float) -> float:
+        """Return the lowest balance for a new program, given those that wait."""
+        if not old or min(old, key=self.balance).id == self._arrival.program:  # nobody has overtaken it
+            return -math.inf
+        # The limit is for times in which nothing has run, or only long tasks of other programs.
+        seconds = min(max(0.0, now - self._arrival.time), LONGEST_ADVANCE)
+        return self._arrival.balance + seconds / (len(old) + 1)
 
     def balance(self, program: Program) -> float:
         """Return a program's balance."""

@@ -292,7 +292,7 @@ class ResultQueue:
             stuck[candidate.row["program"]].append(candidate)
         waiting = programs.waiting(db, search.queue, now)
         waiting += programs.named(db, stuck.keys() - {program.name for program in waiting}, now)
-        line = self._turns[search.queue].line(waiting)
+        line = self._turns[search.queue].line(waiting, now)
         positions = self._positions_of(wanted.host.id).setdefault(search.card, {})
         part = max(_LEAST_PART, _MAX_SKIPPED // max(1, len(waiting)))
         queues: dict[int, ProgramQueue] = {}

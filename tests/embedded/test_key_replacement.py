@@ -19,6 +19,7 @@ from pymw_server.embedded import backup, upload_secrets
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import app_versions
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 from tests.embedded.site import OWNER, Site
@@ -129,6 +130,22 @@ def test_a_key_that_is_kept_elsewhere_signs_through_files(
     assert replace_key(project, "--code-signing") == 0
     private.unlink()
     assert not project.add_version(folder) and project.problems() == []
+
+
+def test_the_new_key_signs_an_app_version_that_was_just_built_instead_of_the_one_before(
+    project: Project, packages: Packages
+) -> None:
+    """The one before may trust a stolen task key, and the server may be stopped."""
+    layout, built = Layout(project.folder), packages.get(PLATFORM, "none")
+    project.add_version(built)
+    newer = packages.get(PLATFORM, "none", version="2.00")
+    shutil.copytree(newer, layout.apps / "pymw" / "2.00" / newer.name)
+    assert replace_key(project, "--code-signing") == 0
+    key = code_signing.read_public(layout.read_key("code_sign_public"))
+    with project._reading() as db:
+        launchers = {each.version_num: each.files[0] for each in app_versions.all_versions(db)}
+    signed = [number for number, file in launchers.items() if code_signing.signed_digest(file.signature, key)]
+    assert signed == [200]
 
 
 def test_a_file_that_was_changed_on_the_server_is_not_signed(

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 
 from pymw_server.embedded import signing_key, task_key_files, upload_secrets
-from pymw_server.embedded.project import Project
+from pymw_server.embedded.project import Project, app_versions_in
 from pymw_server.embedded.records import accounts, app_versions, bans, packaging
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
@@ -51,6 +52,7 @@ class Administration(Project):
         """
         self._require_following_server()
         with self._replacing_a_key():
+            self._add_built_versions()
             with self._reading() as db:  # reading all files takes too long for a transaction
                 md5s = signing_key.digests(db, self._layout, {})
                 old, new = signing_key.prepare(db, self._layout, is_lost=is_lost)
@@ -59,6 +61,15 @@ class Administration(Project):
             with self._writing() as db:
                 signing_key.record(db, old, new, signing_key.digests(db, self._layout, md5s))
             signing_key.install(self._layout, new)
+
+    def _add_built_versions(self) -> None:
+        """Add the app versions that no server has found yet, or the new key would sign those before them."""
+        with self._reading() as db:
+            if signing_key.problems(db, self._layout):  # a key that was copied in must not sign anything
+                return
+        for folder in app_versions_in(self._layout):
+            with suppress(ProjectError):  # the server reports it
+                self.add_version(folder)
 
     def _require_following_server(self) -> None:
         if self._layout.has_server_with_fixed_keys():

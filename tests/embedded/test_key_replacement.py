@@ -110,6 +110,10 @@ def test_without_the_old_key_volunteers_must_attach_again(
     assert "key has changed" in attached.ask().text and not attached.tasks
     assert ["most recently computer 1" in problem for problem in project.problems()] == [True]
     assert accepts_files(newcomer, newcomer.ask(), project)
+    assert len(project.problems()) == 1
+    attached.code_sign_key = ""  # its volunteer has removed the project, and added it again
+    attached.ask()
+    assert project.problems() == []
 
 
 def test_a_key_that_is_kept_elsewhere_signs_through_files(

@@ -38,6 +38,8 @@ def deliver(
     if request.code_sign_key == key:
         return Delivery("", is_current=True)
     if not request.code_sign_key:
+        if _STRANDED.format(host=host) in problems.notices(db, now):  # it has been attached again
+            problems.clear_notice(db, NOTICE)  # any other such computer brings it back
         return Delivery(block("code_sign_key", f"{key}\n"), is_current=True)
     following = signing_key.successor(db, request.code_sign_key)
     if following is None:

@@ -56,8 +56,9 @@ def test_a_client_that_returns_wrong_results_is_outvoted(lab: Lab) -> None:
         wait_for(lambda: executing(liar), "it to run a task", 60, lab.tell)
         honest = [lab.add_client(ncpus=4) for _ in range(2)]
         with kept_from_work(*honest):
-            wait_for(lambda: not executing(liar), "the task to end", 60, lab.tell)
-            doctor(liar)
+            with kept_from_work(liar):  # or its honest worker would stay for the program's next call
+                wait_for(lambda: not executing(liar), "the worker to end", 60, lab.tell)
+                doctor(liar)
             interface.set_boinc_args(target_nresults=3, min_quorum=2)
             futures = [master.submit(square_after, x, SECONDS) for x in range(TASKS)]
             wait_for(lambda: taken(lab) == 1 + TASKS, "it to take the others", 60, lab.tell)

@@ -4,8 +4,8 @@ import os
 import socket
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from concurrent.futures import Future
+from contextlib import closing, contextmanager
 
 import httpx
 import pytest
@@ -57,20 +57,37 @@ def by_directory(project: Project, http: httpx.Client, monkeypatch: pytest.Monke
 
 
 def submit(backend: Backend, number: int = 1, batch: str = BATCH) -> None:
-    job = Job(f"{batch}_{number}", backend.stage(b"code", batch), os.urandom(10), "--python 3", Demand())
+    bundle = backend.stage(b"code", batch)
+    # Without a function, each submission by URL would count as a program of its own.
+    job = Job(f"{batch}_{number}", bundle, os.urandom(10), "--python 3", Demand(), function="square")
     backend.submit([job], batch)
 
 
 def compute(client: FakeVolunteer, value: bytes) -> None:
-    for task in client.ask().tasks():
-        client.finish(task.name, value)
+    (task,) = client.ask().tasks()
+    client.finish(task.name, value)
     client.ask(0)
 
 
-def next_values(backend: Backend) -> dict[str, bytes]:
-    while not (finished := backend.poll(NEVER)):
-        pass
-    return {job.name: job.result.read_bytes() for job in finished}
+@contextmanager
+def next_values(backend: Backend) -> Iterator[Future[dict[str, bytes]]]:
+    """Wait for values in a thread. A test that fails does not join it, because a poll would last too long."""
+    values, is_over = Future[dict[str, bytes]](), threading.Event()
+
+    def wait() -> None:
+        try:
+            while not (finished := backend.poll(NEVER)):
+                if is_over.is_set():
+                    return
+            values.set_result({job.name: job.result.read_bytes() for job in finished})
+        except Exception as error:
+            values.set_exception(error)
+
+    threading.Thread(target=wait, daemon=True).start()
+    try:
+        yield values
+    finally:
+        is_over.set()
 
 
 @pytest.mark.parametrize("way", ["by_directory", "by_url"])
@@ -82,8 +99,7 @@ def test_a_waiting_program_gets_a_value_without_polling(
     client.ask()
     assert backend.processors() == 3
     submit(backend)
-    with ThreadPoolExecutor(1) as program:
-        waiting = program.submit(next_values, backend)
+    with next_values(backend) as waiting:
         compute(client, value)
         assert waiting.result(NEVER / 5) == {f"{BATCH}_1": value}
 
@@ -120,8 +136,7 @@ def test_a_job_that_ends_before_the_reply_to_its_submission_is_not_missed(
 
     monkeypatch.setattr(Rpc, "submit_batch", late_reply)
     monkeypatch.setattr(Rpc, "wait_for_jobs", noting)
-    with ThreadPoolExecutor(1) as program:
-        waiting = program.submit(next_values, by_url)
+    with next_values(by_url) as waiting:
         submit(by_url, 2)
         assert waiting.result(NEVER / 5) == {f"{BATCH}_2": b"second"}
     assert first.name in client.tasks
@@ -138,7 +153,8 @@ def test_a_program_polls_a_server_of_an_earlier_release(
     with closing(remote.RemoteBackend(f"{http.base_url}/pymw/")) as backend:
         submit(backend)
         compute(new_client(), b"value")
-        assert next_values(backend) == {f"{BATCH}_1": b"value"}
+        with next_values(backend) as waiting:
+            assert waiting.result(NEVER / 5) == {f"{BATCH}_1": b"value"}
 
 
 def test_only_the_owner_may_wait_for_jobs(http: httpx.Client) -> None:

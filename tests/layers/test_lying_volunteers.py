@@ -190,7 +190,7 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
     new_client,  # noqa: F811
     tmp_path,
 ):
-    volunteer = new_client()
+    volunteer = new_client(ncpus=2)  # one stays busy, and no job is queued behind another program's
     options = {"environment": True, "max_error_results": 0, "run": tmp_path / "run"}
     with pymw.Master("boinc", project.folder, **options) as first:
         try:

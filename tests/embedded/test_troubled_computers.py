@@ -12,6 +12,7 @@ from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded.conftest import Lab, opened
+from tests.embedded.control import kept_from_work
 from tests.reach import roots
 from tests.reach.tasks import where
 from tests.support.chroot import can_be_root
@@ -104,7 +105,8 @@ def test_a_removed_file_comes_back_and_no_task_is_lost(lab: Lab, suite: str, fil
             client = lab.add_client()
         master = stack.enter_context(pymw.Master(BOINCInterface(lab.project.folder), portable=True))
         assert master.submit(where).result(SECONDS)
-        wait_for(lambda: "name:" not in client.tasks(), "the client to be idle", SECONDS)
+        with kept_from_work(client):  # or its worker would stay for the program's next call
+            wait_for(lambda: "name:" not in client.tasks(), "the client to be idle", SECONDS)
         (removed,) = project_folder(client).glob(file)
         removed.unlink()
         futures = [master.submit(where) for _ in range(3)]

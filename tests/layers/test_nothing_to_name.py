@@ -194,8 +194,16 @@ def test_named_files_absolute_paths_and_the_home_folder(volunteer, study):
     assert regrid == str(("fine", "fine", str(study / "grid.nc")))
     assert (study / "made.txt").read_text() == f"{study / 'made.txt'}\n"
     assert "files=[True, '~/.cache/hub/model/']" in (without_model or done.stderr)
-    # The volunteer has kept the flat field and the model, once each, and deletes photos with their jobs.
-    downloads = [path for path in volunteer.parent.glob("client0/projects/*/*") if path.is_file()]
+    # The flat field and the model travel once each, and photos only with their jobs. The client keeps the
+    # first two, unless they have come to a worker that stays.
+    assert shared_data(volunteer.glob("download/*/*")) == (0, 1, 1)
+    photos_kept, *others_kept = shared_data(volunteer.parent.glob("client0/projects/*/*"))
+    assert photos_kept == 0 and max(others_kept) <= 1
+
+
+def shared_data(paths):
+    """Count the files that are as large as a photo, the flat field and the model, except jobs' arguments."""
     not_data = ("arguments", "pymw_worker")  # the worker is about as large as the flat field
-    kept = [path.stat().st_size // 100_000 for path in downloads if not path.name.startswith(not_data)]
-    assert (kept.count(10), kept.count(20), kept.count(50)) == (0, 1, 1)
+    files = [path for path in paths if path.is_file() and not path.name.startswith(not_data)]
+    sizes = [path.stat().st_size // 100_000 for path in files]
+    return sizes.count(10), sizes.count(20), sizes.count(50)

@@ -37,12 +37,13 @@ class Client(FakeVolunteer):
     def __init__(self, lab, ncpus):
         super().__init__(lab, KEY, f"{len(lab.clients):032x}", ("p",), ncpus)
         self.is_silent, self.seconds = False, 100
+        self.estimates = ""  # of its tasks' remaining times
         self.workers, self.aborted, self.deadlines = [], [], []
 
     def ask(self):
         clocks = f"<total_duration>{self.seconds}</total_duration>"
         clocks += f"<total_active_duration>{self.seconds}</total_active_duration>"
-        reply = super().ask(extra=f"<time_stats>{clocks}</time_stats>")
+        reply = super().ask(extra=f"<time_stats>{clocks}</time_stats>{self.estimates}")
         self.workers += [Worker(self.http, self, given) for given in given_in(reply)]
         self.aborted += reply.names("result_abort")
         self.deadlines += map(float, reply.values("report_deadline"))
@@ -309,6 +310,25 @@ def test_a_job_is_stopped_at_its_own_time_limit(lab, is_guest):
     lab.wait(12)
     assert lab.results()[0]["exit_status"] == TOOK_TOO_LONG
     assert CANCEL in worker.answers if is_guest else worker.client.aborted == ["wu_0"]
+
+
+@pytest.mark.parametrize("suspended", ["the project", "the task"])
+def test_a_carrier_s_own_task_is_not_charged_for_a_suspension(lab, suspended):
+    lab.submit("wu", rsc_fpops_bound=200e9)
+    client = lab.join()
+    (worker,) = client.workers
+    worker.ask(STARTED)
+    if suspended == "the project":
+        client.is_silent = True
+    else:
+        estimate = "<ip_result><name>wu_0</name><time_remaining>9</time_remaining></ip_result>"
+        client.estimates = f"<in_progress_results>{estimate}</in_progress_results>"
+    lab.wait(300)
+    client.is_silent, client.estimates = False, ""
+    lab.wait(180)
+    assert (lab.outcomes(), client.aborted) == ([Outcome.NONE], [])
+    lab.wait(40)
+    assert lab.results()[0]["exit_status"] == TOOK_TOO_LONG
 
 
 def test_a_computer_that_has_left_leaves_no_stay_behind(lab):

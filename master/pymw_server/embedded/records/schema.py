@@ -389,7 +389,8 @@ CREATE TABLE stay (
     name TEXT PRIMARY KEY, secret BLOB NOT NULL UNIQUE, nonce INTEGER NOT NULL, app_version INTEGER NOT NULL,
     host INTEGER NOT NULL, deadline REAL NOT NULL, time_limit REAL NOT NULL, active_time REAL NOT NULL,
     started REAL, began REAL, ended REAL, heard REAL, address TEXT NOT NULL, is_lasting INTEGER NOT NULL,
-    guest INTEGER, was_interrupted INTEGER NOT NULL, memory REAL NOT NULL, job TEXT NOT NULL
+    guest INTEGER, was_interrupted INTEGER NOT NULL, memory REAL NOT NULL, remaining REAL,
+    job TEXT NOT NULL
 );
 CREATE INDEX stay_host ON stay (host);
 CREATE INDEX stay_staying ON stay (address) WHERE began IS NOT NULL AND ended IS NULL;

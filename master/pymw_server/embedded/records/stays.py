@@ -41,7 +41,9 @@ class Carrier:
         deadline: That the client was told.
         time_limit: The seconds after which the job that its worker holds is stopped. The client cannot do
             that, because it knows only the bound of the whole stay.
-        active_time: The computer's Clocks.active_time when it got its own job, or announced its start.
+        active_time: The computer's Clocks.active_time when it got its own job, or announced its start; plus
+            the time since then in which that job may have waited.
+        remaining: The client's last estimate of the seconds that its own job still takes.
         started: When its worker has announced that.
         began, ended: Of its stay.
         heard: When its worker has last asked, or must ask again at the earliest.
@@ -70,6 +72,7 @@ class Carrier:
     guest: int | None = None
     was_interrupted: bool = False
     memory: float = 0.0
+    remaining: float | None = None
 
     @property
     def workunit(self) -> Workunit:

@@ -18,10 +18,11 @@ from pymw_platforms import BROWSER
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.stay import messages, project_url
 
-from pymw_server.embedded.records import stays
+from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier
+from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.scheduling.replies import named
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Assignment
@@ -149,7 +150,7 @@ class Carriers:
     ) -> str:
         """Return what a client must be told about one of its carriers."""
         if carrier.began is None:
-            seconds = request.clocks.active_time - carrier.active_time
+            seconds = self._own_seconds(db, carrier, request, attended)
             if seconds <= carrier.time_limit or (own := stays.held(db, carrier)) is None:
                 return ""
             guests.fail(db, carrier, guests.too_long(own, seconds), self._settings, now)
@@ -169,6 +170,24 @@ class Carriers:
         return block(
             "result", element("name", carrier.name), element("report_deadline", int(now + _NEW_DEADLINE))
         )
+
+    def _own_seconds(
+        self, db: sqlite3.Connection, carrier: Carrier, request: SchedulerRequest, attended: Attendance
+    ) -> float:
+        """Return for how long a carrier's own task has run. Time in which it may have waited does not count.
+
+        A client's clock also runs while only this task or this project is suspended, or another project has
+        the processor. Its estimate for the task then stands still, or it does not ask at all.
+        """
+        remaining = (request.remaining or {}).get(carrier.name)
+        has_stood_still = bool(remaining) and remaining == carrier.remaining
+        period = pauses.pause(self._settings.next_rpc_delay, request.has_other_projects, 0.0).maximum
+        origin = carrier.active_time
+        if has_stood_still or attended.seconds > attendance.patience(period):
+            origin += attended.computed
+        if (origin, remaining) != (carrier.active_time, carrier.remaining):
+            stays.change(db, carrier, active_time=origin, remaining=remaining)
+        return request.clocks.active_time - origin
 
     def _invited(
         self,

@@ -51,6 +51,7 @@ _RETURNS = f"""
 SELECT count(*) FROM workunit JOIN result ON result.workunit = workunit.id
 WHERE workunit.name = ? AND result.stay != '' AND result.role = '{Role.MOVED.value}'"""
 _CONNECTED = f"SELECT count(*), total(address = ?) FROM stay WHERE {stays.STAYING} AND heard > ?"
+_ACTIVE_TIME = "SELECT active_time FROM host WHERE id = ?"
 _IN_PROGRESS = f"state = {State.IN_PROGRESS:d}"
 _START = f"""
 UPDATE result SET stage = '{Stage.COMPUTING.value}', started = coalesce(started, ?), stalled = NULL
@@ -194,9 +195,7 @@ class Exchange:
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier = worker.carrier
         if carrier.started is None and carrier.began is None:
-            active_time = db.execute("SELECT active_time FROM host WHERE id = ?", (carrier.host,)).fetchone()[
-                0
-            ]
+            (active_time,) = db.execute(_ACTIVE_TIME, (carrier.host,)).fetchone()
             stays.change(db, carrier, started=now, active_time=active_time)
             db.execute(_START, (now, carrier.name))
             self._clear_queue(db, worker, now)

@@ -1,9 +1,11 @@
 """What the program has changed in its own modules reaches a task, however late the task imports them."""
 
+import importlib
 import subprocess
 import sys
 
 import pytest
+from pymw.programs.graph.traversal import take_snapshot
 
 from tests.master.programs import write
 
@@ -78,6 +80,40 @@ def run(folder, source, *words):
 @pytest.mark.parametrize("interface", ["multicore", "generic"])
 def test_a_setting_reaches_a_module_that_only_the_task_imports(tmp_path, interface):
     run(tmp_path, PROGRAM, interface)
+
+
+BESIDE_OTHERS = """
+import importlib, sys, warnings, pymw, lab.notes, lab.options, lab.tasks
+lab.notes.ROWS = ["not for strangers"]
+warnings.simplefilter("always")
+def outcome(master, name):
+    with warnings.catch_warnings(record=True) as caught:
+        value = master.submit(lab.tasks.read, name, "STEPS").result(60)
+    return value, [str(warning.message).rpartition(": ")[2] for warning in caught]
+with pymw.Master("generic", max_workers=1) as master:
+    assert outcome(master, "lab.options") == (10, [])
+    lab.options.STEPS = 500
+    assert outcome(master, "lab.options") == (10, ["add 'lab.options' to the option modules"])
+    assert outcome(master.options(modules=["lab.options"]), "lab.options") == (500, [])
+    assert master.submit(lab.tasks.read, "lab.notes", "ROWS").result(60) == []
+"""
+UNRELATED = {
+    "lab/notes.py": "ROWS = []\nPENDING = (row for row in ROWS)\n",
+    "lab/tasks.py": "import importlib\ndef read(m, name): return getattr(importlib.import_module(m), name)\n",
+}
+
+
+def test_a_computed_import_publishes_no_other_module_s_values_and_warns_only_if_it_lacks_some(tmp_path):
+    write(tmp_path, UNRELATED)
+    run(tmp_path, BESIDE_OTHERS)
+
+
+def test_an_import_by_a_constant_name_or_a_method_named_locate_reaches_no_other_module():
+    def task(text):
+        return importlib.import_module("json").loads(text).locate()
+
+    for may_guess in (False, True):
+        assert "tests.conftest" not in take_snapshot(task, may_guess=may_guess).modules.imported
 
 
 IN_A_RUN = """

@@ -22,7 +22,7 @@ import time
 import types
 import weakref
 
-VERSION = 2
+VERSION = 3
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -31,6 +31,7 @@ SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
 OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
+UNSENT_MODULE = "unsent-module"
 LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
@@ -200,14 +201,16 @@ class FunctionChecks(object):
         packages: The packages that the function imports.
         seeds_itself: Whether the function seeds generators, so that their new state is no evidence.
         folders: The folders whose modules are reported after each call, as it may import them by name.
+        unsent_modules: The modules that the program has changed, and whose values the task lacks.
     """
 
-    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False, folders=()):
+    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False, folders=(), unsent_modules=()):
         self.caches = list(caches)
         self.seeded = list(seeded)
         self.packages = packages
         self.seeds_itself = seeds_itself
         self.folders = folders
+        self.unsent_modules = list(unsent_modules)
 
     def before_call(self):
         """Return the checks that begin anew with each call, for `after_call`."""
@@ -230,6 +233,10 @@ class FunctionChecks(object):
                 sys.meta_path.remove(_searches)
             _report_modules(self.folders)
             _searches.report_unloaded(self.folders)
+        for name in self.unsent_modules[:]:
+            if name in sys.modules:
+                self.unsent_modules.remove(name)
+                report(UNSENT_MODULE, name)
         if not (checks_of_call or self.caches or _process.checks):
             return
         of_arguments = _process.checks.pop(ARGUMENT, [])

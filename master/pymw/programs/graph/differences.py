@@ -18,9 +18,7 @@ from pymw.programs.graph.array_views import NamedArray
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.variables import CALLED, PickledValue, Variable
-from pymw.programs.graph.visit_modules import import_record
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules import imported
 from pymw.programs.pickles.references import References
 from pymw.programs.settings import handle_changes, handles
 
@@ -63,8 +61,6 @@ class Differences:
                 "the like, but these tasks have only the variables that its code names: "
                 "keep the others in a dictionary"
             )
-        if snapshot.code.imports_by_name and self._workers.is_local:
-            self._check_unsent_modules()
         self._check_ids(snapshot.readable_objects())
         if snapshot.code.may_write:
             self._arrays = array_views.arrays_in(
@@ -98,16 +94,6 @@ class Differences:
             "which is too large to send with each call. The task gets a copy, and changing one "
             "does not change the other: pass its index or key instead"
         )
-
-    def _check_unsent_modules(self) -> None:
-        """Warn of changed modules that a task of a run may import on this computer, without their values."""
-        for name, module in imported.own_modules():
-            record = None if name in self._snapshot.modules.imported else import_record(name)
-            if record is not None and (changed := record.reassigned(module)):
-                self._workers.warn(
-                    "the function imports modules by names that it computes, and would not see what the "
-                    f"program has changed in {name}, such as {changed[0]}: add {name!r} to the option modules"
-                )
 
     def _check_handle(self, variable: Variable, pickled: PickledValue) -> None:
         """Warn if opening a database, file or connection again may not give what the program has now."""

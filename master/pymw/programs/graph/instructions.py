@@ -37,7 +37,7 @@ class Lookup(Enum):
 _LOOKUP_WORDS = {
     Lookup.GLOBAL: {"globals", "__globals__", "f_globals", "EVAL"},
     Lookup.ATTRIBUTE: {"getattr", "hasattr", "vars", "__dict__", "dir", "getmembers", "attrgetter"},
-    Lookup.MODULE: {"import_module", "__import__", "modules"},
+    Lookup.MODULE: {"import_module", "__import__", "run_module", "resolve_name", "modules"},
 }
 
 # Uses of these words that compute no name: it is a constant, or they only write. The number of a call's

@@ -12,16 +12,19 @@ from __future__ import annotations
 
 import pickle
 from collections.abc import Iterable, Iterator
+from functools import partial
 from typing import Any
 
 from pymw_worker.task_process import call_checks
 
 from pymw.programs import notices
 from pymw.programs.graph.definitions import is_definition
-from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.graph.instructions import Lookup
+from pymw.programs.graph.snapshot import Modules, Snapshot
+from pymw.programs.graph.visit_modules import import_record
 from pymw.programs.large_data.shared_memory import is_array_type, is_shared_array
 from pymw.programs.notices import Workers
-from pymw.programs.own_modules import module_origin
+from pymw.programs.own_modules import imported, module_origin
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles import library_objects
 from pymw.programs.pickles.pickled_call import PickledCall
@@ -65,16 +68,22 @@ class TaskChecks:
         self._seeds_itself = any("seed" in notices.words(name) for name in lower_case_names)
         self._caches = list(self._of_caches(snapshot.readable_objects()))
         snapshot.watch.result(seeds.is_numpy_seeded)
+        self._unsent_modules: list[str] = []
+        # pydoc.locate imports by name, but its own name is too common to send values for.
+        if Lookup.MODULE in snapshot.code.lookups or "locate" in snapshot.code.names:
+            find_unsent = partial(_modules_with_unsent_changes, snapshot.modules, workers.is_local)
+            snapshot.watch.result(find_unsent)
+            self._unsent_modules = find_unsent()
 
     def added_to(self, state: PickledCall) -> PickledCall:
         """Return a program_state.State with the checks that concern its function."""
         seeded = [] if self._seeds_itself else _seeded_modules()
         folders = self._folders_of_unknown_modules()
-        if not (self._caches or seeded or self._seeds_itself or folders):
+        if not (self._caches or seeded or self._seeds_itself or folders or self._unsent_modules):
             return state
         libraries = set(map(top_of, self._snapshot.modules.libraries))
         packages = sorted(libraries.intersection(map(top_of, seeded)))
-        arguments = self._caches, seeded, packages, self._seeds_itself, folders
+        arguments = self._caches, seeded, packages, self._seeds_itself, folders, self._unsent_modules
         return PickledCall(
             call_checks.with_checks, state, PickledCall(call_checks.FunctionChecks, *arguments)
         )
@@ -142,6 +151,23 @@ def _digests_of(function: Any) -> dict[int, int] | None:
     except Exception:
         return None
     return digests
+
+
+def _modules_with_unsent_changes(modules: Modules, is_local: bool) -> list[str]:
+    """Return the modules that the program has changed, and that a task could import without these values.
+
+    Nothing shows that the task needs them, so their values must not reach strangers. Other computers
+    can import only those whose package travels.
+    """
+    sent_packages = set(map(top_of, (*modules.imported, *modules.late)))
+    names = []
+    for name, module in imported.own_modules():
+        can_be_imported = is_local or top_of(name) in sent_packages
+        if can_be_imported and name not in modules.imported:
+            record = import_record(name)
+            if record is not None and record.reassigned(module):
+                names.append(name)
+    return sorted(names)
 
 
 def _seeded_modules() -> list[str]:

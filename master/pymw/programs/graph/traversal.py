@@ -28,7 +28,6 @@ from pymw.programs.graph.visit_code import visit_all_globals, visit_code, visit_
 from pymw.programs.graph.visit_modules import used_submodules, visit_late_import, visit_module
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
-from pymw.programs.own_modules.module_origin import top_of
 
 
 def take_snapshot(
@@ -92,8 +91,9 @@ def _visit_readable(search: Search, may_guess: bool) -> None:
     while True:
         while search.queue:
             _take(search, search.queue.popleft())
-        if code.imports_by_name:
-            _visit_possible_imports(search, may_guess)
+        if may_guess and Lookup.MODULE in code.lookups:
+            for name in sorted(name for name, _ in imported.own_modules()):
+                visit_module(search, name)
         _visit_attributes_of_module_objects(search)
         _queue_postponed(search)
         if Lookup.ATTRIBUTE in code.lookups:  # as in getattr(sys.modules[__name__], name)
@@ -105,18 +105,6 @@ def _visit_readable(search: Search, may_guess: bool) -> None:
         if not (may_guess and unguessed):
             return
         visit_all_globals(search, min(unguessed))
-
-
-def _visit_possible_imports(search: Search, may_guess: bool) -> None:
-    """Visit the loaded modules that a task may import by a name that it computes.
-
-    Strangers get only those that travel anyway, because their package does.
-    """
-    modules = search.snapshot.modules
-    packages = set(map(top_of, (*modules.imported, *modules.late)))
-    for name in sorted(name for name, _ in imported.own_modules()):
-        if may_guess or top_of(name) in packages:
-            visit_module(search, name)
 
 
 def _visit_attributes_of_module_objects(search: Search) -> None:

@@ -3,6 +3,7 @@
 import itertools
 import os
 import shutil
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -13,6 +14,7 @@ from pymw.boinc.protocol import code_signing
 from pymw.cli.main import main
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
+from pymw.system import files
 from pymw.tasks import task_keys
 from pymw_packager import hashing
 from pymw_server.embedded import backup, upload_secrets
@@ -284,6 +286,31 @@ def test_an_interrupted_replacement_leaves_a_working_project(
     with Administration.open(project.folder) as administration:
         usable = [each.email for each in administration.accounts() if not each.email.startswith("earlier")]
     assert sorted(usable) == ["owner", "volunteers"]
+
+
+@pytest.mark.parametrize("options", [(), ("--volunteers",), ("--code-signing",), ("--upload",)])
+def test_a_replacement_removes_the_secrets_that_a_killed_one_has_left(
+    tmp_path: Path, monkeypatch, options: tuple[str, ...]
+) -> None:
+    def kill(*arguments):
+        raise Killed
+
+    with Administration.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1/") as project:
+        keys = project.folder / "keys"
+        (keys / "notes.tmp").write_text("the owner's")
+        before = set(keys.iterdir())
+        for command in (project.new_signing_key, project.change_task_key):
+            with monkeypatch.context() as patch, pytest.raises(Killed):
+                patch.setattr(Path, "replace", kill)
+                # A killed process cleans nothing up.
+                patch.setattr(files.NewFile, "discard", lambda new: new.file.close())
+                patch.setattr(tempfile.TemporaryDirectory, "_rmtree", lambda *arguments, **options: None)
+                command()
+            assert set(keys.iterdir()) > before
+            assert replace_key(project, *options) == 0
+            left = {path.name for path in set(keys.iterdir()) ^ before}
+            assert left <= {"upload_secrets_replaced"}
+            before = set(keys.iterdir())
 
 
 @pytest.mark.slow

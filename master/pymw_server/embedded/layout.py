@@ -112,6 +112,15 @@ class Layout:
         with files.error_context(self.key(name), "written"):
             files.write_durably(self.key(name), text.encode(), files.PRIVATE)
 
+    def remove_temporary_keys(self) -> None:
+        """Remove the secrets that a killed replacement has left. Hold `backup_lock`. Raises ProjectError."""
+        for path in (self.folder / "keys").glob("*.????????.tmp"):
+            with files.error_context(path, "removed"):
+                if path.is_dir():
+                    shutil.rmtree(path)
+                else:
+                    path.unlink()
+
     @property
     def task_key(self) -> Path:
         """The key that signs tasks; it may be elsewhere, with only its public half (task.pub) here."""

@@ -16,7 +16,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import closing, contextmanager
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -195,9 +195,12 @@ class Project:
                 accounts.promote(db, role, account)
         return key
 
-    def _replacing_a_key(self) -> AbstractContextManager[None]:
+    @contextmanager
+    def _replacing_a_key(self) -> Iterator[None]:
         problem = f"a backup of {self.folder} is being written, or another key replaced: try again afterwards"
-        return held(self._layout.backup_lock, problem)
+        with held(self._layout.backup_lock, problem):
+            self._layout.remove_temporary_keys()
+            yield
 
     def volunteer_key(self) -> str:
         """Return the key with which volunteers attach: a weak one, which computes and can do nothing else.

@@ -26,7 +26,11 @@ def change(layout: Layout, public: Path | None) -> Path | None:
     Raises ProjectError, KeyFileError.
     """
     key, earlier = layout.task_key, None
-    with files.error_context(key.parent, "written"), tempfile.TemporaryDirectory(dir=key.parent) as folder:
+    with (
+        files.error_context(key.parent, "written"),
+        # Layout.remove_temporary_keys finds this name after a kill.
+        tempfile.TemporaryDirectory(prefix="task.", suffix=".tmp", dir=key.parent) as folder,
+    ):
         new = Path(folder) / key.name
         make(new, public)
         if key.with_suffix(".pub").exists():

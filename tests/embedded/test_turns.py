@@ -2,15 +2,15 @@
 
 import random
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw.boinc.protocol.jobs import Input, Workunit, output_name
 from pymw_server.embedded.records import database, programs, submission
 from pymw_server.embedded.scheduling.work_choice import Assignment, MakeWay
 
-from tests.embedded.computers import Bench, opened
+from tests.embedded.computers import Bench, Client, opened
 from tests.embedded.simulation import Model, Simulation
 from tests.support.soak import more
 
@@ -205,6 +205,115 @@ def test_another_computer_makes_room_if_the_first_takes_long(bench: Bench) -> No
     assert isinstance(bench.next_guest(first, "one", narrow), MakeWay)
     bench.now += 25
     assert isinstance(bench.next_guest(second, "other", narrow), MakeWay)
+
+
+HOUR = 3600.0
+
+
+class Computers:
+    """Computers with four processors, whose tasks take the seconds that `length` gives for their programs.
+
+    Attributes:
+        kind: Who asks for tasks: a "queueing" client, a client whose workers could stay, or such a "worker".
+        starts: When each job was sent, in seconds from the beginning.
+    """
+
+    def __init__(self, bench: Bench, kind: str, length: Callable[[str], float], count: int = 1) -> None:
+        self.bench, self.kind, self.length = bench, kind, length
+        self.clients = [bench.client(4) for _ in range(count)]
+        self.starts: dict[str, float] = {}
+        self._began = bench.now
+
+    def run(self, seconds: float, step: float) -> None:
+        for _ in range(round(seconds / step)):
+            for client in self.clients:
+                self._ask(client)
+            self.bench.now += step
+
+    def busy(self, client: Client) -> int:
+        return sum(4 if name.startswith("wide") else 1 for name in client.tasks)
+
+    def _ask(self, client: Client) -> None:
+        bench, now = self.bench, self.bench.now - self._began
+        for name in list(client.tasks):
+            length = self.length(name.partition("_")[0])
+            if now >= self.starts[name] + length:
+                client.end(name, length)
+        if self.kind == "queueing":
+            bench.ask(client)
+        elif self.kind == "client" or self._ends_a_stay(client):
+            bench.ask(client, free_processors=4 - self.busy(client))
+        for name in client.tasks:
+            self.starts.setdefault(name, now)
+
+    def _ends_a_stay(self, client: Client) -> bool:
+        """Let the idle workers ask. For brevity, the client reports their guests."""
+        self.bench.ask(client, wants_work=False)
+        for _ in range(4 - self.busy(client)):
+            guest = self.bench.next_guest(client, "stay", narrow)
+            if not isinstance(guest, Assignment):
+                return guest is not None
+            client.tasks[guest.name] = output_name(guest.name, guest.nonce, 0)
+        return False
+
+    def started(self, program: str) -> int:
+        return sum(name.startswith(program) for name in self.starts)
+
+
+def long_or_short(program: str) -> float:
+    return 10 * HOUR if program.startswith("long") else 1.0
+
+
+@pytest.mark.parametrize("is_stated", [True, False])
+@pytest.mark.parametrize("kind", ["queueing", "client", "worker"])
+def test_short_tasks_fill_the_gap_before_a_wide_one(bench: Bench, kind: str, is_stated: bool) -> None:
+    lab, stated = Computers(bench, kind, long_or_short), lambda seconds: seconds if is_stated else None
+    bench.submit("long", seconds=stated(10 * HOUR))
+    lab.run(10, step=10)
+    bench.submit("wide", cores=4)
+    bench.submit("long", 3, seconds=stated(10 * HOUR))
+    bench.submit("short", 50, seconds=stated(1))
+    lab.run(240, step=10)
+    assert (lab.started("short"), lab.started("long"), lab.started("wide")) == (50, 1, 0)
+    lab.run(11 * HOUR, step=HOUR)
+    assert lab.starts["wide_1_0"] < 10.1 * HOUR
+
+
+@pytest.mark.parametrize("kind", ["client", "worker"])
+def test_only_one_computer_idles_for_a_wide_task(bench: Bench, kind: str) -> None:
+    lab = Computers(bench, kind, long_or_short, count=3)
+    for client in lab.clients:
+        bench.submit("long", seconds=10 * HOUR)
+        lab.starts[bench.ask(client)[0]] = 0
+    bench.submit("wide", cores=4)
+    lab.run(90, step=30)
+    bench.submit("long", 30, seconds=10 * HOUR)
+    lab.run(90, step=30)
+    assert sorted(map(lab.busy, lab.clients)) == [1, 4, 4]
+
+
+def test_a_computer_that_has_room_much_sooner_waits_instead(bench: Bench) -> None:
+    first, second = bench.client(2), bench.client(2)
+    for client, seconds in ((first, 10 * HOUR), (second, 600)):
+        bench.submit("a", seconds=seconds)
+        assert bench.ask(client, free_processors=2)
+    bench.submit("a", cores=2)
+    bench.submit("a", 20, seconds=20 * HOUR)
+    assert [len(bench.ask(client, free_processors=1)) for client in (first, second, first)] == [0, 0, 1]
+
+
+@pytest.mark.parametrize("stated", [None, 1.0])
+@pytest.mark.parametrize("kind", ["client", "worker"])
+def test_tasks_that_only_seem_short_do_not_delay_a_wide_one_for_ever(
+    bench: Bench, kind: str, stated: float | None
+) -> None:
+    lab = Computers(bench, kind, long_or_short)
+    for number in range(16):
+        bench.submit(f"long{number}", seconds=stated)
+        lab.run(4 * HOUR, step=2 * HOUR)
+        if number == 0:
+            bench.submit("wide", cores=4)
+    assert lab.started("wide") == 1
 
 
 def test_no_stay_ends_for_a_task_that_its_computer_cannot_run(bench: Bench) -> None:

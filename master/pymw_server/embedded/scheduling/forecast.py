@@ -27,7 +27,7 @@ from pymw_server.embedded.scheduling import paces
 from pymw_server.embedded.scheduling.paces import Pace, benchmark
 
 _PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
-_UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
+UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
 _SESSION = 4 * 3600.0  # seconds; a task of this length meets half of its computer's usual pauses
 _LEAST_PROGRESS = 0.05  # below which a task's own report says little about its length
 _MOST_RESULTS = 2000  # those with the nearest deadlines, which were mostly sent first
@@ -180,7 +180,7 @@ class Forecast:
         lanes: list[tuple[float, int]] = []  # for each processor: when it is free, and its last result
         functions = {row["id"]: _function(row) for row in rows}
         # Until a task has ended, the one that has run longest is taken to be half done, and typical.
-        guess = max(_UNKNOWN_SECONDS, 2 * max(map(self._worked, rows)))
+        guess = max(UNKNOWN_SECONDS, 2 * max(map(self._worked, rows)))
         for row in sorted(rows, key=lambda row: (_is_in_line(row), row["sent"])):
             start = heapq.heappop(lanes)[0] if lanes and _is_in_line(row) else None
             projection = self._of_result(computer, row, functions[row["id"]], start, guess)

@@ -2,7 +2,7 @@
 
 Programs take turns (turns.py), and each offers its results in the order of their priority (program_queue.py).
 A result whose turn has come is not overtaken for ever: a computer that is too busy for it takes little else,
-and one whose processors are taken by stays makes room (reservations.py).
+and one with too few free processors makes room (reservations.py).
 
 A computer gets only what it can finish before the deadline, after what it has already; and while there is
 little work, only its share. It may also take over other computers' tasks (last_tasks.py).
@@ -10,6 +10,7 @@ little work, only its share. It may also take over other computers' tasks (last_
 
 from __future__ import annotations
 
+import math
 import sqlite3
 import time
 from collections import defaultdict
@@ -32,9 +33,10 @@ from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function
 from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
+from pymw_server.embedded.scheduling.occupancy import Occupancy
 from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, Positions, ProgramQueue
 from pymw_server.embedded.scheduling.request import SchedulerRequest
-from pymw_server.embedded.scheduling.reservations import SWITCH_COST, Reservations
+from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Reservations
 from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, Line, Turns
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
@@ -159,9 +161,9 @@ class _Choice(Enum):
     """Why a computer does not get a result."""
 
     UNSUITABLE = auto()  # the computer's position in the queue passes it
-    FOR_OTHERS = auto()  # they would finish it sooner
+    FOR_OTHERS = auto()  # they would finish it sooner, or it would outlast the gap before a reserved one
     LATER = auto()  # the computer is too busy or too full now
-    NEEDS_ROOM = auto()  # the computer can run it when enough of its stays have ended
+    NEEDS_ROOM = auto()  # the computer can run it when enough of its stays or tasks have ended
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,6 +195,7 @@ class _Search:
         seconds, cores: their processor time, and the cores that they use.
         is_too_busy: whether it has left a result for later, because the computer has too much.
         is_reserved: as in Work.
+        gap: the seconds within which further tasks must end, because a result waits for the processors.
     """
 
     def __init__(self, wanted: WorkRequest) -> None:
@@ -206,6 +209,8 @@ class _Search:
         self.cores = 0
         self.is_too_busy = False
         self.is_reserved = False
+        self.gap = math.inf
+        self._occupancy: Occupancy | None = None
         self._left: set[Function] = set()  # those whose results are for faster computers
 
     def is_over(self) -> bool:
@@ -252,9 +257,31 @@ class _Search:
         return True
 
     def has_free(self, cores: int) -> bool:
-        """Return False if another task would wait in the client's queue, behind a job that stays."""
-        free = self.wanted.request.free_processors
-        return free is None or bool(self.card) or self.cores + cores <= free
+        """Return False if another task would wait in the client's queue, and do harm there.
+
+        It must not wait behind a job that stays. And a client that has its share gets nothing after a wide
+        task, so that must not wait behind narrower ones.
+        """
+        free, workload = self.wanted.request.free_processors, self.wanted.workload
+        if self.card:
+            return True
+        if free is not None:
+            return self.cores + cores <= free
+        return workload.cores < self.wanted.share.tasks or not workload.is_blocked_by_narrower(cores)
+
+    def occupancy(self, db: sqlite3.Connection, now: float) -> Occupancy:
+        """Return the tasks on the computer's processors, which are read when they first matter."""
+        if self._occupancy is None:
+            wanted = self.wanted
+            self._occupancy = Occupancy(db, wanted.host, wanted.workload.processors, wanted.estimates, now)
+        return self._occupancy
+
+    def outlasts_gap(self, db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer, now: float) -> bool:
+        """Return whether a task would delay a result that waits for the computer's processors."""
+        if self.gap == math.inf:
+            return False
+        seconds = self.occupancy(db, now).seconds(row["program"], row["function"], offer.workunit)
+        return self.wanted.workload.next_start + seconds > self.gap
 
 
 class ResultQueue:
@@ -322,7 +349,7 @@ class ResultQueue:
             queue.skip()
         elif offer is _Choice.NEEDS_ROOM:
             if not self._lets_others_go_first(search, line, candidate.row, now):
-                search.is_reserved = self._reserves(search, line, candidate.row, now)
+                self._make_room(db, search, line, candidate.row, now)
                 queue.postpone()
         else:
             search.is_too_busy |= offer is not _Choice.FOR_OTHERS
@@ -334,13 +361,24 @@ class ResultQueue:
             return False
         return line.defer(SWITCH_COST * (1 + self._reservations.count(line.first.id, now)))
 
-    def _reserves(self, search: _Search, line: Line, row: sqlite3.Row, now: float) -> bool:
-        """Return whether the processor that asks stays free for a result that needs room."""
-        wanted, result = search.wanted, row["id"]
+    def _make_room(
+        self, db: sqlite3.Connection, search: _Search, line: Line, row: sqlite3.Row, now: float
+    ) -> None:
+        """Keep the processor that asks free for a result, or limit what it runs until the others are free."""
+        result, cores = row["id"], jobs.read(row["job"]).cores
+        if cores == 1 or search.occupancy(db, now).until_free(cores) <= SOON:
+            search.is_reserved = self._reserves(search, line, result, cores, now)
+        elif search.gap == math.inf:  # a computer waits for one result at a time
+            host, occupancy = search.wanted.host.id, search.occupancy(db, now)
+            search.gap = self._reservations.gap(result, line.first.id, host, cores, occupancy, now)
+
+    def _reserves(self, search: _Search, line: Line, result: int, cores: int, now: float) -> bool:
+        """Return whether the processor that asks stays free for a result that will soon have room."""
+        wanted = search.wanted
         if not self._reservations.reserve(result, line.first.id, wanted.host.id, now):
             return False
         if isinstance(wanted.receiver, StayingWorker):
-            return self._reservations.end_stay(result, wanted.host.id, jobs.read(row["job"]).cores, now)
+            return self._reservations.end_stay(result, wanted.host.id, cores, now)
         # If nothing is going to end, the client may use fewer processors than we know.
         return wanted.workload.cores > 0 or self._reservations.has_ended_stay(result, wanted.host.id, now)
 
@@ -353,6 +391,8 @@ class ResultQueue:
         if offer is None:
             return _Choice.UNSUITABLE
         obstacle = _obstacle(db, search, row, offer)
+        if obstacle is not _Choice.UNSUITABLE and search.outlasts_gap(db, row, offer, now):
+            return _Choice.FOR_OTHERS
         if takeover is not None:
             is_worth_it = takeover.has_stalled_for_long or not _is_costly(db, row, offer, wanted)
             return offer if obstacle is None and is_worth_it else _Choice.FOR_OTHERS

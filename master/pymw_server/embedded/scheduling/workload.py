@@ -102,6 +102,10 @@ class Workload:
         """The seconds until a processor is free."""
         return self._free[0]
 
+    def is_blocked_by_narrower(self, cores: int) -> bool:
+        """Return whether a task would queue behind narrower ones, whose processors idle as they end."""
+        return self.cores + cores > self.processors and any(task.cores < cores for task in self._tasks)
+
     def could_finish(self, task: Task) -> bool:
         """Return whether a task would end in time if the computer had no others."""
         return self._stretch * task.seconds <= task.deadline

@@ -405,12 +405,14 @@ def test_workers_of_earlier_releases_make_settings_as_well(tmp_path: Path) -> No
     made = ((("decimal", "getcontext", "decimal"), table.read(Place(("decimal", "getcontext", "decimal")))),)
     precise = ((made[0][0], (50, *made[0][1][1:])),)
     code = code_bundle.pickled(third, settings=precise)
-    # What these workers have of it: the package, and how it writes text.
+    # What these workers have of it: the package, its exceptions, and how it writes text.
     (tmp_path / "pymw_worker" / "task_process").mkdir(parents=True)
     (tmp_path / "pymw_worker" / "__init__.py").touch()
     (tmp_path / "pymw_worker" / "task_process" / "__init__.py").touch()
-    text = Path(str(pymw_worker.__file__)).with_name("text.py")
-    (tmp_path / "pymw_worker" / "text.py").write_text(text.read_text())
+    (tmp_path / "pymw_worker" / "container.py").touch()  # only large data would use it
+    for name in ("errors.py", "text.py"):
+        source = Path(str(pymw_worker.__file__)).with_name(name)
+        (tmp_path / "pymw_worker" / name).write_text(source.read_text())
     (tmp_path / "function").write_bytes(bundle.read(code.data).function())
     (tmp_path / "tests.py").touch()
     program = "import pickle, sys; print(pickle.load(open('function', 'rb'))())"

@@ -191,6 +191,7 @@ def others() -> Iterator[tuple[str, bytes]]:
         call(b"numpy.core.numeric\n_frombuffer", bytes(8), np.dtype("f8"), (1,), "C"),
     )
     yield "modules", call(b"pymw_worker.instances\nimport_module", "scipy._lib.array_api_compat.numpy")
+    yield "sentinels", call(b"pymw_worker.forms\nfind_sentinel", "dataclasses", "MISSING")
     yield "keyword arguments", call(b"pymw_worker.instances\nnew", Test, (1, 2), {"more": 1})
 
 

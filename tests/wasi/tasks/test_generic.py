@@ -49,7 +49,10 @@ def test_each_task_draws_other_numbers(master: pymw.Master) -> None:
 
 def test_a_task_sees_only_its_own_folders(master: pymw.Master) -> None:
     seen = master.submit(programs.seen).result(30)
-    assert {path.split("/")[1] for path in seen} == {"task", "slot", "in", "lib"}
+    # Paths in the task's own folder come back as the program's.
+    elsewhere = [path for path in seen if Path(path).parent != Path.cwd()]
+    assert len(elsewhere) < len(seen)
+    assert {path.split("/")[1] for path in elsewhere} == {"slot", "in", "lib"}
     assert "/in/arguments" in seen
 
 

@@ -73,10 +73,13 @@ def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
     )
     # Only what these interfaces need: some of the servers' packages have no wheels for it yet.
     packages = ["cloudpickle", "cryptography", "httpx", "installer", "jinja2", "packaging", "pathspec"]
-    packages += ["platformdirs", "rich", "vermin", "zstandard"]
+    packages += ["platformdirs", "rich", "vermin"]
     subprocess.run(
         [uv, "pip", "install", "--python", python, "-c", ROOT / "requirements.lock", *packages], check=True
     )
+    # Nor has zstandard, and this Python lacks the headers to compile it. `generic` only imports it.
+    (site_packages,) = (tmp_path / "env").glob("lib/python*/site-packages")
+    (site_packages / "zstandard.py").touch()
     shutil.copy(ROOT / "tests/master/rule_programs/newest_python.py", tmp_path)
     sources = os.pathsep.join(str(ROOT / part) for part in ("master", "worker", "packager", "platforms"))
     for options in ([], ["-X", "lazy_imports=all"]):

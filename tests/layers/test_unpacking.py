@@ -17,7 +17,7 @@ from pymw_worker.layers import folders, relocation
 
 from tests.layers.index import Index, layers_of
 from tests.support.packages import log_facts, value_in
-from tests.worker.job import Job
+from tests.worker.job import BOOT, Job
 
 pytestmark = pytest.mark.slow
 
@@ -90,6 +90,15 @@ def test_a_layer_is_unpacked_and_compiled_once_and_its_commands_run(tmp_path: Pa
     before = computer.identity()
     assert computer.value() == "1.0"
     assert computer.identity() == before
+
+
+def test_the_log_names_the_packages_if_the_worker_is_killed_after_its_task(computer: Computer) -> None:
+    killed = "import os;from pymw_worker.supervisor import deliver;deliver.deliver=lambda *_:os._exit(9);"
+    job = computer.job()
+    job.start(*TRUST, boot=BOOT.replace("import pymw_worker", killed + "import pymw_worker"))
+    assert job.wait() == 9
+    assert job.run(*TRUST) == 0 and "ended in an earlier run" in job.stderr()
+    assert log_facts(job.path("pymw_log"))["packages"] == "fitter==1.0"
 
 
 @pytest.mark.parametrize(

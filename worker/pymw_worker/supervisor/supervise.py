@@ -193,6 +193,7 @@ class Supervisor(object):
             return exit_codes.INIT_FAILURE
         if self._workspace.has_outcome():
             self._say("the task has ended in an earlier run; delivering its outcome")
+            self._layers.recall(self._bundle)
             self._settle(0)
             return self._finish(deliver.RunFacts("in an earlier run", self._workspace.state))
         refusal = lost_inputs.refusal(self._slot, self._options)

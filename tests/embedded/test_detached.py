@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import shutil
 import subprocess
 import sys
 import textwrap
@@ -83,6 +84,36 @@ def compute(client: FakeVolunteer, folder: Path, tasks: int) -> None:
             client.finish(name, (folder / "result").read_bytes())
             tasks -= 1
     client.ask(0)
+
+
+def kill_after_one_value(project: Project, run: Path, client: FakeVolunteer, folder: Path) -> None:
+    """Leave a batch of which the run needs nothing."""
+    program = f"""
+    import os, pymw
+    pymw.Master("boinc", {str(project.folder)!r}, run={str(run)!r}).submit(pow, 0, 2).result(60)
+    os._exit(0)
+    """
+    with subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)]) as killed:
+        wait_for(lambda: unfinished(project) == 1)
+        compute(client, folder, 1)
+    assert (killed.returncode, project.counts().workunits) == (0, 1)
+
+
+def test_a_later_start_removes_the_batches_that_its_run_no_longer_needs(
+    project: Project, run: Path, new_client: Callable[..., FakeVolunteer], tmp_path: Path
+) -> None:
+    kill_after_one_value(project, run, new_client(), tmp_path)
+    pymw.Master("boinc", project.folder, run=shutil.copytree(run, tmp_path / "copy")).shutdown()
+    assert project.counts().workunits == 1, "a copy cannot know that the program has ended"
+
+    with pytest.raises(KeyboardInterrupt), pymw.Master("boinc", project.folder, run=run) as master:
+        master.submit(square, 3)
+        wait_for(lambda: unfinished(project) == 1)
+        raise KeyboardInterrupt
+    assert (project.counts().workunits, unfinished(project)) == (1, 1)
+
+    pymw.Master("boinc", project.folder, run=run).shutdown()
+    assert unfinished(project) == 1, "a later start may still adopt it"
 
 
 def test_leaving_a_map_early_withdraws_its_jobs(

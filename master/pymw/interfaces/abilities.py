@@ -11,7 +11,7 @@ import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
@@ -196,11 +196,24 @@ class DistrustsValues:
         return results.read_trusted(data)
 
 
+class Leftovers(Protocol):
+    """A run's record of what its programs have put into a place, such as a project, and not removed."""
+
+    def load(self, place: str) -> set[str]:
+        """Return the names that were saved for a place. Raises RunError."""
+
+    def save(self, place: str, names: set[str]) -> None:
+        """Replace the names of a place. Raises RunError."""
+
+
 class OutlivesProgram(ABC):
     """Keeps a run's tasks going between two starts of the program."""
 
     origin: Mapping[str, Any] = {}
     """Arguments of registry.named that create it again, for commands that manage a run."""
+
+    run_leftovers: Leftovers | None = None
+    """Set before `open` if there is a run."""
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Take over unfinished tasks that an earlier program of the same run started.

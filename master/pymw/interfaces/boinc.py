@@ -37,7 +37,7 @@ from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
-from pymw.errors import ArgumentError, InterfaceError, PyMWError
+from pymw.errors import ArgumentError, InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
@@ -220,7 +220,16 @@ class BOINCInterface(Interface):
                 self.close()
                 raise
         self._read = results.read_trusted if self.trusted else results.untrusted_reader(self.allow)
+        self._record_batch()
         self._thread.start()
+
+    def _record_batch(self) -> None:
+        """Save this program's batch in the run, so that a later program removes it if this one is killed."""
+        if self.run_leftovers is None:
+            return
+        project = self.origin["project_home"]
+        with suppress(RunError):  # saving the first task reports it
+            self.run_leftovers.save(project, self.run_leftovers.load(project) | {self._batch})
 
     def read(self, data: bytes) -> Any:
         """Read a volunteer's value without unpickling it, unless the master trusts the project."""
@@ -524,6 +533,7 @@ class BOINCInterface(Interface):
 
     def close(self) -> None:
         """Cancel unfinished jobs, and remove this program's batches from the project."""
+        self.run_leftovers = None  # only `detach` learns which batches a run still needs
         self.detach(lambda: ())
 
     def detach(self, wanted: Callable[[], Collection[str]]) -> None:
@@ -540,10 +550,23 @@ class BOINCInterface(Interface):
             self._cancelled += self._copies.unfinished()
         try:
             self._cancel_jobs()
-            for batch in self._batches - {batch_of(name) for name in left}:
+            needed = {batch_of(name) for name in left}
+            for batch in self._batches - needed:
                 self._backend.forget(batch)
+            self._remove_leftovers(needed)
         finally:
             self._backend.close()
+
+    def _remove_leftovers(self, needed: set[str]) -> None:
+        """Remove the batches of the run's earlier programs from which this one has adopted nothing."""
+        if self.run_leftovers is None:
+            return
+        project = self.origin["project_home"]
+        with suppress(PyMWError):  # they stay recorded, and the next program tries again
+            recorded = self.run_leftovers.load(project)
+            for batch in recorded - needed - self._batches:
+                self._backend.forget(batch)
+            self.run_leftovers.save(project, recorded & needed)
 
     def withdraw(self, left: Collection[str]) -> None:
         """Cancel the jobs of earlier programs, and remove their batches from the project."""

@@ -32,6 +32,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.runs import live_account, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
+from pymw.runs.leftovers import StoredLeftovers
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
 from pymw.runs.store import Change, Store, StoredTask
@@ -79,6 +80,7 @@ class RunDispatcher(Dispatcher):
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         self._keep_origin(interface)
         interface.hash_seed = self._store.hash_seed
+        interface.run_leftovers = StoredLeftovers(self._store)
         try:
             self._files_to: Path | None = files_to
             self._has_files = False  # whether a task may have output files

@@ -81,6 +81,7 @@ class Packer(Interface):
         if self.hash_seed is not None:
             self._interface.hash_seed = self.hash_seed
         self._interface.function_counts = self.function_counts
+        self._interface.run_leftovers = self.run_leftovers
         self._interface.open(self)
 
     def room(self) -> int:

@@ -1,0 +1,32 @@
+"""Names of what a run's programs have put into a project, so that a later one can remove it."""
+
+from __future__ import annotations
+
+import json
+
+from pymw.runs import run_folder
+from pymw.runs.store import Store
+
+
+class StoredLeftovers:
+    """Keeps the names in the run's settings.
+
+    A copy of the run does not inherit them, because the original's program may still be running. The inode
+    number tells a copy from a run that was moved.
+    """
+
+    def __init__(self, store: Store) -> None:
+        self._store = store
+
+    def load(self, place: str) -> set[str]:
+        """Return the names that were saved for a place. Raises RunError."""
+        return set(json.loads(self._store.setting(self._setting(place)) or "[]"))
+
+    def save(self, place: str, names: set[str]) -> None:
+        """Replace the names of a place. Raises RunError."""
+        self._store.set(self._setting(place), json.dumps(sorted(names)))
+
+    def _setting(self, place: str) -> str:
+        with run_folder.error_context(self._store.folder, "read"):
+            inode = (self._store.folder / run_folder.DATABASE).stat().st_ino
+        return f"leftovers of {inode} in {json.dumps(place)}"

@@ -23,5 +23,5 @@ def test_a_job_with_an_unreadable_file_does_not_stay(carrier, monkeypatch, capsy
         raise OSError(errno.EACCES, "in use")
 
     monkeypatch.setattr(invitation, "find", refuse)
-    assert worker._stay(Slot(str(carrier.slot)), None, None, worker.parse([]), None, None) is None
+    assert worker._stay(Slot(str(carrier.slot)), None, None, worker.parse([]), None, None) == (None, None)
     assert "in use" in capsys.readouterr().err

@@ -365,8 +365,9 @@ def test_an_unsigned_task_does_not_run(lab: Lab, browser: Browser) -> None:
     forged = work.workunit(lab.project, "forged", jobs.total, [1], runtime="wasi", max_total_results=1)
     lab.project.submit([forged])
     join(browser, lab)
-    # The job itself waits for the computers of earlier tests, which still count as active.
-    query = "SELECT exit_status, stderr FROM result WHERE name = 'forged_0' AND received IS NOT NULL"
+    # The job itself waits for the computers of earlier tests, which still count as active. Its first result
+    # may go to the stay of a page that such a test has just closed, and then be moved.
+    query = "SELECT exit_status, stderr FROM result WHERE name LIKE 'forged%' AND received > 0 LIMIT 1"
     with closing(database.connect(Layout(lab.project.folder).database)) as db:
         wait_for(lambda: db.execute(query).fetchall(), "the attempt", SECONDS, telling(lab, browser))
         ((status, stderr),) = db.execute(query).fetchall()

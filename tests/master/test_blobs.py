@@ -236,12 +236,20 @@ def test_generic_keeps_only_the_data_of_its_last_tasks(generic):
 
 @pytest.mark.slow
 def test_arguments_are_freed_after_their_tasks_and_a_run_knows_the_tasks_on_another_interface(tmp_path):
+    prepared = []  # each call's size and its blobs; a future drops them as soon as its task has ended
+
+    class Observed(pymw.GenericInterface):
+        def prepare(self, *arguments):
+            bundle, call = super().prepare(*arguments)
+            prepared.append((len(call), [weakref.ref(each) for each in blobs.of(call)]))
+            return bundle, call
+
     array = np.full(LEAST // 8, 2.0)
     calls = [(changed, array, 1), (changed, array, 2), (partial(changed, array + 1), 3), (look_up, 4)]
-    with pymw.Master("generic", run=tmp_path / "run") as master:
+    with pymw.Master(Observed(), run=tmp_path / "run") as master:
         futures = [master.submit(*call) for call in calls]
-        assert len(futures[1].call) < 1000
-        blob = weakref.ref(blobs.of(futures[1].call)[0])
+        size, (blob,) = prepared[1]
+        assert size < 1000
         values = [future.result(SOON) for future in futures]
     assert values == [2 * array.size + 1, 2 * array.size + 2, 3 * array.size + 3, 4]
     assert blob() is None

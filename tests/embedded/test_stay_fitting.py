@@ -6,6 +6,7 @@ import time
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.records import programs
+from pymw_server.embedded.scheduling import volunteer_disk
 from pymw_server.embedded.stays import client_files, client_queue
 from pymw_worker import names
 from pymw_worker.stay import messages
@@ -130,6 +131,14 @@ def test_a_job_goes_through_the_client_if_its_files_would_not_come(
         assert worker.ask().next == NOTHING
         monkeypatch.setattr(client_files, "PATIENCE", 0.0)
     assert worker.ask().next == LEAVE
+
+
+def test_all_stays_end_whose_own_jobs_keep_a_damaged_file_on_their_computer(project, staying, submit):
+    workers, (elsewhere,) = staying(2), staying()
+    (bundle,) = submit("guest").inputs
+    with project._writing() as db:
+        volunteer_disk.note_damage(db, workers[0].client.hostid, [bundle.file])
+    assert [worker.ask().next for worker in (*workers, elsewhere)] == [LEAVE, LEAVE, JOB]
 
 
 def test_a_worker_is_told_to_wait_while_a_program_runs_and_no_other_project_has_work(project, staying):

@@ -48,6 +48,12 @@ def borrowed(carrier: Carrier, request: SchedulerRequest, guest: Workunit) -> se
     return ({file.file for file in guest.inputs} - own) & set(request.files)
 
 
+def holds_damaged(db: sqlite3.Connection, carrier: Carrier) -> bool:
+    """Return whether a carrier's own job names a damaged file, which its client then cannot replace."""
+    files = damaged(db, carrier.host)
+    return bool(files) and any(file.file in files for file in carrier.workunit.inputs)
+
+
 def damaged(db: sqlite3.Connection, host: int) -> set[str]:
     """Return the files that a computer must delete before it can download them again."""
     return {row["file"] for row in db.execute(_DAMAGED, (host,))}

@@ -150,6 +150,8 @@ class Exchange:
             return self._leave(db, carrier, now)
         if client_queue.has_waiting_guest(db, carrier.host, now):
             return self._leave(db, carrier, now)
+        if client_files.holds_damaged(db, carrier):
+            return self._leave(db, carrier, now)
         return self._choose_guest(db, worker, now)
 
     def look_after(self, db: sqlite3.Connection, now: float, asking: Collection[str] = ()) -> None:

@@ -12,6 +12,7 @@ class Proxy:
 
     offsets: with which each upload began, as the client said.
     uplink: bytes a second that all connections to the server share; 0 for no limit.
+    may_cut: until it is set, the connection that is to be cut only stalls.
     """
 
     def __init__(self, target: int, cut: int, blocked: bytes = b"") -> None:
@@ -21,6 +22,7 @@ class Proxy:
         self.target = target
         self._cut = cut
         self._has_cut = False
+        self.may_cut = threading.Event()
         self.offsets: list[int] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port: int = self._listener.getsockname()[1]
@@ -62,6 +64,7 @@ class Proxy:
                 server.sendall(data)
                 if uploading and not self._has_cut and size > self._cut:
                     self._has_cut = True
+                    self.may_cut.wait(120)
                     break
             with suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)

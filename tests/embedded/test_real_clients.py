@@ -1,7 +1,7 @@
 """Unmodified BOINC clients attach, are given signed code, run real tasks and bring results back."""
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager, closing
+from contextlib import AbstractContextManager, closing, suppress
 from pathlib import Path
 
 import pytest
@@ -120,6 +120,16 @@ def test_a_broken_upload_resumes(
         project = lab.project
         project.submit([work.workunit(project, "large", tasks.large, 3_200_000)])
         lab.add_client()
+
+        def stored() -> int:
+            parts = (project.folder / "upload").rglob("*.part")
+            with suppress(FileNotFoundError):  # the log's part has become the log
+                return max((part.stat().st_size for part in parts), default=0)
+            return 0
+
+        # The client resumes at what the server has stored when it asks, and a busy server lags behind.
+        wait_for(lambda: stored() > 1_100_000, "the first part to be stored", 90, lab.tell)
+        proxy.may_cut.set()
         finished = work.outcome(project, "large", 90, lab.tell)
         assert isinstance(finished.outcome, Success)
         assert len(value_in(finished.outcome.files["pymw_result"])) == 3_200_000

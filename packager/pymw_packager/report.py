@@ -113,7 +113,7 @@ def platform_facts(platform: Platform) -> dict[str, Any]:
         "platform": platform.name,
         "title": platform.title,
         "bits": platform.bits,
-        "launcher": "native",  # on every platform; one once had a script
+        "launcher": "native",  # the same on every platform; scripts may read this key
         "interpreter": platform.interpreter,
         "freeze": platform.is_this_host(),
         "runtimes": [WASI] if runtime.exists(platform) else [],

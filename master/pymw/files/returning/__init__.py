@@ -8,7 +8,7 @@
     differences.py      compares the report with this computer, and names each difference
     file_hints.py       adds the line to paste to the error of a task that has lacked a file
     wanted_files.py     tells whether the program itself names a file that a task has asked for
-    naming.py                  says which files a warning is about
+    naming.py           says which files a warning is about
 
 All of it may come from a stranger. A report never causes anything to be sent or removed.
 """

@@ -162,21 +162,33 @@ class Watch(object):
             if use == _REMOVE:  # a command removes its inputs before the call ends
                 self._before.pop(name, None)
             return
-        if use == _ASK and _is_from_resolving():
+        if use in (_ASK, _LIST) and self._is_incidental(use, function, path, name):
             return
-        if function in ("lstat", "access") and not self._is_from_program():
-            return  # libraries search PATH and walk folders with these
-        if use == _LIST and name == "." and is_absolute(path) and not self._is_from_program():
-            return  # libraries list the task's folder by this path, because it is in sys.path
         if name.startswith(("~/", "../")) or is_absolute(name):
             self._use_outside(use, name, error is None)
-        elif function == "access" and name in self._before and name not in self._written:
-            self._use_inside(use, name, True)
-            _add(self._permissions, (ALLOWED if error is None else DENIED, mode, name))
+        elif function == "access":
+            self._use_access(name, mode, error is None)
         else:
             self._use_inside(use, name, error is None)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
             self._incomplete.add(name)  # it can read what it takes for the whole file
+
+    def _is_incidental(self, use, function, path, name):
+        """Return whether a question or a listing is a library's routine, and says nothing about the task."""
+        if use == _LIST:  # libraries list the task's folder by its absolute path, because it is in sys.path
+            return name == "." and is_absolute(path) and not self._is_from_program()
+        if _is_from_resolving():
+            return True
+        # Libraries search PATH and walk folders with these.
+        return function in ("lstat", "access") and not self._is_from_program()
+
+    def _use_access(self, name, mode, is_allowed):
+        """Note an answer of os.access. For an input it tells the permissions, because the file exists."""
+        if name in self._before and name not in self._written:
+            self._use_inside(_ASK, name, True)
+            _add(self._permissions, (ALLOWED if is_allowed else DENIED, mode, name))
+        else:
+            self._use_inside(_ASK, name, is_allowed)
 
     def _use_inside(self, use, name, is_found):
         if use in (_READ, _ASK, _LIST):
@@ -296,6 +308,20 @@ class Watch(object):
     def changes(self):
         """Return the kind and number of each file that the call has written or removed, by name."""
         after = self._states()
+        changes = self._changes_of_existing(after)
+        for name in set([name for name in self._before if self._before[name]]) | self._removed:
+            if name not in after:
+                changes[name] = REMOVED, 0
+        for name in self._unwritten:
+            changes.setdefault(name, (UNWRITTEN, 0))
+        for name in self._written:  # a shell does not tell us that its redirection has failed
+            folder = posixpath.dirname(name)
+            if folder and folder not in after and folder not in self._removed:
+                changes.setdefault(name, (UNWRITTEN, 0))
+        return changes
+
+    def _changes_of_existing(self, after):
+        """Return the changes of the files that exist after the call, and its new empty folders."""
         parents = set([posixpath.dirname(name) for name in after])
         changes = {}
         for name, state in after.items():
@@ -309,15 +335,6 @@ class Watch(object):
                 changes[name] = self._written.get(name) or (UPDATED if name in self._asked else CHANGED, 0)
                 if before and state[:2] == before[:2]:  # renamed to it; it must not pass for the input
                     _touch(self._place(name))
-        for name in set([name for name in self._before if self._before[name]]) | self._removed:
-            if name not in after:
-                changes[name] = REMOVED, 0
-        for name in self._unwritten:
-            changes.setdefault(name, (UNWRITTEN, 0))
-        for name in self._written:  # a shell does not tell us that its redirection has failed
-            folder = posixpath.dirname(name)
-            if folder and folder not in after and folder not in self._removed:
-                changes.setdefault(name, (UNWRITTEN, 0))
         return changes
 
     def report(self, changes, aliases, is_worker, more):

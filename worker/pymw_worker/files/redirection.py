@@ -111,15 +111,19 @@ class Places(object):
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
         _loaded[:] = [self]
-        for module in self._modules if self.is_worker else ():
-            try:
-                __import__(module)
-            except ImportError:  # the task itself reports that, if it needs the module
-                pass
+        if self.is_worker:
+            self._import_modules()
         self._enter(())
         if self._home and self._folder and self._in_home:
             self._fill_home()
         return self.wrap
+
+    def _import_modules(self):
+        for module in self._modules:
+            try:
+                __import__(module)
+            except ImportError:  # the task itself reports that, if it needs the module
+                pass
 
     def wrap(self, function, module=None):
         """Return a function that calls this one with the files in place, and takes its name in `module`."""
@@ -298,8 +302,9 @@ class Places(object):
                 if before is not None and not isinstance(before, _Redirected):
                     self._replace(holder, name, _Redirected(before, module, name))
         path_class = getattr(sys.modules.get("pathlib"), "Path", None)
-        for name, prefix in (("glob", ""), ("rglob", "**/")) if path_class else ():
-            self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
+        if path_class:
+            for name, prefix in (("glob", ""), ("rglob", "**/")):
+                self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
         if (self._roots or self._outputs) and sys.platform != "wasi":
             import subprocess
 
@@ -463,12 +468,9 @@ class _Redirected(object):
         places = _active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
-        if args and self._name in _OPENING:
-            places.note_opening(args[0])
-        count = 2 if self._name in ("rename", "replace") else 1
-        given, args = args, tuple([places.find(path) for path in args[:count]]) + args[count:]
-        if self._name in ("stat", "exists") and args:
-            args = (places.find_above_outputs(args[0]),) + args[1:]
+        given = args
+        if args:
+            args = self._redirect(places, args)
         try:
             result = self.original(*args, **kwargs)
         except EnvironmentError:
@@ -481,6 +483,17 @@ class _Redirected(object):
         if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
         return result
+
+    def _redirect(self, places, args):
+        """Return a call's arguments with the paths at which the task has these files."""
+        if self._name in _OPENING:
+            places.note_opening(args[0])
+        path = places.find(args[0])
+        if self._name in ("rename", "replace") and len(args) > 1:
+            return (path, places.find(args[1])) + args[2:]
+        if self._name in ("stat", "exists"):
+            path = places.find_above_outputs(path)
+        return (path,) + args[1:]
 
     def _show(self, watch, args, kwargs, error):
         """Tell the Watch of a call that has ended."""

@@ -25,15 +25,15 @@ def close(descriptor):
 
 def pipes(count):
     """Return `count` pipes as (reading end, writing end); closes them all if the system refuses one."""
-    made = []
+    pairs = []
     try:
         for _ in range(count):
-            made.append(os.pipe())
+            pairs.append(os.pipe())
     except OSError:
-        for descriptor in sum(made, ()):
+        for descriptor in sum(pairs, ()):
             close(descriptor)
         raise
-    return made
+    return pairs
 
 
 def keep_from_children(descriptor):

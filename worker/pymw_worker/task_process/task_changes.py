@@ -274,8 +274,10 @@ class TaskChanges(object):
     def _watch_new_names(self):
         """Watch the names that the call has defined. A dictionary has them at its end."""
         for owner, namespace, length in zip(self._owners, self._namespaces, self._lengths):
+            if len(namespace) <= length:
+                continue
             module_name, path, is_reported = owner
-            for name in list(namespace)[length:] if len(namespace) > length else ():
+            for name in list(namespace)[length:]:
                 variable = module_name, path, name
                 is_of_python = name[:2] == "__" or type(namespace[name]) is types.ModuleType
                 if is_of_python or variable in self._by_variable:
@@ -356,15 +358,19 @@ class TaskChanges(object):
                 self._stale.add(watched.group)
                 watched.is_due = True
                 self._state.disown(watched.group)
-                continue
-            for variable, kind in changes[watched]:
-                if kind == OVERWRITTEN or (kind == ADDED and not (filled or has_own_cache)):
-                    watched.overwritten.add(variable)
-            if watched.has_kept_changes:  # as by `counts[word] = counts.get(word, 0) + 1`
-                self._report(watched.overwritten)
-            watched.has_kept_changes = True
+            else:
+                self._keep(watched, changes[watched], bool(filled or has_own_cache))
         if not (self._restores or self._plan.reported or self._owners):  # nothing is left to do
             self._watched = []
+
+    def _keep(self, watched, changes, is_caching):
+        """Let a group's changes stay. Beside a cache, an added value counts as a part of that cache."""
+        for variable, kind in changes:
+            if kind == OVERWRITTEN or (kind == ADDED and not is_caching):
+                watched.overwritten.add(variable)
+        if watched.has_kept_changes:  # as by `counts[word] = counts.get(word, 0) + 1`
+            self._report(watched.overwritten)
+        watched.has_kept_changes = True
 
     def _has_cached_values(self):
         """Return whether a functools.cache has values: its function does not run again."""

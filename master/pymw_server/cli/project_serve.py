@@ -81,12 +81,7 @@ def serve(options: argparse.Namespace) -> int:
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
         if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
             raise ProjectError("the app version for browsers could not be built: the log says why")
-        for folder in app_versions_in(layout):
-            try:
-                if project.add_version(folder):
-                    print(f"added {folder}", flush=True)
-            except ProjectError as error:  # the server tries new ones again, but not those that it has
-                logging.getLogger("pymw.server").warning("%s", error)
+        _add_versions(project, layout)
         has_versions, outdated = project.counts().app_versions > 0, project.renewable()
         for sentence in project.problems_at_start():
             logging.getLogger("pymw.server").warning("%s", sentence)
@@ -97,14 +92,28 @@ def serve(options: argparse.Namespace) -> int:
         _invite(settings.url)
         _check_address(settings.url, listening.port, layout)
     if outdated:
-        action = "building new ones" if options.build else "serve builds new ones unless you give --no-build"
-        text = "the app versions for %s are from another release of PyMW: %s"
-        logging.getLogger("pymw.server").warning(text, ", ".join(outdated), action)
+        _warn_of_outdated(outdated, options.build)
     renewed = outdated if options.build else []
     version = usual.next_version(layout.apps) if renewed else usual.VERSION
     with _building([*renewed, *missing], layout, key, version):
         server.serve(layout, listening, options.browsers)
     return OK
+
+
+def _add_versions(project: Administration, layout: Layout) -> None:
+    """Add the app versions in the project's folder that it does not have yet."""
+    for folder in app_versions_in(layout):
+        try:
+            if project.add_version(folder):
+                print(f"added {folder}", flush=True)
+        except ProjectError as error:  # the server tries new ones again, but not those that it has
+            logging.getLogger("pymw.server").warning("%s", error)
+
+
+def _warn_of_outdated(platforms: Sequence[str], builds: bool) -> None:
+    action = "building new ones" if builds else "serve builds new ones unless you give --no-build"
+    text = "the app versions for %s are from another release of PyMW: %s"
+    logging.getLogger("pymw.server").warning(text, ", ".join(platforms), action)
 
 
 def _building(

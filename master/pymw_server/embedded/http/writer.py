@@ -40,8 +40,9 @@ class Writer:
 
     async def run(self, work: Callable[[sqlite3.Connection], T]) -> T:
         """Call work(connection) in a transaction. Raises its exceptions, and ProjectError."""
-        result, found = await asyncio.get_running_loop().run_in_executor(self._thread, self._write, work)
-        self._news.note(found)
+        loop = asyncio.get_running_loop()
+        result, new_marks = await loop.run_in_executor(self._thread, self._write, work)
+        self._news.note(new_marks)
         return result
 
     def close(self) -> None:

@@ -6,7 +6,7 @@ import hashlib
 import json
 import logging
 import sqlite3
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from pymw.boinc.protocol import endings, jobs
@@ -77,17 +77,7 @@ def take(
     outputs, so its report is ignored in that case.
     """
     reports = request.reports[request.taken :]
-    names = json.dumps([report.name for report in reports])
-    outputs = {name for report in reports for name in report.files}
-    rows = {
-        row["name"]: row
-        for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
-        if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
-    }
-    # A task that no longer exists is no sign of anything: its program has ended, and removed it.
-    others = sorted({report.name for report in reports} - rows.keys())
-    if others and (foreign := db.execute(_EXISTING, (json.dumps(others),)).fetchone()[0]):
-        log.info("ignored: host %d reports tasks that it was not given (%d)", host, foreign)
+    rows = _results_of_host(db, reports, host)
     if rows:
         processor_time.advance(db, host, request, now)
     successes = 0
@@ -106,6 +96,24 @@ def take(
             _note_stopped(db, row, report, now)
     if successes:
         hosts.raise_quota(db, host, successes, settings)
+
+
+def _results_of_host(
+    db: sqlite3.Connection, reports: Sequence[ReportedResult], host: int
+) -> dict[str, sqlite3.Row]:
+    """Return the reported results that this computer was given, by name, and log if it reports others."""
+    names = json.dumps([report.name for report in reports])
+    outputs = {name for report in reports for name in report.files}
+    rows = {
+        row["name"]: row
+        for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
+        if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
+    }
+    # A task that no longer exists is no sign of anything: its program has ended, and removed it.
+    others = sorted({report.name for report in reports} - rows.keys())
+    if others and (foreign := db.execute(_EXISTING, (json.dumps(others),)).fetchone()[0]):
+        log.info("ignored: host %d reports tasks that it was not given (%d)", host, foreign)
+    return rows
 
 
 def _note_stopped(db: sqlite3.Connection, row: sqlite3.Row, report: ReportedResult, now: float) -> None:
@@ -155,19 +163,31 @@ def _take(
     times = next((output.times for output in outputs if output.times), None)
     processor_time.note_report(db, row["id"], report.elapsed, times, now)
     db.execute(_END, values)
-    if digest is not None:
+    if digest is None:
+        _note_failure(db, row, host, report, fault, now)
+    else:
         messages.forget(db, row["id"])
-    elif _note_cause(db, row, host, report) == Cause.DAMAGED:
+        if _is_open(row) and _may_differ(row["nonce"], workunit, report, digests):
+            comparisons.wait(db, row["id"], row["workunit"], digest, workunit.by_program)
+    transitions.settle(db, row["workunit"], now)
+    return digest is not None
+
+
+def _is_open(row: sqlite3.Row) -> bool:
+    """Return whether a result's workunit has not failed or been cancelled."""
+    return bool(row["error_mask"] == ErrorMask.NONE)
+
+
+def _note_failure(
+    db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult, fault: Fault, now: float
+) -> None:
+    """Record why a result has failed, and count it against its computer if that is at fault."""
+    if _note_cause(db, row, host, report) == Cause.DAMAGED:
         fault = Fault.UNFIT  # the file may have been damaged here
-    is_open = row["error_mask"] == ErrorMask.NONE
-    if digest is not None and is_open and _may_differ(row["nonce"], workunit, report, digests):
-        comparisons.wait(db, row["id"], row["workunit"], digest, workunit.by_program)
-    if fault == Fault.HOST and is_open and report.exit_status != ABORTED_BY_PROJECT:
+    if fault == Fault.HOST and _is_open(row) and report.exit_status != ABORTED_BY_PROJECT:
         transitions.count_errors(db, [host], now)
     if fault == Fault.UNFIT:  # one faulty program must not use up the computer's tasks for the day
         hosts.count_sent(db, host, -1, now)
-    transitions.settle(db, row["workunit"], now)
-    return digest is not None
 
 
 def _fault(report: ReportedResult, deadline: float, now: float) -> Fault:
@@ -223,8 +243,8 @@ def _learn(
     functions.note_work(db, row["workunit"], seconds, row["sent"], now)
     if not arrived[0].problem:  # a task that raises often ends early
         # A slow computer gives back the calls for which its job has had no time.
-        made = max(digest.calls for digest in arrived)
-        calls = made if 0 < made < row["calls"] else row["calls"]
+        finished_calls = max(digest.calls for digest in arrived)
+        calls = finished_calls if 0 < finished_calls < row["calls"] else row["calls"]
         paces.note(db, workunit, host, seconds, calls, memory, now)
 
 

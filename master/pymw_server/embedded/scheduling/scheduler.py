@@ -66,6 +66,7 @@ from pymw_server.embedded.scheduling import (
     reports,
     volunteer_disk,
 )
+from pymw_server.embedded.scheduling.cards import Cards
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.processors import UsedProcessors
@@ -373,11 +374,9 @@ class Scheduler:
         assigned, notes = list(resent), set[str]()
         # Cards come first: the limits of a reply and of a day are for all tasks together.
         for cards in (*request.computer.cards, None):
-            asked, card = cards or request, cards.type if cards else ""
-            held = [row for row in rows if row["card"] == card]
-            allowance = hosts.allowance(
-                replace(host, ncpus=cards.number) if cards else host, self.settings, now
-            )
+            asked = cards or request
+            held = _held_for(cards, rows)
+            allowance = self._allowance(host, cards, now)
             limit = min(allowance - len(held), self.settings.max_results_per_rpc - len(assigned))
             if limit <= 0 or not (asked.seconds or asked.instances):
                 continue
@@ -387,7 +386,6 @@ class Scheduler:
             processors = cards.number if cards else request.computer.processors
             workload = _workload(request, processors, held, resent, host, estimates, now)
             share = 0.0 if is_contested else share_of(db, host, workload, self.settings.next_rpc_delay, now)
-            is_occupied = request.has_other_projects and not asked.instances
             wanted = WorkRequest(
                 request=request,
                 host=host,
@@ -397,7 +395,7 @@ class Scheduler:
                 share=Share(share, soon),
                 estimates=estimates,
                 speculation=self._speculations.get(db, now),
-                latency=pause + (_BUSY_LATENCY if is_occupied else _CLIENT_LATENCY),
+                latency=pause + _latency(request, asked.instances),
                 receiver=disk,
                 cards=cards,
             )
@@ -406,6 +404,10 @@ class Scheduler:
                 notes.add(workload.lacking)
         log_lines += "".join(map(message, sorted(notes)))
         return assigned, log_lines
+
+    def _allowance(self, host: Host, cards: Cards | None, now: float) -> int:
+        """Return how many tasks a computer may hold for these graphics cards; for its processors if None."""
+        return hosts.allowance(replace(host, ncpus=cards.number) if cards else host, self.settings, now)
 
     def _take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
         work = self._queue.take(db, wanted, now)
@@ -475,6 +477,18 @@ def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list
         return []
     has = (request.others or set()) | {report.name for report in request.reports}
     return [row for row in in_progress if row["name"] not in has and not row["stay"]]
+
+
+def _held_for(cards: Cards | None, rows: Sequence[sqlite3.Row]) -> list[sqlite3.Row]:
+    """Return the results in progress that are for these graphics cards; for the processors if None."""
+    card_type = cards.type if cards else ""
+    return [row for row in rows if row["card"] == card_type]
+
+
+def _latency(request: SchedulerRequest, idle_instances: float) -> float:
+    """Return the seconds that a client probably takes to start a new task."""
+    is_occupied = request.has_other_projects and not idle_instances
+    return _BUSY_LATENCY if is_occupied else _CLIENT_LATENCY
 
 
 def _workload(

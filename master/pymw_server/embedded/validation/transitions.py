@@ -166,6 +166,17 @@ def decide(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
         decision.error_mask = ErrorMask.TOO_MANY_ERRORS
     else:
         _ask_for_more(workunit, results, len(successes), len(agreeing), decision)
+    _add_verdicts(workunit, results, successes, decision)
+    return decision
+
+
+def _add_verdicts(
+    workunit: WorkunitFacts,
+    results: Sequence[ResultFacts],
+    successes: Sequence[ResultFacts],
+    decision: Decision,
+) -> None:
+    """Judge the results if the workunit ends now, or if there are enough of them but they disagree."""
     if decision.canonical is not None or decision.error_mask:
         ended = replace(workunit, error_mask=decision.error_mask, canonical=decision.canonical)
         after = _after_the_end(ended, results)
@@ -173,7 +184,6 @@ def decide(workunit: WorkunitFacts, results: Sequence[ResultFacts]) -> Decision:
     elif len(successes) >= workunit.min_quorum:
         unsure = [each.id for each in successes if each.validity != Validity.INCONCLUSIVE]
         decision.validity = dict.fromkeys(unsure, Validity.INCONCLUSIVE)
-    return decision
 
 
 def _ask_for_more(
@@ -310,8 +320,9 @@ def make_substitute(db: sqlite3.Connection, original: int, is_move: bool, now: f
     db.execute(
         "UPDATE result SET role = ? WHERE name = ?", (row["role"] if is_move else Role.COPY.value, name)
     )
-    made: sqlite3.Row = db.execute("SELECT id, name, nonce FROM result WHERE name = ?", (name,)).fetchone()
-    return made
+    query = "SELECT id, name, nonce FROM result WHERE name = ?"
+    substitute: sqlite3.Row = db.execute(query, (name,)).fetchone()
+    return substitute
 
 
 def _withdraw(db: sqlite3.Connection, result: int) -> bool:

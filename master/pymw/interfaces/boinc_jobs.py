@@ -422,10 +422,10 @@ class JobMaker:
 
     def _stage_blobs(self, files: list[BlobFile], bundle: CodeBundle, job: str) -> dict[str, StagedFile]:
         """Stage the files with a job's large data; return them by their names in the task."""
-        what = f"the variables or arguments of {bundle.shown_name}"
+        description = f"the variables or arguments of {bundle.shown_name}"
         if bundle.bound is not None:
             publishing.refuse_own_keys(bundle.bound.pickle, f"the variables of {bundle.shown_name}")
-        return {file.name: self.blobs.stage(file, job, what) for file in files}
+        return {file.name: self.blobs.stage(file, job, description) for file in files}
 
     def _stage_parcels(self, call: bytes, batch: str) -> tuple[bytes, dict[str, str], frozenset[str]]:
         """Return whole arguments, the staged parcels by their names in the task, and the unshared ones."""

@@ -347,9 +347,8 @@ class GenericInterface(Interface):
             plan = self.plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
             options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
-        elif not task.options.runtime:  # the worker ignores PYTHONPATH, as it does for volunteers
-            folders = module_origin.added_package_folders(with_compiled=not self.any_python)
-            options += [f"--path={os.pathsep.join(folders)}"] if folders else []
+        elif not task.options.runtime:
+            options += self._path_options()
         bundle = folder / task.bundle.unbound_digest
         if not bundle.exists():
             self._write_bundle(bundle, task.bundle.unbound(), task.options, plan)
@@ -359,21 +358,7 @@ class GenericInterface(Interface):
         resident = self._residents.get(number) or self._started(folder, number)
         call = task.call
         if call is not None:
-            options += self._write_blobs(blob_files.of_job(task.bundle, call), number)
-            call, separate = parcels.completed(call, may_stream=True)
-            call = blob_files.completed(task.bundle, call)
-            for position, (name, parcel) in enumerate(separate.items()):
-                path = folder / f"parcel{number}_{position}"  # it replaces that of the worker's last task
-                files.write(path, parcel.file.pieces(), sync=False)
-                options.append(f"--data={name}={path}")
-            arguments = replace(task.bundle, digest=written.digest).arguments_file(
-                f"{task.work.name} {number}",
-                call,
-                live=Live(output=task.options.live_output),
-                keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
-                **task.options.for_worker(),
-            )
-            (resident.folder / names.ARGUMENTS).write_bytes(arguments)
+            options += self._write_call(task, call, written, number, resident.folder)
         with self._lock:
             is_wanted = call is not None and self._tasks.get(number) is task
             if is_wanted:
@@ -382,6 +367,32 @@ class GenericInterface(Interface):
                 resident.run(*options, "--bundle", str(bundle))
         if not is_wanted:  # cancelled in the meantime
             self._ended(number, Ending(ending.LOST))
+
+    def _path_options(self) -> list[str]:
+        """Return the option for the folders that the program has added: the worker ignores PYTHONPATH."""
+        folders = module_origin.added_package_folders(with_compiled=not self.any_python)
+        return [f"--path={os.pathsep.join(folders)}"] if folders else []
+
+    def _write_call(self, task: Task, call: bytes, written: _Written, number: int, slot: Path) -> list[str]:
+        """Write a call's blobs, parcels and arguments; return the worker's options that name the files."""
+        assert task.bundle is not None
+        options = self._write_blobs(blob_files.of_job(task.bundle, call), number)
+        call, separate = parcels.completed(call, may_stream=True)
+        call = blob_files.completed(task.bundle, call)
+        for position, (name, parcel) in enumerate(separate.items()):
+            # It replaces that of the worker's last task.
+            path = self._folder.path / f"parcel{number}_{position}"
+            files.write(path, parcel.file.pieces(), sync=False)
+            options.append(f"--data={name}={path}")
+        arguments = replace(task.bundle, digest=written.digest).arguments_file(
+            f"{task.work.name} {number}",
+            call,
+            live=Live(output=task.options.live_output),
+            keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
+            **task.options.for_worker(),
+        )
+        (slot / names.ARGUMENTS).write_bytes(arguments)
+        return options
 
     def _write_blobs(self, of_task: list[BlobFile], number: int) -> list[str]:
         """Write the large data of a worker's next task, in place of its last one's; return its options."""

@@ -92,9 +92,7 @@ def _outputs(name: str, value: Any) -> tuple[str | Literal[True], ...]:
 
 def _output_pattern(name: str, item: str | PathLike[str]) -> str:
     """Return a pattern in the task's folder, which has only names between its slashes."""
-    typed = (_path(item) if fspath(item).startswith("~/") else fspath(item)).replace("\\", "/")
-    if Path(typed).is_absolute() or ".." in typed.split("/"):
-        typed = file_names.relative_name(typed) or file_names.name_outside(typed)
+    typed = _name_in_task(item)
     parts = [part for part in typed.split("/") if part not in ("", ".")]
     if not typed or typed.startswith("/") or ":" in typed or not typed.isprintable():
         raise ValueError(f"{name} holds {item!r}: it must be the name of a file in the task's directory")
@@ -105,6 +103,15 @@ def _output_pattern(name: str, item: str | PathLike[str]) -> str:
             'name one directory, such as "../results/"'
         )
     return "/".join(parts) or "**"
+
+
+def _name_in_task(item: str | PathLike[str]) -> str:
+    """Return a path of this computer as the task's folder has it, with slashes."""
+    path = _path(item) if fspath(item).startswith("~/") else fspath(item)
+    path = path.replace("\\", "/")
+    if Path(path).is_absolute() or ".." in path.split("/"):
+        return file_names.relative_name(path) or file_names.name_outside(path)
+    return path
 
 
 def _several(name: str, value: Any, what: str, *kinds: Any) -> tuple[Any, ...]:

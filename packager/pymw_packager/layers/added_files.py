@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
 from pymw_packager import hashing, private_files
@@ -20,27 +20,35 @@ def paths(distribution: Distribution, installed: Iterable[Distribution]) -> dict
     """Return the files in a distribution's packages that no installer has put there, by name."""
     if not distribution.lists_all_files:
         return {}
-    packages = {
-        name.removesuffix("__init__.py") for name in distribution.files if name.endswith("/__init__.py")
-    }
-    outermost = [name for name in packages if name.rstrip("/").rpartition("/")[0] + "/" not in packages]
-    site = distribution.folder.parent
-    others = {}
-    for package in sorted(outermost):
-        if package.partition("/")[0] in STRAY_FOLDERS:
-            continue
-        for folder, folders, names in os.walk(site / package):
-            folders[:] = [name for name in folders if name != "__pycache__"]
-            prefix = Path(folder).relative_to(site).as_posix()
-            for name in names:
-                if f"{prefix}/{name}" not in distribution.files and not name.endswith((".pyc", ".DS_Store")):
-                    others[f"{prefix}/{name}"] = Path(folder, name)
+    unlisted: dict[str, Path] = {}
+    for package in _outermost_packages(distribution):
+        if package.partition("/")[0] not in STRAY_FOLDERS:
+            unlisted.update(_unlisted_files(distribution, package))
     owners = list(installed)
     return {
         name: path
-        for name, path in sorted(others.items())
+        for name, path in sorted(unlisted.items())
         if path.is_file() and not any(owner.lists(name) for owner in owners)
     }
+
+
+def _outermost_packages(distribution: Distribution) -> list[str]:
+    """Return the folders of a distribution's packages, without subpackages. Each ends with a slash."""
+    packages = {
+        name.removesuffix("__init__.py") for name in distribution.files if name.endswith("/__init__.py")
+    }
+    return sorted(name for name in packages if name.rstrip("/").rpartition("/")[0] + "/" not in packages)
+
+
+def _unlisted_files(distribution: Distribution, package: str) -> Iterator[tuple[str, Path]]:
+    """Yield the name and path of each file in a package's folder that its distribution does not list."""
+    site = distribution.folder.parent
+    for folder, folders, names in os.walk(site / package):
+        folders[:] = [name for name in folders if name != "__pycache__"]
+        prefix = Path(folder).relative_to(site).as_posix()
+        for name in names:
+            if f"{prefix}/{name}" not in distribution.files and not name.endswith((".pyc", ".DS_Store")):
+                yield f"{prefix}/{name}", Path(folder, name)
 
 
 def sendable(added: Mapping[str, Path], listed: Collection[str]) -> tuple[dict[str, File], dict[str, str]]:

@@ -106,9 +106,14 @@ class Releases:
         if distribution.is_rebuilt and wheels:
             return self._compare_rebuilt(distribution, wheels)
         if not same_tags and not distribution.has_edited_script:  # pip has built it here
-            sources = [file for file in files if not file.tags]
-            if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
-                return Proof.SAME
+            return self._compare_with_sources(distribution, files)
+        return Proof.NONE
+
+    def _compare_with_sources(self, distribution: Distribution, files: Sequence[IndexFile]) -> Proof:
+        """Compare a distribution with the source archives among its release's files."""
+        sources = [file for file in files if not file.tags]
+        if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
+            return Proof.SAME
         return Proof.NONE
 
     def _compare_rebuilt(self, distribution: Distribution, wheels: Sequence[IndexFile]) -> Proof:

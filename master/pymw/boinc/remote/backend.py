@@ -207,6 +207,16 @@ class RemoteBackend(DescribedBackend):
     def _submit(self, jobs: Sequence[Job], batch: str, app: str) -> None:
         arguments = [job_names.remote_file("arguments", job.arguments) for job in jobs]
         files = dict(zip(arguments, (job.arguments for job in jobs), strict=True))
+        try:
+            self._upload_inputs(jobs, files)
+        except FileTooLarge as error:
+            error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
+            error.is_about_arguments = any(error.nbytes in self._sizes_of_arguments(job) for job in jobs)
+            raise
+        self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
+
+    def _upload_inputs(self, jobs: Sequence[Job], arguments: dict[str, bytes]) -> None:
+        """Upload the jobs' blobs, then their other shared files and their arguments. Raises FileTooLarge."""
         # Uploading a bundle again extends its lifetime at the project, as long as these jobs may take.
         used = {
             name for job in jobs for name in (job.bundle, *job.data, *(layer.file for layer in job.layers))
@@ -214,14 +224,8 @@ class RemoteBackend(DescribedBackend):
         bundles = {name: self._bundles[name] for name in used if name in self._bundles}
         blobs = {name: self._bundles[name] for job in jobs for name in job.lifetimes}
         others = {name: content for name, content in bundles.items() if name not in blobs}
-        try:
-            self._blob_uploads.upload(blobs, self.progress)
-            self._submission.upload({**others, **files}, self.progress)
-        except FileTooLarge as error:
-            error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
-            error.is_about_arguments = any(error.nbytes in self._sizes_of_arguments(job) for job in jobs)
-            raise
-        self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
+        self._blob_uploads.upload(blobs, self.progress)
+        self._submission.upload({**others, **arguments}, self.progress)
 
     def _sizes_of_arguments(self, job: Job) -> list[int]:
         """Return the bytes of those of a job's files that only its own calls need."""

@@ -125,10 +125,10 @@ class Repairer:
     def _takes(self, task: Task, end: Ending) -> bool:
         """Hold an attempt that a package may mend; for any other, write the notes and return False."""
         reported = [] if task.done() or end.error is not None else reports.of(end)
-        found = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
+        found_only_here = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
         try:
-            if found:
-                self._note_found(task, end, found)
+            if found_only_here:
+                self._note_found(task, end, found_only_here)
             if not reported:
                 return False
             if not reports.has_failed(end):

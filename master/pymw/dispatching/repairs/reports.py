@@ -47,12 +47,11 @@ def of(end: Ending) -> list[Lack]:
     entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    found = set(_kinds_found(end))
+    skipped_kinds = set(_kinds_found(end))
     if has_failed(end):  # it gets only the plug-in that its error names, and not all of a group
-        found.add(missing_list.GROUP)
-    noted = [
-        Lack(*entry) for entry in reversed(missing_list.parse(" ".join(entries))) if entry[0] not in found
-    ]
+        skipped_kinds.add(missing_list.GROUP)
+    latest_first = reversed(missing_list.parse(" ".join(entries)))
+    noted = [Lack(kind, name) for kind, name in latest_first if kind not in skipped_kinds]
     return [*noted, *_possible_plug_ins(end)]
 
 
@@ -61,8 +60,8 @@ def found_by(end: Ending) -> list[Lack]:
     entries = missing_list.parse(end.facts.get(missing_list.FACT, ""))
     if not entries:  # the quick way for most tasks
         return []
-    found = _kinds_found(end)
-    lacks = [Lack(found[kind], name) for kind, name in entries if kind in found]
+    kinds = _kinds_found(end)
+    lacks = [Lack(kinds[kind], name) for kind, name in entries if kind in kinds]
     return [lack for lack in lacks if not (lack.kind == missing_list.PROGRAM and _USUAL.fullmatch(lack.name))]
 
 

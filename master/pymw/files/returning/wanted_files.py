@@ -14,7 +14,7 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
@@ -77,17 +77,21 @@ class NamedByTasks:
         certain = search.of_call(of_call, (), set())
         certain += search.of_function(filter(strings.looks_like_path, of_function))
         inside_paths = tuple(named.path for named in inside if not named.is_behind_link)
-        outside = []
-        for string in sorted(of_call | of_function):
-            is_absolute = string.startswith("~/") or os.path.isabs(string)  # noqa: PTH117
-            if not (string.startswith("..") or (is_absolute and on_volunteers)):
-                continue
-            path = Path(string).expanduser()
-            if path not in inside_paths and _is_users_file(path):
-                outside.append(path)
+        elsewhere = _files_outside(of_call | of_function, on_volunteers)
+        outside = tuple(path for path in elsewhere if path not in inside_paths)
         words = frozenset("/".join(of_call | of_function).split("/"))
         written = task.writes.elsewhere if task.writes else ()
-        return Named(inside_paths, tuple(named.path for named in certain), tuple(outside), words, written)
+        return Named(inside_paths, tuple(named.path for named in certain), outside, words, written)
+
+
+def _files_outside(named: Iterable[str], on_volunteers: bool) -> Iterator[Path]:
+    """Yield the user's files that these strings name with "..", or by an absolute path `on_volunteers`."""
+    for string in sorted(named):
+        is_absolute = string.startswith("~/") or os.path.isabs(string)  # noqa: PTH117
+        if string.startswith("..") or (is_absolute and on_volunteers):
+            path = Path(string).expanduser()
+            if _is_users_file(path):
+                yield path
 
 
 def mentioned_in(paths: Iterable[Path]) -> list[Path]:

@@ -421,10 +421,7 @@ class Packer(Interface):
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:
                 if ends and end.status in (ending.VALUE, ending.EXCEPTION):
-                    seconds = _number(end, "elapsed") or end.elapsed or 0.0
-                    is_timed = "call" in end.facts and not _number(end, "restarts")
-                    group.sizes.note(len(ends), seconds, _number(end, "call") if is_timed else None, size)
-                    group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
+                    _note_measurements(group, end, len(ends), size)
                 if len(ends) < len(tasks):
                     computed = {task for task, _ in ends}
                     group.give_back([task for task in tasks if task not in computed])
@@ -444,6 +441,14 @@ class Packer(Interface):
 
 def _urgency(waiting: Task | Group) -> float:
     return -waiting.options.priority
+
+
+def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> None:
+    """Record a job's time and its computer's speed, which decide the size of the next jobs."""
+    seconds = _number(end, "elapsed") or end.elapsed or 0.0
+    is_timed = "call" in end.facts and not _number(end, "restarts")
+    group.sizes.note(calls, seconds, _number(end, "call") if is_timed else None, nbytes)
+    group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
 
 
 def _concerns_all_calls(end: Ending) -> bool:

@@ -20,6 +20,7 @@ from collections import Counter
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
 from types import FunctionType
+from typing import NamedTuple
 
 from pymw_worker.task_process import task_changes
 from pymw_worker.task_process.contents import KEYS
@@ -57,52 +58,83 @@ _CHANGING_CALLS = (
 )
 
 
+class _ChosenGroups(NamedTuple):
+    """The arguments `groups`, `reloaded` and `reported` of task_changes.Plan, which describes them."""
+
+    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool]]
+    reloaded: list[int]
+    reported: list[tuple[object, ...]]
+
+
 def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, workers: Workers) -> PickledCall:
     """Return a program_state.State that watches what its calls can change."""
     restores = not workers.keeps_changes
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
     may_change = _may_change_objects(snapshot)
-    watched, reloaded, reported = [], [], []
-    for number, group in enumerate(groups):
-        variables = _variables_to_watch(group, snapshot)
-        is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
-        is_restored = restores and not is_imported
-        is_reported = _needs_warning(workers.replaces, is_imported)
-        if not variables or not (is_restored or is_reported):
-            continue
-        is_mapped = any(isinstance(data, Stored) for data in group.stored)
-        has_shared_part = any(key in group.objects for key in workers.inherited)
-        reads_large_arrays = (may_change or not is_mapped) and not has_shared_part
-        if is_restored and is_mapped and may_change and _loads_quickly(group):
-            reloaded.append(number)
-            reads_large_arrays = False
-        watched.append((number, tuple(map(tuple, variables)), reads_large_arrays))
-        if is_reported:  # a task that sets a variable for itself does not read what another has left
-            reported += [tuple(variable) for variable in variables if variable.name not in assigned_first]
-    owners = []
-    for module, path in sorted(_owners_of_new_names(snapshot)):
-        is_imported = module in snapshot.modules.imported
-        is_reported = _needs_warning(workers.replaces, is_imported)
-        if is_reported or (restores and not is_imported):
-            owners.append((module, path, is_reported))
+    chosen = _choose_groups(groups, snapshot, workers, may_change, assigned_first)
+    owners = _owners_to_watch(snapshot, workers)
     may_change_process = may_change and bool(snapshot.code.names & _OF_PROCESS)
     restores_process = restores and may_change_process and not has_caches(snapshot)
-    if not (watched or owners or restores_process):
+    if not (chosen.watched or owners or restores_process):
         return state
     caches = sorted(_names_of_caches(snapshot))
     read_names = sorted(snapshot.code.names - assigned_first) if owners else []
     arguments = (
-        watched,
-        reloaded,
+        chosen.watched,
+        chosen.reloaded,
         caches,
         restores,
-        reported,
+        chosen.reported,
         owners,
         read_names,
         may_change,
         restores_process,
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
+
+
+def _choose_groups(
+    groups: list[Group], snapshot: Snapshot, workers: Workers, may_change: bool, assigned_first: set[str]
+) -> _ChosenGroups:
+    """Choose the groups whose changes the worker undoes, or reports for a warning."""
+    chosen = _ChosenGroups([], [], [])
+    for number, group in enumerate(groups):
+        variables = _variables_to_watch(group, snapshot)
+        is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
+        is_restored = _is_restored(workers, is_imported)
+        is_reported = _needs_warning(workers.replaces, is_imported)
+        if not variables or not (is_restored or is_reported):
+            continue
+        if is_restored and may_change and _is_mapped(group) and _loads_quickly(group):
+            chosen.reloaded.append(number)
+            reads_large_arrays = False
+        else:
+            reads_large_arrays = _needs_arrays_compared(group, workers, may_change)
+        chosen.watched.append((number, tuple(map(tuple, variables)), reads_large_arrays))
+        if is_reported:  # a task that sets a variable for itself does not read what another has left
+            chosen.reported.extend(tuple(each) for each in variables if each.name not in assigned_first)
+    return chosen
+
+
+def _is_mapped(group: Group) -> bool:
+    return any(isinstance(data, Stored) for data in group.stored)
+
+
+def _needs_arrays_compared(group: Group, workers: Workers, may_change: bool) -> bool:
+    """Return whether the worker reads a group's large arrays to find changes in them."""
+    has_shared_part = any(key in group.objects for key in workers.inherited)
+    return (may_change or not _is_mapped(group)) and not has_shared_part
+
+
+def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> list[tuple[str, OwnerPath, bool]]:
+    """Return the owners whose new names are undone or reported: module, path, and whether reported."""
+    owners = []
+    for module, path in sorted(_owners_of_new_names(snapshot)):
+        is_imported = module in snapshot.modules.imported
+        is_reported = _needs_warning(workers.replaces, is_imported)
+        if is_reported or _is_restored(workers, is_imported):
+            owners.append((module, path, is_reported))
+    return owners
 
 
 def _may_change_objects(snapshot: Snapshot) -> bool:
@@ -162,6 +194,10 @@ def _variables_to_watch(group: Group, snapshot: Snapshot) -> list[Variable]:
     return [variable for variable in group.variables if variable != CALLED and "()" not in variable.name]
 
 
+def _is_restored(workers: Workers, is_imported: bool) -> bool:
+    return not workers.keeps_changes and not is_imported
+
+
 def _needs_warning(replaced: ReplacedPool, is_imported: bool) -> bool:
     return replaced is ReplacedPool.NONE or (replaced is ReplacedPool.LOKY and not is_imported)
 
@@ -203,7 +239,8 @@ def _emptied_by(node: ast.AST) -> Iterator[str]:
     """Yield the names to which a statement assigns an empty value; twice those that it cannot define."""
     if not isinstance(node, ast.Assign | ast.AnnAssign) or not _is_empty(node.value):
         return
-    for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+    targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+    for target in targets:
         yield syntax.last_name(target)
         if isinstance(target, ast.Attribute) and syntax.last_name(target.value) != "self":
             yield target.attr

@@ -79,7 +79,9 @@ def _visit_imported_module(search: Search, name: str) -> None:
 def _visit_lazy_import(search: Search, module_name: str, bound_name: str) -> None:
     """Visit what a lazy import of an imported module will load when the task uses its name."""
     source = unloaded.source_of(module_name)
-    for name, full_name in source.bindings if source else ():
+    if source is None:
+        return
+    for name, full_name in source.bindings:
         if name == bound_name:
             search.snapshot.code.late_names.update(full_name.split("."))
             visit_late_import(search, full_name, search.is_readable)

@@ -124,12 +124,12 @@ def find(pickled: bytes, least: int = LEAST) -> list[Place]:
     """Return the places of a pickle's large data; none unless these have `least` bytes together."""
     if len(pickled) < least or not pickled.startswith(PROTOCOL):  # for Python 2, bytes are written as text
         return []
-    found = list(_large_instructions(pickled))
-    if sum(size for _, _, _, size in found) < least:
+    instructions = list(_large_instructions(pickled))
+    if sum(size for _, _, _, size in instructions) < least:
         return []
     return [
         Place(start, end, loads_as, _blob_at(pickled, end - size, end))
-        for start, end, loads_as, size in found
+        for start, end, loads_as, size in instructions
     ]
 
 

@@ -100,11 +100,7 @@ def _is_export(specs: list[str]) -> bool:
 def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> CondaFile:
     """Read the default environment of a pixi.toml, or of `[tool.pixi]` with its project's `lines`."""
     workspace = manifest.get("workspace", manifest.get("project", {}))
-    default = manifest.get("environments", {}).get("default", [])
-    features = default.get("features", []) if isinstance(default, dict) else default
-    tables = [manifest["feature"][name] for name in features]
-    if not (isinstance(default, dict) and default.get("no-default-feature")):
-        tables.insert(0, manifest)
+    tables = _default_tables(manifest)
     known_keys.require(workspace, workspace.keys() - _PIXI_CHOICES, "its workspace", file)
     indexes = [line for table in (workspace, *tables) for line in _pixi_indexes(table, file)]
     lines = [*indexes, *lines]
@@ -132,6 +128,16 @@ def of_pixi(manifest: Mapping[str, Any], lines: Iterable[str], file: Path) -> Co
                 one_index.require_installed(line, "extra-index-urls", file)
     channels = [each["channel"] if isinstance(each, dict) else each for each in workspace.get("channels", ())]
     return _file(CondaRequest(tuple(specs), by_subdir), lines, variables, channels, file)
+
+
+def _default_tables(manifest: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the tables of the features that make up pixi's default environment."""
+    default = manifest.get("environments", {}).get("default", [])
+    features = default.get("features", []) if isinstance(default, dict) else default
+    tables = [manifest["feature"][name] for name in features]
+    if not (isinstance(default, dict) and default.get("no-default-feature")):
+        tables.insert(0, manifest)
+    return tables
 
 
 def _pixi_targets(table: Mapping[str, Any], file: Path) -> Mapping[str, Any]:

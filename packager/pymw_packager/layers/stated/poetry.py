@@ -45,7 +45,8 @@ def with_sources(lines: Iterable[str], poetry: Mapping[str, Any], file: Path) ->
             yield line
             continue
         entry = entries.get(canonicalize_name(requirement.name))
-        tables = [each for each in (entry if isinstance(entry, list) else [entry]) if isinstance(each, dict)]
+        alternatives = entry if isinstance(entry, list) else [entry]
+        tables = [each for each in alternatives if isinstance(each, dict)]
         for table in tables:
             known_keys.require(table, _OF_DEPENDENCIES, requirement.name, file)
             one_index.require_installed(line, table.get("source", ""), file)

@@ -1,6 +1,8 @@
 """The worker verifies, unpacks and compiles layers once, whatever happens meanwhile."""
 
 import shutil
+import subprocess
+import sys
 import time
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -10,13 +12,17 @@ import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.options import HERE
 from pymw.tasks.task_keys import TaskKey, sign
+from pymw_packager.layers import archives
 from pymw_packager.layers.plan import Environment, Plan
+from pymw_worker import names
 from pymw_worker.boinc.on_posix import Lock
 from pymw_worker.formats import bundle, outcome
 from pymw_worker.layers import folders, relocation
+from pymw_worker.supervisor import environment
 
 from tests.layers.index import Index, layers_of
 from tests.support.packages import log_facts, value_in
+from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Job
 
 pytestmark = pytest.mark.slow
@@ -170,6 +176,25 @@ def test_a_worker_that_waits_for_another_obeys_the_client_and_has_its_whole_time
     finally:
         lock.release()
     assert not job.path("pymw_result").exists()
+
+
+@pytest.mark.usefixtures("index")
+def test_a_worker_unpacks_the_other_layers_while_one_is_being_unpacked_elsewhere(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", names.START % "layers.unpacking", environment.archive()]
+    command += [str(tmp_path), sys.executable, "plain"]
+    for name, text in [("large", str(list(range(1000)))), ("small", "")]:
+        layer = archives.of_files({f"lib/{name}.py": text.encode()})
+        command += [layer.sha256, str(layer.path), str(tmp_path / name)]
+    lock = Lock(f"{tmp_path / 'large'}{folders.LOCK}")
+    assert lock.acquire()
+    with subprocess.Popen(command) as unpacking:
+        try:
+            wait_for((tmp_path / "small").exists, "the layer that is not locked")
+            assert unpacking.poll() is None and not (tmp_path / "large").exists()
+        finally:
+            lock.release()
+    assert unpacking.returncode == 0
+    assert (tmp_path / "large/lib/large.py").exists()
 
 
 def test_conda_s_placeholder_becomes_the_folder_and_programs_keep_their_length(tmp_path: Path) -> None:

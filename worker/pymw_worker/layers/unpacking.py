@@ -4,7 +4,8 @@
 
 It is separate from the supervisor, which obeys the client meanwhile, and from the task, whose time limit and
 sandbox don't apply. However many start at once, and whenever they are killed, a task sees only whole folders:
-the holder of the lock makes one under a secret name, renames it, and only then writes its note.
+the holder of the lock makes one under a secret name, renames it, and only then writes its note. Jobs that
+start together share the work: each passes over the layers that another is unpacking.
 """
 
 import binascii
@@ -49,9 +50,11 @@ def main():
     slot, python, kind = sys.argv[1:4]
     try:
         try:
+            layers = []
             for start in range(4, len(sys.argv), 3):
                 digest, archive, path = sys.argv[start : start + 3]
-                _prepare_or_refuse(folders.Folder(digest, archive, path, kind == "sealed"), python)
+                layers.append(folders.Folder(digest, archive, path, kind == "sealed"))
+            _prepare_or_refuse(layers, python)
         except Unloadable:
             error = sys.exc_info()[1]
             path = os.path.join(slot, names.OUTCOME)
@@ -61,10 +64,15 @@ def main():
         sys.exit(outcome.UNWRITABLE)
 
 
-def _prepare_or_refuse(folder, python):
-    """Prepare a layer. Raises Unloadable after an error that will not pass, EnvironmentError after others."""
+def _prepare_or_refuse(layers, python):
+    """Prepare layers. Raises Unloadable after an error that will not pass, EnvironmentError after others."""
+    with_python = [folder for folder in layers if _has_python(folder, python)]
+    with_packages = [folder for folder in layers if folder not in with_python]
     try:
-        _prepare(folder, python)
+        # The largest first, so that the jobs which share the work end together.
+        with_packages.sort(key=lambda folder: -os.path.getsize(folder.archive))
+        _prepare_all(with_python, python)  # it compiles the others
+        _prepare_all(with_packages, python)
     except EnvironmentError:
         error = sys.exc_info()[1]
         if postponing.can_pass(error):
@@ -72,15 +80,30 @@ def _prepare_or_refuse(folder, python):
         raise Unloadable("a layer cannot be unpacked on this computer: %s" % text.message_of(error))
 
 
-def _prepare(folder, python):
-    """Unpack a layer unless it is ready. Check again under the lock: another task may have done it."""
-    if folder.is_ready():
-        return
-    lock, deadline = host.Lock(folder.path + folders.LOCK), Deadline(_LOCK_TIMEOUT)
-    while not lock.acquire():
-        if deadline.has_passed():
+def _has_python(folder, python):
+    return os.path.dirname(python) == folder.path
+
+
+def _prepare_all(layers, python):
+    """Unpack the layers that are not ready. Wait for other processes only when they have all the rest."""
+    pending = [folder for folder in layers if not folder.is_ready()]
+    deadline = Deadline(_LOCK_TIMEOUT)
+    while pending:
+        locked = [folder for folder in pending if not _prepare_unless_locked(folder, python)]
+        if len(locked) < len(pending):
+            deadline = Deadline(_LOCK_TIMEOUT)
+        elif deadline.has_passed():
             raise EnvironmentError(errno.EBUSY, "another process has been unpacking it for too long")
-        time.sleep(0.1)
+        else:
+            time.sleep(0.1)
+        pending = locked
+
+
+def _prepare_unless_locked(folder, python):
+    """Make a layer ready, which another task may have done meanwhile; return False if one is doing it."""
+    lock = host.Lock(folder.path + folders.LOCK)
+    if not lock.acquire():
+        return False
     try:
         if not (folder.is_ready() or folder.verify()):
             _remove_temporary(folder)
@@ -90,6 +113,7 @@ def _prepare(folder, python):
                 _remove_temporary(folder)
     finally:
         lock.release()
+    return True
 
 
 def _make(folder, python):
@@ -97,7 +121,7 @@ def _make(folder, python):
     _copy_verified(folder, copy)
     _extract(copy, work)
     relocation.apply(paths.whole(work), folder.path)
-    if os.path.dirname(python) == folder.path:
+    if _has_python(folder, python):
         python = os.path.join(work, os.path.basename(python))
     _compile(work, python)
     description = folders.describe(work)

@@ -180,10 +180,10 @@ class Carrier(Job):
         more = f"{proxy}<global_preferences>\n{preferences}\n</global_preferences>\n</app_init_data>"
         path.write_text(path.read_text().replace("</app_init_data>", more))
 
-    def begin(self, *options, seconds=None):
-        """Start the worker. seconds: values for the constants of the stay."""
+    def begin(self, *options, seconds=None, first="pass"):
+        """Start the worker. seconds: values for the constants of the stay. first: a statement for it."""
         changes = ";".join(f"{name}={value}" for name, value in (_USUAL | (seconds or {})).items())
-        self.start(*options, boot=_BOOT % changes)
+        self.start(*options, boot=_BOOT % f"{changes};{first}")
         return self
 
     def attend(self, condition, what):

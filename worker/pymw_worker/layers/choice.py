@@ -46,6 +46,10 @@ class Layers(object):
         """Return whether all layers are unpacked and unchanged."""
         return not [folder for folder in self._all if not folder.is_ready()]
 
+    def were_verified(self):
+        """Return whether all layers were unpacked, and no check of their bytes is due."""
+        return not [folder for folder in self._all if not folder.was_verified()]
+
     def paths(self):
         """Return the folders that the task must be able to read."""
         return [folder.path for folder in self._all]

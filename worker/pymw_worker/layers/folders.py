@@ -44,8 +44,12 @@ class Folder(object):
 
     def is_ready(self):
         """Return whether a task can use the folder without verifying it again."""
-        note = self._valid_note()
-        if note is None:
+        return self.was_verified() and self._valid_note() is not None
+
+    def was_verified(self):
+        """Return whether the last check of all bytes still holds. Unlike `is_ready`, it lists no files."""
+        note = self._note()
+        if note is None or not os.path.isdir(self.path):
             return False
         running = time.monotonic() - float(note[4])  # novm
         return 0 <= running < _FRESH and abs(time.time() - float(note[3]) - running) < _SAME_CLOCKS
@@ -76,22 +80,28 @@ class Folder(object):
         else:
             durable.write_bytes(self.path + NOTE, text.encode("ascii"))
 
-    def _valid_note(self):
-        """Return the note's fields if the files' names, sizes and times still match it; otherwise None."""
+    def _note(self):
+        """Return the fields of this layer's note; None if it has none."""
         try:
             if self._is_sealed:
                 note = (workspace.system_seals().read(self.path + NOTE) or "").split()
             else:
                 note = durable.read_bytes(self.path + NOTE, 1000).decode("ascii").split()
-            if len(note) != 5 or note[0] != self.digest:
-                return None
-            listing = _Listing(self.path)
-            self._longest = len(self.path) + listing.longest
-            if note[1] == listing.digest:
-                return note
         except (EnvironmentError, ValueError):
-            pass
-        return None
+            return None
+        return note if len(note) == 5 and note[0] == self.digest else None
+
+    def _valid_note(self):
+        """Return the note's fields if the files' names, sizes and times still match it; otherwise None."""
+        note = self._note()
+        if note is None:
+            return None
+        try:
+            listing = _Listing(self.path)
+        except (EnvironmentError, ValueError):
+            return None
+        self._longest = len(self.path) + listing.longest
+        return note if note[1] == listing.digest else None
 
 
 def describe(path):

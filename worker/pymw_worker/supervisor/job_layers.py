@@ -51,8 +51,14 @@ class JobLayers(object):
         except EnvironmentError:
             pass  # the outcome matters more than that line of the log
 
-    def prepare(self):
-        """Decide whether the next process must unpack the layers: only once, so that the task starts."""
+    def prepare(self, is_kept=False):
+        """Decide whether the next process must unpack the layers: only once, so that the task starts.
+
+        Args:
+            is_kept: whether the task goes to a kept process. The layers' files, which may be ten thousand,
+                were compared when that began. They are not compared between the calls of one job either.
+        """
         if self.chosen:
-            are_ready = self.chosen.are_ready()  # also after unpacking: it finds the longest paths
+            # Also after unpacking, because `are_ready` finds the longest paths.
+            are_ready = self.chosen.were_verified() if is_kept else self.chosen.are_ready()
             self.is_unpacking = not self.is_unpacking and not are_ready

@@ -60,6 +60,13 @@ class Keeper(object):
                 self._forget(folder)
         self._sweep(needed)
 
+    def with_process(self, program, bundle):
+        """Return the KeptFolder whose process has the bundle of this digest; None if there is none."""
+        for folder in self._folders:
+            if folder.process is not None and (folder.program, folder.bundle) == (program, bundle):
+                return folder
+        return None
+
     def take(self, program, bundle, name=""):
         """Return the KeptFolder for a job, with a process if one has its bundle. Raises EnvironmentError.
 
@@ -108,10 +115,10 @@ class Keeper(object):
             _remove_quietly(folder.inputs)
 
     def _choose(self, program, bundle):
+        folder = self.with_process(program, bundle)
+        if folder is not None:
+            return folder
         vacant = [folder for folder in self._folders if folder.process is None]
-        for folder in self._folders:
-            if folder not in vacant and (folder.program, folder.bundle) == (program, bundle):
-                return folder
         if vacant or len(self._folders) >= MOST_KEPT:
             oldest = (vacant or self._folders)[0]
             self.vacate(oldest)

@@ -34,18 +34,32 @@ class KeptRunner(PythonProcess):
     def prepare(self):
         """Move the job into its KeptFolder, unless layers must be unpacked first. Raises EnvironmentError."""
         self._folder = None
-        self._layers.prepare()
+        digest = _digest_of(self._slot.resolve(self._options.bundle))
+        has_process = self._keeper.with_process(self._program, digest) is not None
+        self._layers.prepare(is_kept=has_process and not self._files.state.kept)
         if self._layers.is_unpacking:
             return
-        digest = _digest_of(self._slot.resolve(self._options.bundle))
         self._folder = self._keeper.take(self._program, digest, self._files.state.kept)
         self._keeper.make_room(self._folder.process.idle_memory if self._folder.process else 0)
         self._files.enter(self._folder.name)
+
+    def start(self, bundle, arguments, scratch):
+        """Continue the kept process, or start a new one, as PythonProcess does."""
+        tree = PythonProcess.start(self, bundle, arguments, scratch)
+        if tree is not None:
+            return tree
+        self._layers.prepare()  # for the new process, which `prepare` has not expected
+        if self._layers.is_unpacking:
+            self._files.enter("")
+            self._files.remember()
+            self.release()
+        return PythonProcess.start(self, bundle, arguments, scratch)
 
     def captures(self, tree):
         return tree.captures() if self._folder else PythonProcess.captures(self, tree)
 
     def _start_task(self, launch, bundle, arguments):
+        """Return the task's process; None after ending a kept one that cannot take this job."""
         folder = self._folder
         launch.variables.update(_UNBUFFERED_FORTRAN)
         surroundings = _surroundings(launch, arguments)
@@ -53,6 +67,7 @@ class KeptRunner(PythonProcess):
             if surroundings == folder.surroundings and self._continue(bundle, arguments):
                 return folder.process
             folder.empty()
+            return None
         inputs = self._bring(bundle, arguments)
         token = launch.variables[names.KEEP_VARIABLE] = kept_process.new_token()
         if folder.starter is not None and launch.may_fork:
@@ -121,5 +136,6 @@ def _surroundings(launch, arguments):
     """Return a value that is equal for the jobs whose new processes would be alike, with the same sandbox."""
     variables = dict(launch.variables)
     del variables[names.CHECKPOINT_VARIABLE]
+    variables.pop(names.LAYERS_VARIABLE, None)  # Windows' form of these paths is known only after a listing
     layers = [(path, os.stat(path).st_ino) for path in launch.layers]  # one may have been unpacked again
     return variables, launch.python, layers, ask_for_network(arguments)

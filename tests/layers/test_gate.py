@@ -19,6 +19,8 @@ from pymw_packager.private_files import IGNORED, OWN_KEY, SECRET, own_keys
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import bundle
 
+from tests.support.waiting import wait_for
+
 OWNER_KEY = "5d1c0e7a9b3f42688e21c4d7f0a6b953"
 RANDOM = "Zx81kQp0Lm47TbVc92RdWe63YhGf50JsAn2U"  # made up, as all tokens here
 
@@ -192,13 +194,38 @@ def test_a_suffix_in_pymwignore_keeps_its_files_but_a_word_is_no_stem():
     assert [reason(str(write(name, "1"))) for name in ("data/a.sav", "model.py")] == [IGNORED, ""]
 
 
-@pytest.mark.parametrize("name", [".pymwignore.txt", "pymwignore", "data/.pymwignore"])
-def test_pymwignore_counts_as_editors_save_it(name):
+@pytest.mark.parametrize(
+    "name",
+    [
+        ".pymwignore.txt",
+        "pymwignore",
+        "data/.pymwignore",
+        ".pymw_ignore",
+        "data/.pymwignore.TXT",
+        "PyMW-Ignore.txt.txt",
+        "_pymw.ignore",
+        ".pymwignore (1).md",
+        ".pymwignore ",
+    ],
+)
+def test_pymwignore_counts_as_people_spell_it_and_editors_save_it(name):
     kept = ["data/scan[1].csv", "data/cafe\u0301.csv"]
     write(name, b"data/scan[1].csv\n" + b"data/caf\xc3\xa9.csv\n" + "b.csv\r\n".encode("utf-16-le"))
     assert [reason(str(write(each, "1"))) for each in [*kept, "data/b.csv", "data/a.csv"]] == [
         IGNORED
     ] * 3 + [""]
+
+
+@pytest.mark.parametrize("name", [".pymwignore~", ".pymwignore.swp", "._.pymwignore", "pymw_ignore.py"])
+def test_a_backup_or_a_script_with_such_a_name_is_not_read(name):
+    write(name, "a.csv")
+    assert reason(str(write("a.csv", "1"))) == ""
+
+
+def test_an_ignore_file_that_is_saved_while_the_program_runs_counts():
+    assert reason(str(write("a.csv", "1"))) == ""
+    write(".pymw_ignore", "a.csv")
+    wait_for(lambda: reason("a.csv") == IGNORED, "the new file to count")
 
 
 def test_pymwignore_beside_the_program_keeps_files_above_it(monkeypatch):

@@ -11,6 +11,7 @@ import codecs
 import os
 import re
 import sys
+import time
 import unicodedata
 from collections.abc import Iterator
 from functools import lru_cache
@@ -26,8 +27,15 @@ if TYPE_CHECKING:
 NAME = ".pymwignore"
 IGNORED = f"{NAME} names it"
 
-# Notepad and TextEdit add a suffix, and file managers refuse a dot at the start.
-_NAMES = (NAME, f"{NAME}.txt", f"{NAME}.rtf", "pymwignore", "pymwignore.txt", ".PyMWignore")
+# People spell the name from memory, file managers refuse a dot at the start and number their copies, and
+# editors add a suffix. Backups, swap files and scripts with such a name are not ignore files.
+_SPELLINGS = re.compile(
+    r"[._]?pymw[ ._-]?ignore[sd]?( ?\(\d+\)| \d+)?"
+    r"(\.(te?xt|md|rst|rtf|docx?|odt|pages|csv|li?st|cfg|conf|ini))*[ .]*",
+    re.IGNORECASE,
+)
+# A folder is not listed anew for each of its files. Its listing serves for a time that grows with its size.
+_SECONDS_PER_ENTRY = 1e-4
 _DOCUMENTS = (b"{\\rtf", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 _INVISIBLE = re.compile("[\0\ufeff\u200b\u202a]")  # these come along when a path is copied
 _HASH_OF_FOLDER = re.compile(r"\A[0-9a-f]{8}/")  # begins the name of a listed file from elsewhere
@@ -39,6 +47,29 @@ class _Rules(NamedTuple):
     below: GitIgnoreSpec | None = None
     absolute: GitIgnoreSpec | None = None
     problem: str = ""
+
+
+class _Listing:
+    """The ignore files in one folder."""
+
+    def __init__(self, folder: str) -> None:
+        self._folder = folder
+        self._names = [NAME]
+        self._expiry = 0.0
+
+    def names(self) -> list[str]:
+        """Return the names to try. NAME is always among them, because PyMW writes that file itself."""
+        if time.monotonic() >= self._expiry:
+            try:
+                entries = os.listdir(self._folder)  # noqa: PTH208
+            except OSError:  # a folder may hide its names, and still let its files be read
+                entries = [f"{NAME}.txt"]
+            self._names = sorted({NAME, *filter(_SPELLINGS.fullmatch, entries)})
+            self._expiry = time.monotonic() + len(entries) * _SECONDS_PER_ENTRY
+        return self._names
+
+
+_listing_of = lru_cache(maxsize=256)(_Listing)
 
 
 def reason(name: str, path: Path | None) -> str:
@@ -104,7 +135,7 @@ def _folded(text: str) -> str:
 
 
 def _rules_in(folder: str) -> Iterator[_Rules]:
-    for name in _NAMES:
+    for name in _listing_of(folder).names():
         file = f"{folder.rstrip(os.sep)}{os.sep}{name}"
         if os.access(file, os.F_OK) and os.path.isfile(file):  # noqa: PTH113  the first raises no exception
             try:

@@ -2,16 +2,15 @@
 
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
+from tests.support.examples import ROOT, run
 from tests.support.require import require
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).parent.parent
 EXAMPLES = {
     "monte_pi": (["--num_tests", "200000", "--tasks", "4"], "pi is about 3.1"),
     "prime_finder": (["--max_val", "1000", "--tasks", "8"], "112 primes of the form n*n + 1"),
@@ -19,14 +18,6 @@ EXAMPLES = {
     "genetic_algorithm": (["--total_generations", "2", "--num_individuals", "8"], "generation   1: best"),
     "null_test": (["--num_tasks", "10"], "tasks: 10, data: 1 KiB each way"),
 }
-
-
-def run(*words: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, *words]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
-    # On a busy machine, an example lasts long enough to report its progress.
-    done.stderr = re.sub(r"(?m)^tasks: [^\n]* have ended[^\n]*\n", "", done.stderr)
-    return done
 
 
 @pytest.mark.parametrize("interface", ["generic", "multicore"])

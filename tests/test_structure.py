@@ -237,6 +237,19 @@ def test_functions_fit_a_screen() -> None:
     assert too_long == []
 
 
+def test_no_file_imports_a_file_of_tests() -> None:
+    """Shared set-ups belong in helper modules, so that a change to one file's tests breaks no others."""
+    wrong = []
+    for path in SOURCES:
+        text = path.read_text(encoding="utf-8")
+        if not re.search(r"(?<!def )\btest_", text):  # parsing all files takes seconds
+            continue
+        for node in ast.walk(ast.parse(text)):
+            if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node)):
+                wrong.append(f"{path.relative_to(ROOT)}: {ast.unparse(node)}")
+    assert wrong == []
+
+
 def test_no_file_names_a_machine_s_folders_or_a_registry_s_host() -> None:
     listed = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, text=True, check=False)
     if listed.returncode != 0:

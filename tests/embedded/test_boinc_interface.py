@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import dataclasses
-import os
 import shutil
 import subprocess
 import sys
@@ -25,6 +24,7 @@ from pymw_server.embedded.project import Project
 from pymw_worker import progress, report
 
 from tests.embedded.conftest import Lab, opened
+from tests.embedded.endings import Lost, die_at_once, fail, greet, unreturnable, wait_long
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
@@ -46,24 +46,6 @@ class Box:
         self.x = x
 
 
-class Lost(LookupError):
-    """An exception of the program, with its own constructor."""
-
-    def __init__(self, word: str, *, where: str) -> None:
-        super().__init__(f"{word} {where}")
-        self.where = where
-
-
-def greet(name: str) -> dict[str, object]:
-    print("hello", name)
-    print("careful", file=sys.stderr)
-    return {"name": name, "numbers": [1, 2.5, None, b"\0"], "set": {"a", "b"}}
-
-
-def fail(word: str) -> None:
-    raise Lost(word, where="there")
-
-
 def point(x: int) -> Point:
     return Point(x, 0)
 
@@ -74,17 +56,6 @@ def box(x: int) -> Box:
 
 def too_much() -> bytes:
     return bytes(100_000)
-
-
-def unreturnable() -> object:
-    import threading
-
-    return threading.Lock()
-
-
-def wait_long() -> None:
-    progress(0.5)
-    time.sleep(600)
 
 
 def simulate() -> None:
@@ -110,10 +81,6 @@ def touch(path: str) -> None:
 def print_and_wait() -> None:
     print("begun")
     time.sleep(300)
-
-
-def die_at_once() -> None:
-    os._exit(7)
 
 
 def leave() -> None:

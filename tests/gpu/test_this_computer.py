@@ -13,6 +13,7 @@ import pytest
 from pymw.errors import FunctionError, InterfaceError
 from pymw_worker import gpu
 
+from tests.support import examples
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -92,8 +93,6 @@ def test_pymw_map_gives_a_command_a_card(cards: Path) -> None:
 
 
 def test_the_example_estimates_pi(cards: Path) -> None:
-    from tests.test_examples import run
-
-    done = run("examples/gpu_pi.py", "--tasks", "1", "--rounds", "2")
+    done = examples.run("examples/gpu_pi.py", "--tasks", "1", "--rounds", "2")
     assert done.returncode == 0, done.stderr
     assert done.stdout.startswith("pi is about 3.14")

@@ -14,7 +14,7 @@ from pymw import errors
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager.client_process import dies_with_us
 
-from tests.embedded.test_boinc_interface import die_at_once, wait_long
+from tests.embedded.endings import die_at_once, wait_long
 from tests.stock import real_server
 from tests.stock.real_server import ROOT, RealServer
 

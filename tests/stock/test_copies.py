@@ -17,7 +17,7 @@ from pymw.tasks.options import Options
 from pymw_server.stock.database import Database
 
 from tests.master.interfaces.tasks import same
-from tests.master.interfaces.test_boinc_server import served
+from tests.stock.served_project import served
 from tests.support.waiting import wait_for
 
 __all__ = ["served"]

@@ -14,7 +14,7 @@ import pytest
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.remote.account_key import VARIABLE
 
-from tests.embedded.test_boinc_interface import fail, greet
+from tests.embedded.endings import fail, greet
 from tests.stock.fake_server import unescaped
 from tests.stock.real_conformance import (
     HARD,

@@ -12,7 +12,7 @@ import pymw
 import pytest
 from pymw import errors
 
-from tests.embedded.test_boinc_interface import fail, greet, unreturnable
+from tests.embedded.endings import fail, greet, unreturnable
 from tests.stock import create_work_facts
 from tests.stock.real_conformance import (
     HARD,

@@ -132,3 +132,9 @@ def found():
     import time
 
     return sys.platform, sys.maxsize, time.time(), os.getcwd(), sorted(os.environ.items())
+
+
+def spin():
+    """Never end, and never call the host."""
+    while True:
+        pass

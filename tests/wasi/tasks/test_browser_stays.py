@@ -27,7 +27,8 @@ from tests.support.packages import Packages
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere
-from tests.wasi.tasks.test_browsers import SECONDS, TEXT, add_versions, choose, join, master_of, spin, telling
+from tests.wasi.tasks.lending import SECONDS, TEXT, add_versions, choose, join, master_of, telling
+from tests.wasi.tasks.programs import spin
 
 pytestmark = pytest.mark.slow
 

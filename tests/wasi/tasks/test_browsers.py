@@ -6,10 +6,9 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import httpx
 import pymw
@@ -18,7 +17,7 @@ import segno
 from pymw.boinc.protocol.statuses import State
 from pymw.cli.main import main
 from pymw.interfaces.boinc import BOINCInterface
-from pymw_packager import launcher_config, task_keys
+from pymw_packager import launcher_config
 from pymw_packager.client_process import free_port
 from pymw_platforms import BROWSER
 from pymw_server.embedded.layout import Layout
@@ -36,18 +35,11 @@ from tests.support.require import require
 from tests.support.soak import SOAKING
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere, programs
+from tests.wasi.tasks.lending import JOIN, SECONDS, TEXT, add_versions, choose, join, master_of, telling
+from tests.wasi.tasks.programs import spin
 
 LINUX = "x86_64-pc-linux-gnu"
 PAGES = 50
-SECONDS = 240  # for a busy machine
-JOIN = """
-if (document.getElementById("switch").disabled) return false;
-document.getElementById("lend").dataset.interval = 1;
-document.getElementById("processors").value = 1;
-document.getElementById("share").value = 1;
-document.getElementById("switch").click();
-return true;
-"""
 FRAME = "document.body.append(Object.assign(document.createElement('iframe'), { src: '.' }))"
 PRESS = """
 const page = frames[0].document;
@@ -71,7 +63,6 @@ const status = document.getElementById("status");
 window.statuses = [status.innerText];
 new MutationObserver(() => statuses.push(status.innerText)).observe(status, { childList: true });
 """
-TEXT = "return document.getElementById('status').innerText + document.getElementById('tasks').innerText"
 
 
 @pytest.fixture(scope="module")
@@ -84,38 +75,9 @@ def lab(
         yield created
 
 
-def add_versions(lab: Lab, packages: Packages, *platforms: str) -> None:
-    """Add app versions with the wasi runtime that trust the project's task key."""
-    key = task_keys.read_public(Layout(lab.project.folder).task_key.with_suffix(".pub"))
-    for platform in platforms:
-        version = packages.get(platform, "none", trust=(key,), runtime="wasi", version="1.05")
-        lab.project.add_version(version)
-
-
-def join(browser: Any, lab: Lab, page: str = "") -> None:
-    """Open the page and press the button."""
-    browser.open(page or f"{lab.project.settings.url}browser/")
-    wait_for(lambda: browser.script(JOIN), "the page's script", 20, str)
-
-
 def by_plain_http(lab: Lab, host: str = "lab.test") -> str:
     """The page's URL, as a phone in the same network has it: not a secure context."""
     return f"{lab.project.settings.url}browser/".replace("127.0.0.1", host)
-
-
-def choose(browser: Browser, name: str, value: float) -> None:
-    """Choose how much to lend."""
-    field = f"document.getElementById('{name}')"
-    browser.script(f"{field}.value = {value}; {field}.dispatchEvent(new Event('change', {{bubbles: true}}))")
-
-
-def master_of(lab: Lab) -> pymw.Master:
-    return pymw.Master("boinc", project=lab.project.folder, runtime="wasi")
-
-
-def telling(lab: Lab, *browsers: Any) -> Callable[[], str]:
-    """The state of the project and the browsers, for when a test fails."""
-    return lambda: "\n".join([lab.tell(), *(str(browser.script(TEXT)) for browser in browsers)])
 
 
 def test_browsers_and_a_boinc_client_agree_byte_for_byte(lab: Lab, browser: Browser) -> None:
@@ -179,12 +141,6 @@ def test_a_page_says_when_it_is_sent_away_and_asks_again(lab: Lab, browser: Brow
         browser.sees("No tasks until")
         assert main([*ban, "--lift"]) == 0
         browser.sees("Waiting for tasks")
-
-
-def spin() -> None:
-    """Never end, and never call the host."""
-    while True:
-        pass
 
 
 def spin_in_c() -> int:

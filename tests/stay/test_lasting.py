@@ -1,4 +1,4 @@
-"""A fault costs a guest no more than an ordinary job: it pauses, goes on, resumes, and delivers."""
+"""A fault costs a guest no more than an ordinary job: it pauses, works offline, resumes, and delivers."""
 
 import errno
 import os
@@ -166,7 +166,7 @@ def test_a_guest_outlasts_a_long_suspension_and_a_time_without_network(carrier, 
     reports = len(carrier.reports)
     carrier.attend(lambda: len(carrier.reports) > reports + 1, "the worker to notice")
     requests, counted = len(project.paths), len(carrier.counted())
-    carrier.attend(lambda: len(carrier.counted()) > counted + 30, "the guest to go on")
+    carrier.attend(lambda: len(carrier.counted()) > counted + 30, "the guest to continue")
     assert len(project.paths) == requests
     carrier.heartbeat = "<heartbeat/>"
     carrier.attend(lambda: len(project.paths) > requests, "a beat")
@@ -226,9 +226,7 @@ def test_a_slow_upload_is_no_silence_and_continues_where_it_broke(carrier, proje
         if path.endswith("/file_upload_handler"):
             heads.append(body.partition(b"<data>")[0])
             if len(heads) == 1:
-                wait_for(
-                    lambda: sum(ask.state == messages.BUSY for ask in project.signs) > 1, "signs of life"
-                )
+                wait_for(lambda: sum(ask.state == messages.BUSY for ask in project.signs) > 1, "heartbeats")
                 return BUSY
         return reply(path, body)
 

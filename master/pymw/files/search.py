@@ -408,7 +408,7 @@ def _is_specific(pattern: str) -> bool:
 
 
 def _fits_unknown_parts(named: NamedPath, exact: Path) -> bool:
-    """Return whether a match of a path has digits for its unknown numbers, and is no folder by chance."""
+    """Return whether a match has digits for the path's unknown numbers, and is not an accidental folder."""
     if named.is_folder and not exact.name.strip(ANY):
         return False
     for part, wanted in zip(reversed(named.path.parts), reversed(exact.parts), strict=False):

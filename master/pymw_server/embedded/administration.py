@@ -48,7 +48,7 @@ class Administration(Project):
         """Replace the code signing key, and sign the current app versions again. Raises ProjectError.
 
         Args:
-            is_lost: Whether to go on without the key that attached clients trust.
+            is_lost: Whether to continue without the key that attached clients trust.
         """
         self._require_following_server()
         with self._replacing_a_key():

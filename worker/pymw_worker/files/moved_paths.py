@@ -72,7 +72,7 @@ class Paths(object):
         if _can_be_read(path) or (name != "." and _can_be_read(os.path.dirname(path))):
             self._working.add(slashed(path))
             return path
-        # The task may go on from there to `HERE.parent`.
+        # The task may continue from there to `HERE.parent`.
         self._moved[os.path.dirname(self._folder)] = _parent(self._origins["."])
         return self._move(path, os.path.normpath(os.path.join(self._folder, name)))
 

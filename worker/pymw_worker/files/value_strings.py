@@ -108,7 +108,7 @@ class _Replacement(object):
             return value
 
     def _in_place_of(self, obj):
-        """Return what the copy has instead of an object; None if pickle is to copy it."""
+        """Return what the copy has instead of an object; None if pickle should copy it."""
         kind = type(obj)
         if isinstance(obj, str) or hasattr(kind, "__fspath__"):
             string = obj if isinstance(obj, str) else str(obj)

@@ -69,7 +69,7 @@ class Tail(object):
     """Keeps only the last bytes of a stream.
 
     Attributes:
-        is_complete: whether it wants no more, although the stream goes on.
+        is_complete: whether it needs no more bytes, although the stream continues.
     """
 
     is_complete = False

@@ -70,7 +70,7 @@ def collect_helper(pid):
         elif os.waitpid(pid, os.WNOHANG)[0] == 0:
             return False
     except OSError:
-        pass  # it has been collected, or is no child of this process
+        pass  # it has been collected, or is not a child of this process
     remove_helper(pid)
     return True
 

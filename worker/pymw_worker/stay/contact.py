@@ -51,7 +51,7 @@ class Contact(object):
         return ask
 
     def obstacle(self):
-        """Return why nothing may be sent now, and end what is under way then; "" if there is no reason."""
+        """Return why nothing may be sent now, and if so close the connection; "" if sending is allowed."""
         if not self._refusal:
             try:
                 self.settings.refresh()
@@ -143,7 +143,7 @@ class Contact(object):
         if self._beat is not None and not self._beat.is_over(POLL_PERIOD):
             self.close()
         self._beat = None
-        connection, signs = self._open(), _SignsOfLife(self, self._clock)
+        connection, heartbeats = self._open(), _TransferHeartbeats(self, self._clock)
         exchange = connection.post(route, pieces, size)
         deadline = self._clock.now() + _ANSWER_TIMEOUT + (size + messages.MOST_BYTES) / SLOWEST
         try:
@@ -153,9 +153,9 @@ class Contact(object):
                 if self._clock.now() > deadline:
                     raise Broken("the project does not answer")
                 if size > _LARGE or connection.is_receiving:
-                    signs.send_if_due()
+                    heartbeats.send_if_due()
         finally:
-            signs.close()
+            heartbeats.close()
         return exchange.reply()
 
     def close(self):
@@ -186,7 +186,7 @@ class Contact(object):
         return self._connection
 
 
-class _SignsOfLife(object):
+class _TransferHeartbeats(object):
     """Tells the project on a second connection that the worker is there, while a transfer fills the first."""
 
     def __init__(self, contact, clock):

@@ -47,7 +47,7 @@ class JobOutput(Tail):
 
 
 class KeptProcess(object):
-    """To the supervisor it is the Tree of the present job: its status, time and output are that job's alone.
+    """A kept process as the Tree of its present job: its status, time and output cover only that job.
 
     Args:
         tree: the process's Tree, which has just been started.

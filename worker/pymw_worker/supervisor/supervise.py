@@ -65,7 +65,7 @@ OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their w
 
 # A task that was killed from outside is started again here: a client with a postponed job asks for no work.
 KILLS_ALLOWED = 2  # in a row, without a new checkpoint
-MOST_KILLS = 100  # with checkpoints, which need not mean progress; clients allow as many temporary exits
+MOST_KILLS = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
 KILL_PAUSE = 2.0  # seconds in which memory may become free
 
 # A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks

@@ -21,7 +21,7 @@ from pymw_worker.task_api import progress_file
 from pymw_worker.task_process import leaving
 
 _POLL_PERIOD = 0.002  # seconds; the process polls only until the supervisor has paused it
-_MOST_POLLS = 30000  # they are counted, because the clock goes on during the pause
+_MOST_POLLS = 30000  # they are counted, because the clock keeps running during the pause
 _LEAK = 8  # threads or descriptors more than after the first job
 _MOST_DESCRIPTORS = 128  # half of the lowest usual limit
 
@@ -53,7 +53,7 @@ def end_mark(token):
 
 
 class Keeping(object):
-    """What a kept process does between its jobs. Create it before any of the program's code runs."""
+    """Takes a kept process from job to job. Create it before any of the program's code runs."""
 
     def __init__(self, slot):
         self._slot = slot

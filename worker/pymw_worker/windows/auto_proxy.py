@@ -46,7 +46,7 @@ def exists(url):
     options, proxy = _Options(_AUTO_DETECT, _BY_DHCP_OR_DNS), _Proxy()
     try:
         if not find_proxy(session, url, ctypes.byref(options), ctypes.byref(proxy)):
-            # The client would log in for the network's script. The worker sends nobody's password.
+            # The client would log in for the network's script. The worker never sends a password.
             return ctypes.get_last_error() == _LOGIN_FAILURE  # novm
         free(proxy.bypass)
         free(proxy.servers)

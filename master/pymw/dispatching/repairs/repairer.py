@@ -235,7 +235,7 @@ class Repairer:
                 del self._held[task]
 
     def _repair(self, task: Task, end: Ending, causes: Causes) -> None:
-        """Add the packages that an attempt has lacked; note in its ending what has come of that."""
+        """Add the packages that an attempt has lacked; record the outcome in its ending."""
         with self._lock:
             additions = self._additions_of(task)
         verdict = self._verdict(task, additions, causes.packages)

@@ -2,7 +2,7 @@
 
     implied_outputs.py  turns the places that a call names for writing into outputs, with files=True
     file_report.py      reads the task's report, which pymw_worker/files/file_watch.py writes
-    output_files.py     keeps the outputs of each task in a folder of its own
+    output_files.py     keeps the outputs of each task in a separate folder
     in_place.py         puts outputs into the program's folder, and never loses a file that is there
     withheld.py         recognizes the outputs that a tool would run
     differences.py      compares the report with this computer, and names each difference

@@ -1,4 +1,4 @@
-"""What a task has put into objects, and what lists and dictionaries hold with that.
+"""Records what a task puts into objects, and gives the resulting contents of lists and dictionaries.
 
 An evaluation never changes an object, because most are the program's own. It notes each change aside.
 """

@@ -26,7 +26,7 @@ FUNCTIONS = frozenset(["listdir", "scandir", "iterdir", "walk", "glob", "iglob",
 
 
 class Entry(NamedTuple):
-    """What a loop gets for one file or folder, and the path of that."""
+    """One file or folder of a listing: the value that a loop gets, and its path."""
 
     value: object
     path: str

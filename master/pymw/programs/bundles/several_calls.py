@@ -54,7 +54,7 @@ def making_one_or_several(single: CodeBundle) -> CodeBundle:
 
 
 def pack_several(code: CodeBundle, of_calls: list[bytes], seconds: float | None) -> bytes:
-    """Return the arguments of a job that begins these calls for as many seconds."""
+    """Return the arguments of a job that makes these calls, and begins none after `seconds`."""
     pickled = code.pack((list(map(bytes, of_calls)), seconds), {calls.SEVERAL: True}).pickle
     return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
 

@@ -23,7 +23,7 @@ from pymw.programs.large_data import blobs
 from pymw.programs.large_data.blobs import Blob
 from pymw.programs.large_data.stored_data import LEAST
 
-_MAX_ALONE = 3  # blobs of one origin that have a file to themselves
+_MAX_SEPARATE = 3  # blobs of one origin that have a file to themselves
 _SAMPLES, _SAMPLE = 16, 1 << 12  # pieces by which a blob's compression is tried, and the bytes of each
 # Measured numbers shrink by a twentieth, which takes the program longer than sending it takes a slow line.
 _WORTH_COMPRESSING = 0.85
@@ -88,10 +88,10 @@ def of_job(code: CodeBundle, call: bytes) -> list[BlobFile]:
 
 def _files(of_origin: Iterable[Blob], is_shared: bool) -> Iterator[BlobFile]:
     by_size = sorted(of_origin, key=lambda blob: (-blob.size, blob.sha256))
-    alone = [blob for blob in by_size[:_MAX_ALONE] if blob.size >= LEAST]
-    for blob in alone:
+    separate = [blob for blob in by_size[:_MAX_SEPARATE] if blob.size >= LEAST]
+    for blob in separate:
         yield BlobFile((blob,), is_shared)
-    if rest := sorted(by_size[len(alone) :], key=lambda blob: blob.sha256):
+    if rest := sorted(by_size[len(separate) :], key=lambda blob: blob.sha256):
         yield BlobFile(tuple(rest), is_shared)
 
 
@@ -127,7 +127,7 @@ class Load:
             self._blobs.add(blob)
             self._shared += blob.is_shared
             # Other jobs have the same files, unless this one merges the blobs of different calls.
-            if not (blob.is_shared and (is_first or self._shared <= _MAX_ALONE)):
+            if not (blob.is_shared and (is_first or self._shared <= _MAX_SEPARATE)):
                 self.size += blob.size
 
 

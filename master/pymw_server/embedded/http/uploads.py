@@ -343,7 +343,7 @@ def _times(beginning: bytes) -> LoggedTimes | None:
 
 
 def _number_in_log(beginning: bytes, fact: str) -> float | None:
-    """Return a fact of a log that is a number; None if it lacks it, or is no log."""
+    """Return a numeric fact of a log; None if the fact is missing, or the file is not a log."""
     pattern = (
         rf"PYMW {manifest.VERSION} {logs.KIND}\n(?:[^\n]+\n)*?{fact}: ([0-9]{{1,15}}(?:\.[0-9]{{1,9}})?)\n"
     )

@@ -101,7 +101,7 @@ class HostSummary:
     stay_problem: str = ""
 
 
-# A result that was moved is no attempt, unless its computer has finished it even so.
+# A moved result is not an attempt, unless its computer has finished it even so.
 _ATTEMPTS = f"""
 SELECT result.*, host.platform, host.ncpus, host.fpops FROM result LEFT JOIN host ON host.id = result.host
 WHERE result.workunit = ? AND result.sent IS NOT NULL

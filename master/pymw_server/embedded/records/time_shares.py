@@ -36,7 +36,7 @@ SELECT program, {_SUMS} FROM time_account WHERE host = 0 AND day = 0 AND (:name 
 GROUP BY program ORDER BY max(updated) DESC, program LIMIT :most"""
 _OF_HOSTS = f"""
 SELECT host, {_SUMS} FROM time_account WHERE host IN (SELECT value FROM json_each(?)) GROUP BY host"""
-# A long task must not be missing until it ends. What it does besides its calls is known only then.
+# Long tasks count before they end, although their time outside of calls is known only then.
 _UNFINISHED = f"""
 SELECT {{key}}, total(width * held * (started IS NOT NULL)), total(width * held * (started IS NULL))
 FROM result INDEXED BY result_host WHERE state = {State.IN_PROGRESS:d} AND held > 0 GROUP BY 1"""

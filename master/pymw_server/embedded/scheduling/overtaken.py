@@ -1,7 +1,7 @@
 """Finds the tasks that a client should give back, because others may be entitled to start before them.
 
 A client runs its tasks in the order in which it got them, and asks for hours of work. While tasks compete, it
-gets only enough until its next request (work_choice.py). What it has fetched before that is withdrawn here.
+gets only enough until its next request (work_choice.py). This module withdraws what it fetched earlier.
 Only the client knows for sure which tasks have started, so it is asked to abort the others, and they are
 queued again when it reports them (reports.py).
 """

@@ -109,7 +109,7 @@ def _results_of_host(
         for row in db.execute(_FIND, {"names": names, "host": host}).fetchall()
         if row["host"] == host or jobs.output_name(row["name"], row["nonce"], 0) in outputs
     }
-    # A task that no longer exists is no sign of anything: its program has ended, and removed it.
+    # A report of a task that no longer exists is normal: its program has ended, and removed it.
     others = sorted({report.name for report in reports} - rows.keys())
     if others and (foreign := db.execute(_EXISTING, (json.dumps(others),)).fetchone()[0]):
         log.info("ignored: host %d reports tasks that it was not given (%d)", host, foreign)

@@ -23,7 +23,7 @@ from pymw_server.embedded.records.programs import Program
 # Seconds for each processor. Without an advance, one program would get all idle processors before any of its
 # time is counted. With the whole estimate, a program with long tasks would get its half only over hours.
 LONGEST_ADVANCE = 60.0
-_MOST_SAVED = 60.0  # processor seconds by which a program that was passed over stays behind
+_MOST_SAVED = 60.0  # processor seconds by which a program that was skipped stays behind
 _HEAD_START = 0.001  # of a program that has just come, which settles the tie
 _REMEMBERED = 10_000  # programs
 
@@ -62,7 +62,7 @@ class Turns:
 
     def _next_in_series(self, old: Sequence[Program], now: float) -> float:
         """Return the lowest balance for a new program, given those that wait."""
-        if not old or min(old, key=self.balance).id == self._arrival.program:  # nobody has overtaken it
+        if not old or min(old, key=self.balance).id == self._arrival.program:  # it is still first
             return -math.inf
         # The limit is for times in which nothing has run, or only long tasks of other programs.
         seconds = min(max(0.0, now - self._arrival.time), LONGEST_ADVANCE)

@@ -91,7 +91,7 @@ class Assignment:
 
 
 class Work(NamedTuple):
-    """What a request gets.
+    """The work that was chosen for one request.
 
     Attributes:
         is_reserved: whether its processor must stay free for a result that it cannot take now.

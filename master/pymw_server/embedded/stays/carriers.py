@@ -38,8 +38,8 @@ _REASON = re.compile(f"{messages.NO_STAY}([ -~]{{1,200}})")
 _COUNT_WORK = f"UPDATE result SET worked = worked + ? WHERE id = ? AND state = {State.IN_PROGRESS:d}"
 
 
-class Noted(NamedTuple):
-    """What follows from the carriers in a client's request.
+class CarrierUpdate(NamedTuple):
+    """The effects of the carriers in a client's request.
 
     Attributes:
         request: As the scheduler must see it.
@@ -69,7 +69,7 @@ class Carriers:
 
     def note(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, attended: Attendance, now: float
-    ) -> Noted:
+    ) -> CarrierUpdate:
         """Take what a client's request says about its carriers, after its reports were taken.
 
         A job that stays is over for the scheduler, which would abort it. And a client starts no other job on
@@ -80,7 +80,7 @@ class Carriers:
         carriers = self._without_gone(db, request, carriers, now)
         staying_cores = sum(each.workunit.cores for each in carriers if each.is_staying)
         if request.others is None:
-            return Noted(request, staying_cores=staying_cores)
+            return CarrierUpdate(request, staying_cores=staying_cores)
         elements = "".join(self._attend(db, each, request, attended, now) for each in carriers)
         others = request.others - {each.name for each in carriers if _is_hidden(each, now)}
         request = replace(request, others=others)
@@ -90,7 +90,7 @@ class Carriers:
             cores = {each.name: each.workunit.cores for each in carriers}
             busy = staying_cores + sum(cores.get(name, 1) for name in occupying)
             request = replace(request, free_processors=max(0, request.computer.processors - busy))
-        return Noted(request, elements, staying_cores)
+        return CarrierUpdate(request, elements, staying_cores)
 
     def note_aborted(self, db: sqlite3.Connection, host: Host, names: Sequence[str]) -> None:
         """Withdraw the invitations of jobs that a client is told to abort: a guest would end with them."""
@@ -162,7 +162,7 @@ class Carriers:
             guest = stays.held(db, carrier)
             if silence > _ENDING_SECONDS and not (guest and guest.is_needed):  # its worker cannot be told
                 return named("result_abort", [carrier.name])
-            db.execute(_COUNT_WORK, (min(attended.computed, silence), carrier.guest))  # it goes on alone
+            db.execute(_COUNT_WORK, (min(attended.computed, silence), carrier.guest))  # it still runs
         if carrier.deadline > now + _NEAREST_DEADLINE:
             return ""
         stays.change(db, carrier, deadline=now + _NEW_DEADLINE)

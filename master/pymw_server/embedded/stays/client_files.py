@@ -67,7 +67,7 @@ def disk_of_layers(db: sqlite3.Connection, files: Collection[str]) -> float:
 
 @dataclass(slots=True)
 class _Client:
-    """What one client is asked for.
+    """The files that one client is asked to fetch or to keep.
 
     Attributes:
         workunits: Whose sticky files its next reply names.
@@ -100,7 +100,7 @@ class Fetches:
         return True
 
     def keep(self, host: int, workunit: Workunit, used: Collection[str], now: float) -> None:
-        """Have a computer keep the files that a guest takes from it: their use alone renews nothing."""
+        """Have a computer keep the files that a guest takes from it: using them does not renew them."""
         if not self._asked(host, now).keys() >= set(used):
             self._ask(host, workunit, now)
 

@@ -61,7 +61,7 @@ def has_waiting_guest(db: sqlite3.Connection, host: int, now: float) -> bool:
 
 
 def _beyond(rows: list[sqlite3.Row], free: int) -> list[sqlite3.Row]:
-    """Return the results for which a client has no processor, if so many are free."""
+    """Return the results for which a client has no processor, given the number of free ones."""
     waiting = []
     for row in sorted(rows, key=_start_order):
         if free <= 0:

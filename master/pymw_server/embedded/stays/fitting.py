@@ -105,7 +105,7 @@ def fit(
         return Fit.NO
     if len(guest.inputs) > messages.MOST_NAMES or not _has_memory(db, carrier, guest, computer):
         return Fit.NO
-    # Layers lie in the project's directory, which a client does not count towards a job's bound.
+    # Layers are in the project's directory, which a client does not count towards a job's bound.
     in_slot = guest.disk_bound - _disk_of_one_platform(db, workunit)
     if in_slot > own.disk_bound - messages.MOST_KEPT:
         return Fit.NO

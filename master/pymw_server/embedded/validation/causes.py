@@ -104,7 +104,7 @@ def note_lack_of_memory(db: sqlite3.Connection, result: sqlite3.Row, exit_status
     """Keep a workunit from computers that lend no more memory than those on which it has lacked it.
 
     A client has measured the task. A kill or a MemoryError may also be due to other programs, so it must
-    happen twice. And as many computers must have said so as must agree on a result: a single one may lie.
+    happen twice. A quorum of computers must have reported it, because a single one may lie.
 
     Args:
         result: A recorded failure's row, with `workunit` and `min_quorum`.

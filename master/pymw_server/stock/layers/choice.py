@@ -5,7 +5,7 @@ most jobs are held back, and each *queue*, which is one kind of job on one platf
 as its computers take. A job that nobody takes moves to another platform.
 
 Each pass deals out the places like cards, in the order of turns.py. A kind first keeps the jobs that it has
-in the feeder; those that get no place are held again. A program that the scheduler passes over catches up
+in the feeder; those that get no place are held again. A program that the scheduler skips catches up
 (lags.py).
 """
 

@@ -1,4 +1,4 @@
-"""Lets a program catch up whose jobs are in the feeder, but are passed over by BOINC's scheduler.
+"""Lets a program catch up if BOINC's scheduler keeps skipping its jobs in the feeder.
 
 Equal places in the feeder are not equal turns. The scheduler scans the slots from a random one onwards, and
 jobs fill only the first slots, so it mostly begins with the very first (sched/sched_score.cpp). The feeder
@@ -21,7 +21,7 @@ _FIRST_REST, _LONGEST_REST = 600.0, 86_400.0  # seconds after a failure, which d
 
 @dataclass(frozen=True)
 class Pass:
-    """What has happened on one platform since the previous pass.
+    """The events on one platform since the previous pass.
 
     Attributes:
         taken, places: by program, the jobs that computers have taken, and those that are still offered.

@@ -35,9 +35,24 @@ for name in ("SIGCHLD", "SIGHUP"):
     if hasattr(signal, name):
         signal.signal(getattr(signal, name), signal.SIG_DFL)
 
-# A function's compiled code needs a volunteer with this version of Python, which need not be the system's.
-# Launchers look in PATH; at its end, the folder hides no other program.
-os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(Path(sys.executable).resolve().parent)])
+
+def _prepare_path() -> None:
+    """Let launchers find this Python in PATH, and spare them pyenv's shims.
+
+    A function's compiled code needs a volunteer with this version, which need not be the system's. A launcher
+    cannot remember what a shim starts, so it may ask a dozen of them at each start, which takes two seconds.
+    And a job that lacks a module would be tried under each name of the same Python.
+    """
+    own = str(Path(sys.executable).resolve().parent)
+    folders = [*os.get_exec_path(), own]  # at the end, it hides no other program
+    for index, folder in enumerate(map(Path, folders)):
+        if folder.name == "shims" and (folder.parent / "versions").is_dir():
+            os.environ["PYENV_ROOT"] = str(folder.parent)  # for the fixture `pythons`
+            folders[index] = own
+    os.environ["PATH"] = os.pathsep.join(folders)
+
+
+_prepare_path()
 
 
 @pytest.fixture(autouse=True)

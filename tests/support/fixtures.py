@@ -170,10 +170,7 @@ def runtime(factory: pytest.TempPathFactory, platform: str, source: str) -> Runt
 @pytest.fixture(scope="session")
 def pythons() -> tuple[Python, ...]:
     """Every Python here that runs: in PATH and under pyenv, one of each minor version, oldest first."""
-    folders: list[Path] = []
-    for folder in map(Path, os.get_exec_path()):
-        # pyenv's shims are slow, and start only the versions that its user has switched on.
-        folders += sorted(folder.parent.glob("versions/*/bin")) if folder.name == "shims" else [folder]
+    folders = [Path(folder) for folder in os.get_exec_path()]
     folders += sorted(Path(os.environ.get("PYENV_ROOT", Path.home() / ".pyenv")).glob("versions/*/bin"))
     candidates = {path.resolve(): None for folder in folders for path in sorted(folder.glob("python*"))}
     found: dict[tuple[int, int], Python] = {}

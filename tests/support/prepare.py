@@ -60,7 +60,7 @@ class Prepare:
 
     def __init__(self, config: pytest.Config) -> None:
         self._capture = config.pluginmanager.getplugin("capturemanager")
-        self._missing = {"chroot": chroot, "wasi_runtime": wasi_runtime, "guest": wasi_host}
+        self._missing = {"chroot": chroot, "wasi_runtime": wasi_runtime, "wasi_guest": wasi_host}
         self._building: subprocess.Popen[bytes] | None = None
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)  # the time limit begins afterwards

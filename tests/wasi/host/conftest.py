@@ -19,7 +19,7 @@ from tests.wasi.host.task import Bench, Program, compiled_guest
 
 
 @pytest.fixture(scope="session")
-def guest(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def wasi_guest(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The guest, compiled for WebAssembly."""
     return compiled_guest(tmp_path_factory.mktemp("guest"))
 
@@ -33,10 +33,10 @@ def host_in(folder: Path, platform: str, guest: Path) -> Path:
 
 
 @pytest.fixture(scope="session")
-def program(guest: Path) -> Program:
+def program(wasi_guest: Path) -> Program:
     """The host for this machine."""
     require(sys.platform == "linux", "a Linux machine")
-    return Program([str(host_in(guest.parent, "x86_64-pc-linux-gnu", guest))])
+    return Program([str(host_in(wasi_guest.parent, "x86_64-pc-linux-gnu", wasi_guest))])
 
 
 @pytest.fixture
@@ -46,11 +46,11 @@ def bench(program: Program, tmp_path: Path) -> Bench:
 
 
 @pytest.fixture(scope="session")
-def on_windows(guest: Path, chroot: Chroot) -> Iterator[Program]:
+def on_windows(wasi_guest: Path, chroot: Chroot) -> Iterator[Program]:
     """The host for a Windows, under Wine."""
     with chroot.folder() as folder:
         wine = Wine.create(chroot, folder / "windows")
-        program = host_in(wine.c, "windows_intelx86", guest)
+        program = host_in(wine.c, "windows_intelx86", wasi_guest)
         requests = wine.c / "requests"
         os.mkfifo(requests)
         script = 'exec "$@" 0<>requests'  # the end of its input would end the task
@@ -63,7 +63,7 @@ _numbers = itertools.count()
 
 
 @pytest.fixture(params=["linux", "windows"])
-def anywhere(request: pytest.FixtureRequest, guest: Path, tmp_path: Path) -> Bench:
+def anywhere(request: pytest.FixtureRequest, wasi_guest: Path, tmp_path: Path) -> Bench:
     """A folder for a guest on each system."""
     if request.param == "linux":
         return Bench(request.getfixturevalue("program"), tmp_path)

@@ -19,6 +19,7 @@ pytest_plugins = [
     "tests.support.parts",
     "tests.support.prepare",
     "tests.support.selection",
+    "tests.support.order",  # after selection, which it imports
     "tests.faults.plugin",
     "tests.reach.plugin",
     "pytester",
@@ -84,17 +85,6 @@ def pytest_make_collect_report(collector: pytest.Collector) -> Generator[None, o
         with suppress(OSError):  # a file system without locks
             locks.lock(file.fileno())
         return (yield)
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Files with slow tests go first, so that no process has a long one left when the others have ended.
-
-    MPI goes last: it leaves a daemon and threads in this process, where others count children and fork.
-    """
-    from tests.support.selection import is_slow  # pytest must import it first
-
-    slow = {item.path for item in items if is_slow(item)}
-    items.sort(key=lambda item: (item.path.name == "test_mpi.py", item.path not in slow))
 
 
 @pytest.hookimpl(wrapper=True)

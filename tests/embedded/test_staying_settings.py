@@ -23,7 +23,7 @@ from pymw_worker.formats import outcome as outcomes
 from tests.embedded import work
 from tests.embedded.conftest import Lab, opened
 from tests.support.packages import Packages
-from tests.support.soak import rounds
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
@@ -331,17 +331,20 @@ def seconds_of_jobs(client: Volunteer, lab: Lab) -> list[float]:
 
 
 @pytest.mark.timeout(2400)
-def test_a_second_project_keeps_its_share(boinc_client: None, packages: Packages, tmp_path: Path) -> None:
+@pytest.mark.parametrize("length", [pytest.param(60, marks=only_soaking("a client evens shares out slowly"))])
+def test_a_second_project_keeps_its_share(
+    boinc_client: None, packages: Packages, tmp_path: Path, length: int
+) -> None:
     """Both have more work than the client can do. The owner's limit lets several stays fit into the test."""
     with (
-        opened(tmp_path / "staying", packages, stay_seconds=rounds(6, 60)) as staying,
+        opened(tmp_path / "staying", packages, stay_seconds=length) as staying,
         opened(tmp_path / "other", packages, stay_seconds=0) as other,  # it stands for a stock project
     ):
         client = staying.add_client()
         tell(client, "--project_attach", other.project.settings.url, other.project.volunteer_key())
 
         def has_had_enough_stays() -> bool:
-            for project, seconds in ((staying, 2), (other, rounds(3, 20))):
+            for project, seconds in ((staying, 2), (other, 20)):
                 if unfinished(project) < 6:
                     submit(project, sleep, seconds)
             return len(seconds_of_jobs(client, staying)) > 4

@@ -13,7 +13,7 @@ from pymw_server.embedded.records import functions, time_shares
 from tests.embedded import conftest as embedded
 from tests.remote.conftest import opened, quick
 from tests.support.packages import Packages
-from tests.support.soak import only_soaking
+from tests.support.soak import SOAKING, only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -37,7 +37,11 @@ def timed(seconds):
 
 
 def compare(project, master: pymw.Master, processors: int, calls: int) -> None:
-    """Compute in rounds, and compare the project's account with the tasks' and the program's own clocks."""
+    """Compute in rounds, and compare the project's account with the tasks' and the program's own clocks.
+
+    A busy machine delays values, which the program's clock counts. So `make test` checks only bounds.
+    """
+    opened_at = time.time()
     measured = master.submit(timed, 0.1).result(timeout=240)
     (before,), began = project.time_of_programs().values(), time.time()
     measured += sum(master.map(timed, [0.25] * calls, timeout=240))
@@ -46,11 +50,15 @@ def compare(project, master: pymw.Master, processors: int, calls: int) -> None:
     lent = processors * (time.time() - began)
     (shares,) = project.time_of_programs().values()
     print(f"{shares}; measured {measured:.2f} s; {shares.total - before.total:.2f} of {lent:.2f} s")
-    assert shares.calls == pytest.approx(measured, rel=0.1)
-    assert shares.total - before.total == pytest.approx(lent, rel=0.1)
+    assert shares.calls > 0.9 * measured
     assert shares.waiting - before.waiting > 0.9 * processors
+    assert shares.total < 1.1 * processors * (time.time() - opened_at)
+    if SOAKING:
+        assert shares.calls == pytest.approx(measured, rel=0.1)
+        assert shares.total - before.total == pytest.approx(lent, rel=0.1)
 
 
+@pytest.mark.soak
 def test_the_account_agrees_with_the_tasks_clocks(tmp_path: Path, packages: Packages, monkeypatch) -> None:
     with opened(tmp_path, packages, 2) as site:
         monkeypatch.setenv(VARIABLE, site.key)
@@ -105,7 +113,7 @@ def test_the_calls_of_a_killed_program_are_counted_once(
                 )
                 try:
                     wait_for(lambda: notes and summaries(), "its counts")  # noqa: B023
-                    wait_for(lambda: [each.tasks for each in summaries()] == [465], "465", 20, summaries)
+                    wait_for(lambda: [each.tasks for each in summaries()] == [465], "465", tell=summaries)
                 finally:
                     program.kill()
         monkeypatch.setattr(functions, "LEASE_SECONDS", 0)

@@ -2,6 +2,7 @@
 
 # ruff: noqa: PTH123, PTH208  tasks travel as their source
 
+import itertools
 import os
 import random
 import re
@@ -129,7 +130,8 @@ def test_an_initializer_runs_once_in_each_process_over_several_maps(staying_lab:
     maps = [line.split() for line in done.stdout.splitlines()]
     assert [len(values) for values in maps] == [8] * 6, done.stderr
     assert all(value.endswith(":1") for values in maps for value in values)
-    assert set(maps[-1]) & set(maps[-2]) & set(maps[-3]), maps
+    # Either worker may get a whole map, and both stays may end meanwhile. That still makes fewer than six.
+    assert any(set(one) & set(other) for one, other in itertools.combinations(maps, 2)), maps
 
 
 def begin_stays(lab: Lab, function: Callable[..., object], *args: object) -> None:

@@ -30,4 +30,4 @@ def test_a_batch_whose_values_were_all_saved_is_removed(site: Site, tmp_path: Pa
     assert jobs() == 1
     with pymw.Master("boinc", site.url, run=run, environment=False) as master:
         assert master.submit(pow, 3, 2).result(120) == 9
-    wait_for(lambda: jobs() == 0, "the batch to be removed", 10)
+    wait_for(lambda: jobs() == 0, "the batch to be removed")

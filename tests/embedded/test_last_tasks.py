@@ -520,3 +520,15 @@ def test_a_copy_stays_whole_even_after_a_move(site):
     site.wait(900)
     assert not is_split(Client(site, 1).ask())
     assert [site.row("result", f"wu_{number}")["role"] for number in range(3)] == ["moved", "", "copy"]
+
+
+@pytest.mark.parametrize(("waiting_calls", "first"), [(10, "wu_1"), (100, "later_0")])
+def test_a_stalled_job_is_copied_before_a_queue_that_it_would_outlast(site, waiting_calls, first):
+    submit_calls(site)
+    late = site.join()
+    site.wait(300)
+    late.is_suspended = True
+    site.wait(900)
+    site.submit("later", calls=waiting_calls)
+    assert Client(site, 1).ask().tasks()[0].name == first
+    assert list(late.tasks) == ["wu_0"] and site.row("result", "wu_0")["role"] == ""

@@ -4,19 +4,23 @@ When a processor would be idle, it gets the task whose end it would bring forwar
 that has not started is moved, which costs nothing. One that runs is copied, which costs electricity, so the
 copy must end clearly sooner. The first valid result counts, and the other is stopped (transitions.py).
 
-The same comparison has two more uses. A stalled task that has done next to nothing is moved even before the
-queue is empty, because a program that reads its values in order is waiting for it. And when work is scarce, a
-computer leaves it to those that would finish it clearly sooner.
+Some stalled tasks don't wait until the queue is empty. One that has done next to nothing is moved, because a
+program that reads its values in order is waiting for it. A job of several calls is copied when the queue has
+become shorter than the job, because it would otherwise run alone at the end.
+
+When work is scarce, the same comparison makes a computer leave it to those that would finish it clearly
+sooner.
 """
 
 from __future__ import annotations
 
+import math
 import sqlite3
 from collections.abc import Iterator
 from dataclasses import dataclass
 
 from pymw_server.embedded.records import attendance, tallies
-from pymw_server.embedded.scheduling import pauses
+from pymw_server.embedded.scheduling import pauses, splitting
 from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function, Projection
 from pymw_server.embedded.settings import Settings
 
@@ -54,14 +58,17 @@ class Speculation:
         processors: Of all computers that compute.
     """
 
-    def __init__(self, forecast: Forecast, may_copy: bool) -> None:
+    def __init__(self, db: sqlite3.Connection, forecast: Forecast, may_copy: bool) -> None:
         self.forecast = forecast
         self._may_copy = may_copy
         self._present = [each for each in forecast.computers.values() if each.stalled is None]
         self.processors = sum(each.processors for each in self._present)
         self._fastest: dict[Function, list[Computer]] = {}
         self._taken: set[int] = set()  # workunits whose projections have changed since the forecast
-        stuck = [each for each in forecast.projections if self._is_stuck(each)]
+        stalled = [each for each in forecast.projections if each.stalled > attendance.BRIEF_PAUSE]
+        has_several_calls = any(each.row["calls"] > 1 for each in stalled)
+        self._waiting_calls = splitting.waiting_calls(db) if has_several_calls else math.inf
+        stuck = [each for each in stalled if self._is_cheap_to_move(each) or self._outlasts_queue(each)]
         self._stuck = sorted(stuck, key=lambda each: each.row["workunit"])
         self._late: list[Projection] | None = None  # found when a processor is idle
 
@@ -72,9 +79,12 @@ class Speculation:
             start: The seconds until the computer could start one.
         """
         for projection in self._open(self._stuck, host, on_card):
-            seconds = self._seconds(self.forecast.computer(host), projection)
-            if projection.wait > start + _WORTH_A_COPY * seconds:
-                yield Takeover(projection, is_move=True)
+            computer = self.forecast.computer(host)
+            if self._is_cheap_to_move(projection):
+                if projection.wait > start + _WORTH_A_COPY * self._seconds(computer, projection):
+                    yield Takeover(projection, is_move=True)
+            elif self._gain(computer, projection, start) > 0:
+                yield Takeover(projection, is_move=False)
 
     def late(self, host: int, on_card: bool, start: float) -> list[Takeover]:
         """Return the tasks for an idle processor, first the one whose end it would bring forward most."""
@@ -122,9 +132,17 @@ class Speculation:
             starts += [next_request] * (computer.processors - computer.held)
         return starts
 
-    def _is_stuck(self, projection: Projection) -> bool:
-        is_cheap = self._may_copy and projection.row["worked"] < _NEGLIGIBLE * projection.stalled
-        return projection.stalled > attendance.BRIEF_PAUSE and (projection.is_unstarted or is_cheap)
+    def _is_cheap_to_move(self, projection: Projection) -> bool:
+        has_done_little = projection.row["worked"] < _NEGLIGIBLE * projection.stalled
+        return projection.is_unstarted or (self._may_copy and has_done_little)
+
+    def _outlasts_queue(self, projection: Projection) -> bool:
+        """Return whether a copy that began now would end after all waiting calls."""
+        if projection.function.on_card:
+            return False
+        calls: int = projection.row["calls"]
+        # The last waiting call takes as long as the copy's own last one.
+        return self._waiting_calls < (calls - 1) * self.processors
 
     def _improvable(self) -> list[Projection]:
         """Return the projections that the fastest computer would improve, the most promising first."""
@@ -195,7 +213,7 @@ class SpeculationCache:
             if 0 <= now - forecast.time < min(_LONGEST_REUSE, period * forecast.rows_read / _ROWS_PER_PERIOD):
                 return self._speculation
         forecast = Forecast(db, now - pauses.silence(period), self._serving_since, now)
-        self._speculation = Speculation(forecast, self._settings.copy_late_tasks)
+        self._speculation = Speculation(db, forecast, self._settings.copy_late_tasks)
         return self._speculation
 
     def forget(self) -> None:

@@ -6,6 +6,7 @@ then spreads the remaining calls over all processors. So the project tells the j
 
 from __future__ import annotations
 
+import math
 import sqlite3
 from dataclasses import replace
 
@@ -45,8 +46,13 @@ def outlasts_queue(db: sqlite3.Connection, calls: int, processors: int) -> bool:
 
     Otherwise it is better left whole, because the calls that it gives back go to the end of the queue.
     """
-    results, waiting_calls = db.execute(_WAITING).fetchone()
-    return bool(results < _MOST_COUNTED and waiting_calls < calls * max(1, processors))
+    return waiting_calls(db) < calls * max(1, processors)
+
+
+def waiting_calls(db: sqlite3.Connection) -> float:
+    """Return the number of calls in the unsent results for processors; infinite if there are very many."""
+    results, calls = db.execute(_WAITING).fetchone()
+    return float(calls) if results < _MOST_COUNTED else math.inf
 
 
 def marked(workunit: Workunit) -> Workunit:

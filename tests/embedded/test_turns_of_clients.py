@@ -13,6 +13,8 @@ from tests.support.waiting import wait_for
 pytestmark = [pytest.mark.slow, *only_soaking("real clients take minutes")]
 
 SECONDS = 180
+# Seconds of tasks that go through the client. Guests are never queued, and download no arguments.
+TOO_LONG_TO_STAY = 400
 
 
 def rest(seconds: float) -> float:
@@ -21,9 +23,8 @@ def rest(seconds: float) -> float:
 
 
 def test_an_urgent_task_overtakes_a_client_s_queue(boinc_client, packages, tmp_path) -> None:
-    # With stays the client would have no queue.
-    with opened(tmp_path, packages, stay_seconds=0) as lab, lab.explaining():
-        master = pymw.Master(BOINCInterface(lab.project.folder), portable=True, seconds=100)
+    with opened(tmp_path, packages) as lab, lab.explaining():
+        master = pymw.Master(BOINCInterface(lab.project.folder), portable=True, seconds=TOO_LONG_TO_STAY)
         try:
             usual = [master.submit(rest, 15) for _ in range(12)]
             client = lab.add_client()
@@ -40,10 +41,9 @@ def test_an_urgent_task_overtakes_a_client_s_queue(boinc_client, packages, tmp_p
 def test_a_task_whose_arguments_do_not_arrive_goes_to_an_idle_computer(
     boinc_client, packages, tmp_path
 ) -> None:
-    # A guest's arguments would come with the project's answer.
-    with opened(tmp_path, packages, stay_seconds=0) as lab, lab.explaining():
+    with opened(tmp_path, packages) as lab, lab.explaining():
         holder = lab.add_client()
-        master = pymw.Master(BOINCInterface(lab.project.folder), portable=True)
+        master = pymw.Master(BOINCInterface(lab.project.folder), portable=True, seconds=TOO_LONG_TO_STAY)
         try:
             master.submit(rest, 0).result(SECONDS)  # now it has all other files
             # A download that may not begin looks to the project like one in back-off.

@@ -168,8 +168,22 @@ def test_jobs_are_as_short_as_a_turn_unless_they_cost_too_much() -> None:
     limits = Limits(seconds=600, processors=2, turn=10)
     for cost, calls_per_job in ((0.2, 20), (2.0, 80)):
         sizes = Sizes(may_stop=True)
-        sizes.note(20, 10 + cost, 10, 100)
+        for _ in range(5):
+            assert sizes.next(limits, 5000, 5000) <= 50, "a few jobs don't show that their cost recurs"
+            sizes.note(20, 10 + cost, 10, 100)
         assert sizes.next(limits, 5000, 5000) == pytest.approx(calls_per_job, abs=1)
+
+
+@pytest.mark.parametrize(("staying", "calls_per_job"), [("1", 20), ("2", 200)])
+def test_the_starts_of_workers_that_stay_make_no_job_longer_than_a_turn(
+    staying: str, calls_per_job: int
+) -> None:
+    sizes = Sizes(may_stop=True)
+    sizes.note(20, 10.1, 10, 100, computer=staying)
+    for _ in range(20):
+        sizes.note(20, 15, 10, 100, computer="1")
+    limits = Limits(seconds=600, processors=2, turn=10)
+    assert sizes.next(limits, 5000, 5000) == pytest.approx(calls_per_job, abs=1)
 
 
 def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -13,6 +13,7 @@ import time
 from collections import deque
 from dataclasses import dataclass
 from itertools import islice
+from typing import NamedTuple
 
 from pymw.files import parcels
 from pymw.interfaces.base import Task
@@ -24,6 +25,7 @@ from pymw.tasks.pace import Pace
 
 USUAL_COST = 2.0  # seconds, until a job has ended
 _MEASURED = 9  # jobs, whose median cost counts: a computer's first job also unpacks Python
+_COMPARED = 100  # recent jobs, among which a computer's cheapest is found
 # Lengths of jobs, as multiples of the cost. Longer ones would only delay values and lose more in a crash.
 _LONGEST = 300.0
 _LONGEST_IF_SHARED = 20.0  # unless a turn is longer: no running job is stopped for another program
@@ -70,6 +72,13 @@ class Limits:
     turn: float = math.inf
 
 
+class _Cost(NamedTuple):
+    """The cost of a finished job."""
+
+    computer: str
+    seconds: float
+
+
 class Sizes:
     """Learns from the finished jobs of one function. Callers must hold a lock.
 
@@ -85,6 +94,9 @@ class Sizes:
         self.may_stop = may_stop
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
         self._costs: deque[float] = deque(maxlen=_MEASURED)
+        self._recent: deque[_Cost] = deque(maxlen=_COMPARED)
+        # Zeros, because it takes several jobs to show that a cost recurs.
+        self._recurring_costs = deque([0.0] * _MEASURED, maxlen=_MEASURED)
         self._most = _MAX_CALLS
         self._fastest = math.inf  # the seconds of the shortest job
 
@@ -102,14 +114,17 @@ class Sizes:
         share = math.ceil(waiting / (_PARTS * processors))
         worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
         wanted = max(share, worthwhile, pace.calls_in(_SHORTEST * self.cost))
-        longest = min(limits.seconds, _LONGEST * self.cost, max(limits.turn, _LONGEST_IF_SHARED * self.cost))
+        if_shared = max(limits.turn, _LONGEST_IF_SHARED * statistics.median_low(self._recurring_costs))
+        longest = min(limits.seconds, _LONGEST * self.cost, if_shared)
         most = min(self._most, pace.calls_in(longest))
         most = min(most, max(pace.most, pace.calls_in(_SHORT)))
         if limits.max_result:
             most = min(most, int(limits.max_result / 2 / max(1.0, pace.size)))
         return max(1, min(wanted, most))
 
-    def note(self, calls: int, seconds: float, call_seconds: float | None, size: int) -> None:
+    def note(
+        self, calls: int, seconds: float, call_seconds: float | None, size: int, computer: str = ""
+    ) -> None:
         """Record a job that returned a value of `size` bytes.
 
         Args:
@@ -124,8 +139,19 @@ class Sizes:
         else:
             self._costs.append(max(_LEAST_SECONDS, seconds - call_seconds))
         self.cost = statistics.median_low(self._costs)
+        self._note_recurring(_Cost(computer, self._costs[-1]))
         self.pace.note(calls, max(_LEAST_SECONDS, call_seconds), size)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
+
+    def _note_recurring(self, cost: _Cost) -> None:
+        """Record the part of a job's cost that every job has on its computer.
+
+        The rest is mostly the start of a worker that then stays, and longer jobs would not save that. They
+        would cause more of it, because a job that has saved its calls as a checkpoint ends its stay.
+        """
+        self._recent.append(cost)
+        least = min(each.seconds for each in self._recent if each.computer == cost.computer)
+        self._recurring_costs.append(least)
 
     def note_failure(self, calls: int) -> None:
         """Record that a job with this many calls has failed: if more fail, the next ones get fewer calls."""

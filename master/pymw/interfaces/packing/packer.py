@@ -447,7 +447,8 @@ def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> No
     """Record a job's time and its computer's speed, which decide the size of the next jobs."""
     seconds = _number(end, "elapsed") or end.elapsed or 0.0
     is_timed = "call" in end.facts and not _number(end, "restarts")
-    group.sizes.note(calls, seconds, _number(end, "call") if is_timed else None, nbytes)
+    call_seconds = _number(end, "call") if is_timed else None
+    group.sizes.note(calls, seconds, call_seconds, nbytes, end.log.get("host", ""))
     group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
 
 

@@ -8,7 +8,8 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 
 import psutil
@@ -137,6 +138,10 @@ def kill_server(lab: Lab) -> Repair:
 
 
 def stop_server(lab: Lab) -> Repair:
+    # Its port is open while it is still starting, and a signal then counts as an interruption.
+    with closing(HTTPConnection("127.0.0.1", lab.server.port, timeout=60)) as connection:
+        connection.request("GET", "/")
+        connection.getresponse()
     assert lab.server.stop() == 0
     return lab.server.start
 

@@ -237,6 +237,8 @@ class Client:
         job.due = self._time + _BEAT
         if step != messages.NOTHING:
             dropped, job.task, job.idle_since = job.task, None, self._time
+            if self._mode is Mode.SUSPENDED:
+                job.ends = self._time
             self._ask_for_guest(job, server, self._about(job, dropped, messages.DROPPED))
 
     def _ask_for_guest(self, job: Job, server: ServerCore, ask: Ask) -> None:

@@ -71,6 +71,14 @@ def test_cancelling_a_guest_does_not_end_the_stay(carrier, project):
     assert carrier.call(RETURN, 1) == (1,)
 
 
+def test_a_suspended_stay_takes_no_guest_in_place_of_a_cancelled_one(carrier, project):
+    name = carrier.begin().count()
+    carrier.client.send("<suspend/>")
+    carrier.hear(name, messages.SUSPENDED)
+    project.to_beats = messages.CANCEL
+    assert carrier.hear(name, messages.DROPPED).left == 0
+
+
 def test_a_running_guest_sends_its_progress_and_reports(carrier, project):
     source = "import pymw_worker, time\ndef task():\n    pymw_worker.progress(0.25)\n    time.sleep(600)"
     project.offer(project.job(source, live=arguments.Live(1)))

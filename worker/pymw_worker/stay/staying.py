@@ -264,7 +264,9 @@ class Stay(object):
             self._deliver(ask, job)
             return ask
         self._room.vacate()
-        if not guest.is_cancelled:  # it may do better as an ordinary job
+        # One that it has given back may do better as an ordinary job. During a suspension, the next guest
+        # would stand still too, and the project would take the computer for one that computes.
+        if not guest.is_cancelled or self._lease.is_suspended():
             self._lease.take_no_more()
         return ask
 

@@ -21,7 +21,8 @@ def rounds(pool):
     sampler = emcee.EnsembleSampler(16, 2, log_probability, pool=pool)
     first = emcee.State(start, random_state=numpy.random.RandomState(1).get_state())
     for state in sampler.sample(first, iterations=None, store=False):
-        yield state.coords  # the last digit of a probability may differ in the volunteer's Python
+        # Not the probabilities: an embedded Python brings its own libm, whose sinh may round differently.
+        yield state.coords
 
 
 if __name__ == "__main__":

@@ -71,6 +71,7 @@ class Workers:
         forked_by: The code that has asked for a pool of forks, which they are not; see settings/forked.py.
         latest_blobs: Those of the latest bundle. They stay, so that the next round need not hash them again.
         sent_generators: The random generators that were arguments of their tasks, by id and state.
+        first_places: The places of the settings when a function's imports were first sent, by these imports.
     """
 
     is_local: bool = False
@@ -84,6 +85,7 @@ class Workers:
     forked_by: Mapping[CodeType, str] = field(default_factory=dict)
     latest_blobs: tuple[object, ...] = ()
     sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
+    first_places: dict[object, set[tuple[str, ...]]] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
     _warnings: WarnOnce = field(default_factory=WarnOnce)
 

@@ -46,6 +46,7 @@ class PackedSettings:
     def __init__(self, settings: Settings, workers: Workers, snapshot: Snapshot) -> None:
         self._workers = workers
         self._as_text = snapshot.as_text
+        self._as_if_unloaded = _defaults_loaded_later(settings, workers, snapshot)
         # The function's classes are only named in these pickles: a copy would replace their methods.
         self._class_ids = {
             id(value) for value in snapshot.definitions.by_name.values() if isinstance(value, type)
@@ -69,7 +70,8 @@ class PackedSettings:
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
         entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
-        for path, value in (*self.settings, *self._defaults_of_unloaded()):
+        of_loaded = [pair for pair in self.settings if pair[0] not in self._as_if_unloaded]
+        for path, value in (*of_loaded, *self._defaults_of_unloaded()):
             place = Place(path)
             sent_value = self._permitted_part(place, value)
             if sent_value is not MISSING:
@@ -85,7 +87,7 @@ class PackedSettings:
         return tuple(
             (path, default)
             for path, default in table.DEFAULTS
-            if path[0] not in sys.modules and top_of(path[0]) in libraries
+            if (path[0] not in sys.modules or path in self._as_if_unloaded) and top_of(path[0]) in libraries
         )
 
     def _is_left_alone(self, place: Place, value: Any) -> bool:
@@ -184,6 +186,21 @@ def _libraries_to_reset(snapshot: Snapshot, workers: Workers) -> set[str]:
     if libraries and changed_by_tasks.has_caches(snapshot):
         return set()
     return libraries - {"logging"}  # it is slow to read, and changes no value
+
+
+def _defaults_loaded_later(settings: Settings, workers: Workers, snapshot: Snapshot) -> set[tuple[str, ...]]:
+    """Return the places with default values in modules that were loaded after a function was first sent.
+
+    `numpy.median` between two maps imports numpy.ma. That must not change the bundle, or volunteers would
+    replace their kept processes. The function's imports have not loaded these modules, so a new process has
+    the same defaults. A local process may be a fork from a time when the program had other values.
+    """
+    if workers.is_local:
+        return set()
+    found = snapshot.modules
+    imports = tuple(map(frozenset, (found.imported, found.libraries, found.submodules, found.unloaded)))
+    first = workers.first_places.setdefault(imports, {place for place, _ in settings})
+    return {place for place, value in settings if place not in first and table.is_default(place, value)}
 
 
 def _may_make_settings(snapshot: Snapshot) -> bool:

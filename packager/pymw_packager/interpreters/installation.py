@@ -8,7 +8,6 @@ import csv
 import io
 import os
 import shutil
-import warnings
 import zipfile
 from collections.abc import Iterator
 from functools import cached_property
@@ -60,8 +59,7 @@ def unpack(wheel: Path, platform: Platform, prefix: Prefix) -> None:
     if kind != "posix":
         python = "<launcher_dir>\\" + python.replace("/", "\\")
     destination = _Relocatable(schemes, python, kind, overwrite_existing=True)
-    with _AsPipReads.open(wheel) as source, warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # it skips bytecode, which is compiled anyway
+    with _AsPipReads.open(wheel) as source:
         installer.install(source, destination, {})
 
 
@@ -84,11 +82,15 @@ class _AsPipReads(WheelFile):
         return "\n".join(["[console_scripts]", *lines])  # a runtime has no pythonw.exe
 
     def get_contents(self) -> "Iterator[WheelContentElement]":
-        """Yield the files of the archive, whatever RECORD says; any top folder `*.data` is the wheel's."""
+        """Yield the files of the archive, whatever RECORD says; any top folder `*.data` is the wheel's.
+
+        Cached bytecode is left out, or `installer` would warn of it. A filter against that warning would hold
+        for the program's other threads too, and for the tasks that they submit meanwhile.
+        """
         for member in self._zipfile.infolist():
             top, slash, rest = member.filename.partition("/")
             path = f"{self.data_dir}/{rest}" if slash and top.endswith(".data") else member.filename
-            if not member.is_dir():
+            if not member.is_dir() and "__pycache__" not in path.split("/")[:-1]:
                 with self._zipfile.open(member) as stream:
                     yield (path, "", ""), cast(BinaryIO, stream), bool(member.external_attr >> 16 & 0o111)
 

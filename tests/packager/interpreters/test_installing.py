@@ -1,13 +1,16 @@
 """What is installed is what the target platform needs, whatever this machine is and pip is told."""
 
 import importlib.metadata
+import warnings
 from pathlib import Path
 
+import installer
 import pymw_platforms
 import pytest
 from pymw_packager.errors import FetchError, FormatError, InterpreterError
 from pymw_packager.files import sha256_of
-from pymw_packager.interpreters import library, markers
+from pymw_packager.interpreters import installation, library, markers
+from pymw_packager.interpreters.runtime import Prefix
 
 from tests.packager.interpreters import small_wheels
 from tests.packager.interpreters.small_wheels import installed
@@ -73,6 +76,20 @@ def test_a_wheel_that_pip_installs_is_installed_the_same_way(wheels: Path, tmp_p
     small_wheels.make(wheels, "odd", files=files)
     assert installed(tmp_path, LINUX, "odd") == {"odd", "extra.py", "__pycache__"}
     assert "from odd import last" in (tmp_path / LINUX / "bin/run").read_text()
+
+
+def test_a_wheel_s_bytecode_is_left_out_without_a_warning_or_a_filter_that_other_threads_would_see(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    wheel = small_wheels.make(tmp_path, "stale", files={"stale/__pycache__/old.cpython-311.pyc": ""})
+    install, meanwhile = installer.install, []
+    monkeypatch.setattr(
+        installer, "install", lambda *values: (meanwhile.extend(warnings.filters), install(*values))
+    )
+    prefix = Prefix(tmp_path / "tree", tmp_path / "tree/lib", tmp_path / "tree/python")
+    installation.unpack(wheel, pymw_platforms.load(LINUX), prefix)  # a warning is an error in tests
+    assert meanwhile == warnings.filters
+    assert [path.name for path in (prefix.packages / "stale").iterdir()] == ["__init__.py"]
 
 
 def test_packages_are_chosen_for_the_patch_release_and_the_build_of_the_runtime(

@@ -13,7 +13,8 @@ pytestmark = pytest.mark.slow
 
 HELPER = "calls = 0\nFACTOR = 2\n"
 HEAD = """
-import decimal, functools, json, os, sys, warnings
+import decimal, functools, json, locale, os, random, sys, time, warnings
+import numpy
 import pymw
 from pymw_worker import checkpoint
 import helper
@@ -26,36 +27,58 @@ class Box:
 @functools.cache
 def cached(x):
     return x * SCALE
+
+@functools.cache
+def seed_once():
+    random.seed(1)
+    numpy.random.seed(1)
+
+def use_five_digits():
+    decimal.getcontext().prec = 5
 """
-# Statements of a task, each of which changes its value `v`. These leave nothing that a later call may see:
-HARMLESS = [
-    "v += SCALE * helper.FACTOR",
-    "global total; total += x; v += total",
-    "SEEN.append(x); v += len(SEEN)",
-    "STATE['n'] += 1; v += STATE['n']",
-    "Box.count += 1; v += Box.count",
-    "weights.append(x); v += sum(weights)",
-    "v += len(str(decimal.Decimal(1) / 7)); decimal.getcontext().prec = 5",
-    "v += len(os.environ.get('MARK', '')); os.environ['MARK'] = 'set'",
-    "v += checkpoint.load(0); checkpoint.save(100)",
-    "print(x); v += 1 / (x - 2)",
+# Statements of a task, each of which computes a value `v`. With each is the name in the warning that it needs
+# if a later call sees what it has changed.
+VARIABLES = [
+    ("v = SCALE * helper.FACTOR", None),
+    ("global total; total += x + 1; v = total", "total"),
+    ("SEEN.append(x); v = len(SEEN)", "SEEN"),
+    ("STATE['n'] += 1; v = STATE['n']", "STATE"),
+    ("Box.count += 1; v = Box.count", "Box.count"),
+    ("weights.append(x); v = sum(weights)", None),
+    ("v = checkpoint.load(0); checkpoint.save(100)", None),
+    ("print(x); v = 1 / (x - 2)", None),
 ]
-# With these, changes stay in a process, as the manual says.
+SETTINGS = [
+    ("v = str(decimal.Decimal(1) / 7); use_five_digits()", "decimal"),
+    ("v = os.environ.get('MARK'); os.environ['MARK'] = 'set'", "os.environ"),
+    ("v = time.localtime(0).tm_hour; os.environ['TZ'] = 'XYZ-5'; time.tzset()", "os.environ"),
+    ("v = os.path.isfile('helper.py'); os.makedirs('a', exist_ok=True); os.chdir('a')", "os.chdir"),
+    ("v = numpy.seterr(divide='raise')['divide']", "numpy.seterr"),
+    ("v = str(numpy.ones(1) / 3); numpy.set_printoptions(precision=2)", "(numpy)"),
+    ("v = sys.getrecursionlimit(); sys.setrecursionlimit(2000)", "sys.setrecursionlimit"),
+    ("v = warnings.filters[0][0]; warnings.simplefilter('error', BytesWarning)", None),
+    ("v = locale.setlocale(locale.LC_TIME); locale.setlocale(locale.LC_TIME, 'C.UTF-8')", "locale"),
+]
+# The first two fill a cache, beside which changes stay in a process. The changes of the others always stay.
 LASTING = [
-    "v += cached(x % 2)",
-    "global MODEL\n    if MODEL is None: MODEL = [SCALE]\n    v += MODEL[0]",
-    "helper.calls += 1; v += helper.calls",
+    ("v = cached(x % 2)", None),
+    ("global MODEL\n    if MODEL is None: MODEL = [SCALE]\n    v = MODEL[0]", None),
+    ("helper.calls += 1; v = helper.calls", "helper.calls"),
+    ("v = os.umask(0o27)", "os.umask"),
+    ("v = 'more' in sys.path; sys.path.append('more')", "sys.path"),
+    ("seed_once(); v = random.random()", "(random.seed)"),
+    ("seed_once(); v = numpy.random.rand()", "numpy.random.seed"),
 ]
 CHANGES = ["pass", "pass", "SCALE += 1", "helper.FACTOR += 1", "weights = [*weights, 1]"]
 TAIL = """
 def outcomes(master, function):
     values = master.map(functools.partial(function, weights=list(weights)), range(4), errors="return")
-    pairs = [value if isinstance(value, tuple) else (repr(value), None) for value in values]
+    pairs = [value if isinstance(value, tuple) else ([repr(value)], None) for value in values]
     return [value for value, _ in pairs], [pid for _, pid in pairs if pid]
 
 def compare(function):
     (values, pids), (expected, _) = outcomes(kept, function), outcomes(new, function)
-    warned = [str(w.message) for w in caught if str(w.message).startswith(function.__name__ + " uses")]
+    warned = [str(w.message) for w in caught if str(w.message).startswith(function.__name__ + " ")]
     print(json.dumps([function.__name__, values, expected, pids, warned]))
 
 interface = pymw.GenericInterface(1)
@@ -66,24 +89,30 @@ with warnings.catch_warnings(record=True) as caught, pymw.Master(interface) as k
 """
 
 
-def program(chance):
+def statements_of_tasks(chance, is_complete):
+    """Return the statements of two functions, by their names."""
+    tasks = {"harmless": VARIABLES + SETTINGS, "lasting": VARIABLES + SETTINGS + LASTING}
+    for name, choices in tasks.items():
+        tasks[name] = chance.sample(choices, len(choices) if is_complete else chance.randint(3, len(choices)))
+    return tasks
+
+
+def program(chance, tasks):
     """Return the source of a program that maps two functions in turns, and changes variables in between."""
     source = HEAD
-    for name, lasting in (("harmless", []), ("lasting", chance.sample(LASTING, chance.randint(1, 2)))):
-        # Once a cache is filled, changed settings and environment variables stay, and no warning is promised.
-        choices = HARMLESS[:6] + HARMLESS[8:] if lasting else HARMLESS
-        statements = chance.sample(choices, chance.randint(3, len(choices))) + lasting
-        chance.shuffle(statements)
-        body = "".join(f"    {statement}\n" for statement in statements)
-        source += f"\ndef {name}(x, weights):\n    v = x\n{body}    return v, os.getpid()\n"
+    for name, statements in tasks.items():
+        body = "".join(f"    {statement}; values.append(v)\n" for statement, _ in statements)
+        source += f"\ndef {name}(x, weights):\n    values = []\n{body}    return values, os.getpid()\n"
     steps = ["compare(harmless)", "compare(lasting)"] * 2
     steps += [chance.choice(CHANGES), "compare(harmless)", "compare(lasting)"]
     return source + TAIL + "".join(f"    {step}\n" for step in steps)
 
 
-@pytest.mark.parametrize("seed", range(rounds(2, 100)))
+@pytest.mark.parametrize("seed", range(rounds(1, 100)))
 def test_kept_and_new_processes_give_equal_values_or_a_warning(tmp_path, seed):
-    source = program(random.Random(seed))
+    chance = random.Random(seed)
+    tasks = statements_of_tasks(chance, is_complete=seed == 0)
+    source = program(chance, tasks)
     (tmp_path / "helper.py").write_text(HELPER)
     (tmp_path / "main.py").write_text(source)
     done = subprocess.run(
@@ -93,7 +122,11 @@ def test_kept_and_new_processes_give_equal_values_or_a_warning(tmp_path, seed):
     maps = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("[")]
     assert len(maps) == 6
     for name, values, expected, _, warnings in maps:
-        is_excused = name == "lasting" and any("an earlier task" in warning for warning in warnings)
-        assert values == expected or is_excused, (name, warnings, source)
+        of_earlier_tasks = " ".join(warning for warning in warnings if "an earlier task" in warning)
+        assert name == "lasting" or not of_earlier_tasks, source
+        for kept, new in zip(values, expected, strict=True):
+            for (statement, subject), value, of_new_process in zip(tasks[name], kept, new, strict=False):
+                is_excused = subject is not None and subject in of_earlier_tasks
+                assert value == of_new_process or is_excused, (statement, warnings, source)
     first, second, third, fourth = (set(pids) for _, _, _, pids, _ in maps[:4])
     assert (first, second) == (third, fourth), "the processes were not kept"

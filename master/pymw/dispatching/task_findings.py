@@ -41,6 +41,11 @@ _MESSAGES = {
         "{function} uses {name}, which an earlier task in the same process has changed, so its value may "
         "depend on which tasks ran before it: pass the value as an argument, or set fresh=True"
     ),
+    call_checks.LEFT_SETTING: (
+        "{function} runs with a setting that an earlier task in the same process has made ({name}), so its "
+        "value may depend on which tasks ran before it: make the setting in the function's first lines, undo "
+        "it before the function returns, or set fresh=True"
+    ),
     call_checks.UNSENT_MODULE: (
         "{function} seems to import {name} by a name that it computes, and so does not get what the program "
         "has changed in that module: add '{name}' to the option modules"

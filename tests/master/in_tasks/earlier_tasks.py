@@ -73,6 +73,16 @@ LOUD = [
     ("def f(): pass", "f.calls = getattr(f, 'calls', 0) + 1; return f.calls", "calls"),
     ("class K: pass", "if not hasattr(K, 'log'): K.log = []\n K.log.append(1); return len(K.log)", "log"),
 ]
+# Settings beside a cache that a new process would make in the same way, and that need no warning.
+SAME_SETTINGS = [
+    ("M = None\ndef load(): numpy.seterr(over='raise'); return 1", "global M\n if not M: M = load()"),
+    ("@functools.cache\ndef load(): os.environ['STEP'] = '1'; os.umask(0o27)", "load()"),
+    ("@functools.cache\ndef f(n): return n", "import sys; sys.path.append('a'); os.umask(0o27); x = f(_)"),
+    ("@functools.cache\ndef f(n): return n", "decimal.getcontext().prec = 5; x = f(_)"),
+    ("@functools.cache\ndef f(): numpy.random.seed(1)", "f(); x = numpy.random.seed(_); numpy.random.rand()"),
+    ("@functools.cache\ndef f(): os.environ['A'] = '1'", "x = f(), os.environ['A'], os.environ.get('B')"),
+    ("import sys", "if 'b' not in sys.path: sys.path.append('b')"),
+]
 # Large variables that only a late call changes, and an expression that reads them.
 LARGE = [
     ("BIG = list(range(100_000))", "BIG[5] = -1", "BIG[5]"),
@@ -184,6 +194,9 @@ if pool == "multicore":
     assert calls_of(writer, range(2)) == ([None] * 2, [])
     assert ".last, which an earlier" in calls_of(sys.modules[writer.__module__].read, [0])[1][0]
     assert calls_of(raise_on_singularity, range(3)) == (["ignore"] * 3, [])
+if pool in ("multicore", "generic"):
+    for definitions, body in SAME_SETTINGS:
+        assert calls_of(function_for(definitions, body, False), range(3)) == ([None] * 3, []), body
 lazy = "global M\n if M is None: M = 1; decimal.getcontext().prec = 5\n return decimal.getcontext().prec"
 assert pool == "joblib" or calls_of(function_for("M = None", lazy, False), range(3)) == ([5] * 3, [])
 

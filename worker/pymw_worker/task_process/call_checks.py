@@ -22,7 +22,7 @@ import time
 import types
 import weakref
 
-VERSION = 3
+VERSION = 4
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -31,10 +31,15 @@ SEEDED_GENERATOR = "seeded-generator"
 SHARED_ARRAY = "shared-array"
 CACHED_VALUE = "cached-value"
 OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
+LEFT_SETTING = "left-setting"
 UNSENT_MODULE = "unsent-module"
 LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
 
 ARGUMENT = "an argument"  # the name of what is not in a variable
+
+# The names of the settings that library_settings/table.py does not have:
+DIRECTORY, ENVIRONMENT, IMPORT_PATH, UMASK = "os.chdir", "os.environ", "sys.path", "os.umask"
+SEED, NUMPY_SEED = "random.seed", "numpy.random.seed"
 
 # Checks may take this many seconds, and this share of the time since. Later calls go unchecked until then.
 _FREE_SECONDS = 1.0
@@ -139,16 +144,77 @@ class _SeededGenerator(_Check):
     def __init__(self, module_name):
         self.name = module_name
         __import__(module_name)
-        self._module = sys.modules[module_name]
-        self._state = self._state_now()
+        self._state = _state_of_generator(module_name)
 
     def has_evidence(self):
-        return self._state_now() != self._state
+        return _state_of_generator(self.name) != self._state
 
-    def _state_now(self):
-        if self.name == "random":
-            return self._module.getstate()
-        return pickle.dumps(self._module.get_state(), -1)
+
+def _state_of_generator(module_name):
+    module = sys.modules[module_name]
+    if module_name == "random":
+        return module.getstate()
+    return pickle.dumps(module.get_state(), -1)
+
+
+class LeftSetting(_Check):
+    """Finds out whether a call has begun with a setting that an earlier one has made.
+
+    Args:
+        may_stay: Whether a new process would make it in the same way. Then only a second change is evidence.
+        place: Its place in library_settings/table.py, if it has one.
+    """
+
+    finding = LEFT_SETTING
+
+    def __init__(self, name, may_stay, place=None):
+        self.name = name
+        self._may_stay = may_stay
+        self._place = place
+        self._before = None
+        self._made = []  # has the new value, if the last call has changed it
+        self._has_stayed = False
+
+    def begin(self):
+        """Note the setting before a call, after the worker has restored what it can."""
+        self._before = self._value_now()
+        if self._made and self._made[0] == self._before:
+            self._has_stayed = True
+
+    def has_evidence(self):
+        after = self._value_now()
+        self._made = [] if after == self._before else [after]
+        return self._has_stayed and (bool(self._made) or not self._may_stay)
+
+    def _value_now(self):
+        """Return the setting's value; None for a library's default, which it also has before its import."""
+        try:
+            return _OF_PROCESS[self.name]() if self._place is None else _unless_default(self._place)
+        except Exception:
+            return None
+
+
+def _unless_default(path):
+    from pymw_worker.task_process.library_settings import place, table
+
+    value = table.read(place.Place(path))
+    return None if table.is_default(path, value) else value
+
+
+def _umask():
+    mask = os.umask(63)  # there is no other way to read it; this one lets nobody else use a new file
+    os.umask(mask)
+    return mask
+
+
+_OF_PROCESS = {
+    DIRECTORY: os.getcwd,
+    ENVIRONMENT: lambda: dict(getattr(os.environ, "_data", os.environ)),  # decoding them takes long
+    IMPORT_PATH: lambda: set(sys.path),  # each call may add the same folder again
+    UMASK: _umask,
+    SEED: lambda: _state_of_generator("random"),
+    NUMPY_SEED: lambda: _state_of_generator("numpy.random"),
+}
 
 
 class _Process(object):
@@ -202,15 +268,26 @@ class FunctionChecks(object):
         seeds_itself: Whether the function seeds generators, so that their new state is no evidence.
         folders: The folders whose modules are reported after each call, as it may import them by name.
         unsent_modules: The modules that the program has changed, and whose values the task lacks.
+        settings: A LeftSetting for each setting that may stay in the process.
     """
 
-    def __init__(self, caches=(), seeded=(), packages=(), seeds_itself=False, folders=(), unsent_modules=()):
+    def __init__(
+        self,
+        caches=(),
+        seeded=(),
+        packages=(),
+        seeds_itself=False,
+        folders=(),
+        unsent_modules=(),
+        settings=(),
+    ):
         self.caches = list(caches)
         self.seeded = list(seeded)
         self.packages = packages
         self.seeds_itself = seeds_itself
         self.folders = folders
         self.unsent_modules = list(unsent_modules)
+        self.settings = list(settings)
 
     def before_call(self):
         """Return the checks that begin anew with each call, for `after_call`."""
@@ -224,6 +301,10 @@ class FunctionChecks(object):
                     checks.append(_SeededGenerator(module_name))
                 except Exception:  # the task gets this exception if it imports the module
                     pass
+        if self.settings and _process.has_time():
+            for check in self.settings:
+                check.begin()
+                checks.append(check)
         return checks
 
     def after_call(self, checks_of_call):
@@ -244,6 +325,7 @@ class FunctionChecks(object):
             return
         reported = _process.run(checks_of_call)
         self.seeded = [name for name in self.seeded if name not in reported]
+        self.settings = [check for check in self.settings if check.name not in reported]
         reported = _process.run(self.caches)
         self.caches = [check for check in self.caches if check.name not in reported]
         _process.run(of_arguments)

@@ -34,7 +34,7 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 2
+VERSION = 3
 
 _SMALL = 300  # elements of contents that are compared after every call
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
@@ -202,9 +202,12 @@ class TaskChanges(object):
 
     def _restore_process(self):
         (folder, variables), self._process = self._process, None
+        has_other_zone = os.environ.get("TZ") != variables.get("TZ")
         for name in set(os.environ).difference(variables):
             del os.environ[name]
         os.environ.update([pair for pair in variables.items() if os.environ.get(pair[0]) != pair[1]])
+        if has_other_zone and hasattr(time, "tzset"):  # the C library keeps the zone that it has read
+            time.tzset()
         try:
             has_moved = os.getcwd() != folder
         except OSError:  # it was in a temporary directory

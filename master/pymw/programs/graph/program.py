@@ -38,6 +38,7 @@ from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.references import References
+from pymw.programs.settings import left_by_calls
 
 _MAX_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
 
@@ -174,7 +175,8 @@ class Program:
             self._modules_to_import_anew(),
         )
         state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers)
-        data = pickler.dumps(self._task_checks.added_to(state))
+        state = self._task_checks.added_to(state, left_by_calls.checks(snapshot, self._workers))
+        data = pickler.dumps(state)
         self._note_imports(pickler.references, are_certain=False)
         self.packages |= pickler.references.packages()
         stored = list(pickler.references.stored)

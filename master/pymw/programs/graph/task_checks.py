@@ -75,18 +75,17 @@ class TaskChecks:
             snapshot.watch.result(find_unsent)
             self._unsent_modules = find_unsent()
 
-    def added_to(self, state: PickledCall) -> PickledCall:
-        """Return a program_state.State with the checks that concern its function."""
+    def added_to(self, state: PickledCall, settings: list[PickledCall]) -> PickledCall:
+        """Return a program_state.State with the checks that concern its function, and those of settings."""
         seeded = [] if self._seeds_itself else _seeded_modules()
         folders = self._folders_of_unknown_modules()
-        if not (self._caches or seeded or self._seeds_itself or folders or self._unsent_modules):
+        if not (self._caches or seeded or self._seeds_itself or folders or self._unsent_modules or settings):
             return state
         libraries = set(map(top_of, self._snapshot.modules.libraries))
         packages = sorted(libraries.intersection(map(top_of, seeded)))
         arguments = self._caches, seeded, packages, self._seeds_itself, folders, self._unsent_modules
-        return PickledCall(
-            call_checks.with_checks, state, PickledCall(call_checks.FunctionChecks, *arguments)
-        )
+        checks = PickledCall(call_checks.FunctionChecks, *arguments, settings)
+        return PickledCall(call_checks.with_checks, state, checks)
 
     def _folders_of_unknown_modules(self) -> tuple[str, ...]:
         """Return where a task of a run may find modules by a computed name, which its key does not cover."""

@@ -61,7 +61,7 @@ class PackedSettings:
             *self._forked.items(),
         )
         self.imports: dict[str, list[Import]] = {}
-        self._libraries = _libraries_to_reset(snapshot, workers)
+        self._libraries = libraries_to_reset(snapshot, workers)
         self._may_set = _may_make_settings(snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
@@ -174,7 +174,7 @@ class PackedSettings:
         return bytes(data)
 
 
-def _libraries_to_reset(snapshot: Snapshot, workers: Workers) -> set[str]:
+def libraries_to_reset(snapshot: Snapshot, workers: Workers) -> set[str]:
     """Return the task's libraries, whose defaults hold for each call.
 
     None do if code may make settings only once in a process: an initializer, a cache's loader, or an import.

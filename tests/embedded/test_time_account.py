@@ -34,6 +34,7 @@ class Clock:
 
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
+    """Name it first: a server that has started before takes it for a jump, and moves all deadlines."""
     clock = Clock()
     monkeypatch.setattr(time, "time", lambda: clock.now)
     monkeypatch.setattr(rounds, "_running", lambda: clock.now)
@@ -74,7 +75,7 @@ def seconds(project: Project, program: str = "sweep") -> TimeShares:
 
 
 def test_a_client_s_job_is_split_and_its_idle_processor_waits(
-    project, new_client, jobs, clock, logged
+    clock, project, new_client, jobs, logged
 ) -> None:
     client = new_client(ncpus=2)
     client.ask()
@@ -93,7 +94,7 @@ def test_a_client_s_job_is_split_and_its_idle_processor_waits(
     assert project.time_of_computers([1])[1] == project.time_of_programs()["sweep"], "it outlasts the program"
 
 
-def test_guests_and_a_waiting_worker_are_counted(project, new_client, jobs, clock, logged) -> None:
+def test_guests_and_a_waiting_worker_are_counted(clock, project, new_client, jobs, logged) -> None:
     jobs()
     (worker,) = start_workers(new_client())
     jobs(2)
@@ -110,7 +111,7 @@ def test_guests_and_a_waiting_worker_are_counted(project, new_client, jobs, cloc
 
 
 def test_programs_share_the_idle_time_and_wide_jobs_count_for_each_core(
-    project, new_client, jobs, clock
+    clock, project, new_client, jobs
 ) -> None:
     jobs(program="wide", cores=2)
     jobs(program="narrow")
@@ -146,7 +147,7 @@ def _began_again(project, client, logged):
 
 
 @pytest.mark.parametrize("fate", [_fails, _is_cancelled, _ends_with_its_program, _is_lost, _began_again])
-def test_work_in_vain_is_discarded(project, new_client, jobs, clock, logged, fate) -> None:
+def test_work_in_vain_is_discarded(clock, project, new_client, jobs, logged, fate) -> None:
     jobs()
     client = new_client()
     client.ask()
@@ -159,7 +160,7 @@ def test_work_in_vain_is_discarded(project, new_client, jobs, clock, logged, fat
     assert seconds(project) == TimeShares(calls=used, discarded=10 - used)
 
 
-def test_a_wrong_result_is_discarded_when_it_is_outvoted(project, new_client, jobs, clock) -> None:
+def test_a_wrong_result_is_discarded_when_it_is_outvoted(clock, project, new_client, jobs) -> None:
     jobs(target_nresults=3, min_quorum=2)
     clients = [new_client() for _ in range(3)]
     for client in clients:
@@ -172,7 +173,7 @@ def test_a_wrong_result_is_discarded_when_it_is_outvoted(project, new_client, jo
     assert project.time_of_computers([1])[1].fractions()["discarded"] == 1
 
 
-def test_a_computer_cannot_claim_more_time_than_has_passed(project, new_client, jobs, clock, logged) -> None:
+def test_a_computer_cannot_claim_more_time_than_has_passed(clock, project, new_client, jobs, logged) -> None:
     jobs()
     (worker,) = start_workers(new_client())
     clock.wait(2)
@@ -180,7 +181,7 @@ def test_a_computer_cannot_claim_more_time_than_has_passed(project, new_client, 
     assert seconds(project) == TimeShares(calls=2)
 
 
-def test_a_suspended_or_absent_computer_lends_nothing(project, new_client, jobs, clock) -> None:
+def test_a_suspended_or_absent_computer_lends_nothing(clock, project, new_client, jobs) -> None:
     def ask(uptime: int, active: int) -> None:
         clocks = f"<total_duration>{uptime}</total_duration>"
         clocks += f"<total_active_duration>{active}</total_active_duration>"
@@ -200,7 +201,7 @@ def test_a_suspended_or_absent_computer_lends_nothing(project, new_client, jobs,
     assert 2 * 10 <= seconds(project).total <= 2 * (10 + 13)
 
 
-def test_the_time_of_other_projects_is_left_out(project, new_client, jobs, clock) -> None:
+def test_the_time_of_other_projects_is_left_out(clock, project, new_client, jobs) -> None:
     jobs()
     client, shared = new_client(ncpus=8), "<resource_share_fraction>0.5</resource_share_fraction>"
     client.ask(extra=shared)
@@ -211,7 +212,7 @@ def test_the_time_of_other_projects_is_left_out(project, new_client, jobs, clock
 
 
 def test_the_page_and_the_status_show_the_account(
-    project, new_client, jobs, clock, logged, site: Site, capsys, caplog
+    clock, project, new_client, jobs, logged, site: Site, capsys, caplog
 ) -> None:
     jobs()
     (worker,) = start_workers(new_client())
@@ -258,7 +259,7 @@ def test_the_page_and_the_status_show_the_account(
     ],
 )
 def test_advice_names_what_most_of_the_time_goes_to(
-    project, new_client, jobs, clock, logged, elapsed: float, call: float, pause: float, remedy: str
+    clock, project, new_client, jobs, logged, elapsed: float, call: float, pause: float, remedy: str
 ) -> None:
     jobs()
     (worker,) = start_workers(new_client())
@@ -271,6 +272,30 @@ def test_advice_names_what_most_of_the_time_goes_to(
         assert worker.ask().job
     advice = project.advice("sweep")
     assert remedy in advice and bool(advice) == bool(remedy)
+
+
+def test_a_program_is_not_blamed_while_its_jobs_wait_for_a_download(
+    clock, project, new_client, jobs, logged
+) -> None:
+    jobs()
+    (worker,) = start_workers(new_client())
+    bundle = Input(project.stage(b"code", "bundle"), names.BUNDLE, sticky=True)
+    for number in range(4):
+        clock.wait(2)
+        deliver(worker, logged(elapsed=2, call=2), 2)
+        clock.wait(1)  # the program thinks
+        assert worker.ask().job is None
+        data = project.stage(bytes([number]) * (messages.MOST_FILES + 1), "data")
+        jobs(inputs=(bundle, Input(data, "pymw_data_0", sticky=True)))
+        for _ in range(3):
+            assert worker.ask().job is None
+            clock.wait(5)
+        worker.client.ask(extra=f"<file_info><name>{data}</name><status>1</status></file_info>")
+        assert worker.ask().job
+    clock.wait(2)
+    deliver(worker, logged(elapsed=2, call=2), 2)
+    assert seconds(project) == TimeShares(calls=10, transferring=60, waiting=4)
+    assert "81% to sending its jobs" in project.advice("sweep")
 
 
 def test_the_log_blames_only_a_computer_that_reports_another_s_task(

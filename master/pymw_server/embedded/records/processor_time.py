@@ -1,6 +1,7 @@
 """Keeps the account of the processors' time, for each program and each computer. time_shares.py reads it.
 
     a lent processor ─┬─ has no job ─────────────────────────────────── waiting
+                      ├─ has a worker whose next job is downloading ─── transferring
                       └─ is held by a job ─┬─ whose result is not used ─ discarded
                                            └─ whose result is used ─┬─── calls     ┐ as its log
                                                                     ├─── starting  ┘ states them
@@ -34,7 +35,7 @@ _LONGEST_GAP = 60.0
 _LEAST_CHARGE = 0.5  # processor seconds; less idle time is collected first
 _SAMPLE = 200  # results in progress, whose programs share idle time
 
-_HOST = "SELECT accounted, idle, period, paused_since FROM host WHERE id = ?"
+_HOST = "SELECT accounted, idle, period, paused_since, downloading FROM host WHERE id = ?"
 # In the order in which they get processors.
 _JOBS = f"""
 SELECT id, width, stay, stalled IS NOT NULL
@@ -48,10 +49,12 @@ _COMPUTING = f"""
 SELECT program, min(created) AS created FROM function_tally WHERE program IN (
     SELECT program FROM result INDEXED BY result_deadline WHERE state = {State.IN_PROGRESS:d} LIMIT {_SAMPLE})
 GROUP BY program"""
-_WAIT = """
-INSERT INTO time_account (program, host, day, began, updated, waiting) VALUES (?, ?, ?, ?, ?, ?)
+_ADD = """
+INSERT INTO time_account (program, host, day, began, updated, {part}) VALUES (?, ?, ?, ?, ?, ?)
 ON CONFLICT (host, day, program)
-DO UPDATE SET waiting = waiting + excluded.waiting, updated = excluded.updated"""
+DO UPDATE SET {part} = {part} + excluded.{part}, updated = excluded.updated"""
+_PROGRAM = "SELECT program FROM workunit JOIN result ON result.workunit = workunit.id WHERE workunit.name = ?"
+_DOWNLOADING = "UPDATE host SET downloading = :program WHERE id = :host AND downloading != :program"
 _RESULT = """
 SELECT held, sent, stay, canonical IS NOT NULL AS is_superfluous
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.id = ?"""
@@ -94,6 +97,8 @@ def advance(
     is_lent = row["paused_since"] is None and 0 < seconds <= attendance.patience(row["period"])
     seconds = seconds * request.computer.usage if is_lent else 0.0
     free = _hold(db, host, request, seconds, now) if is_lent else 0.0
+    if free and row["downloading"]:
+        free -= _charge_download(db, host, row["downloading"], free, seconds, now)
     idle = _IdleTime(request.computer.processors, row["idle"], seconds, free)
     uncharged = idle.since(math.inf)
     if uncharged >= _LEAST_CHARGE and _charge_waiting(db, host, idle, now):
@@ -121,6 +126,24 @@ def _hold(db: sqlite3.Connection, host: int, request: SchedulerRequest, seconds:
     return max(0.0, min(free, staying) if request.has_other_projects else free)
 
 
+def note_download(db: sqlite3.Connection, host: int, workunit: str | None) -> None:
+    """Record the workunit whose files a computer's idle workers wait for; None if they wait for none."""
+    row = db.execute(_PROGRAM, (workunit,)).fetchone() if workunit else None
+    db.execute(_DOWNLOADING, {"host": host, "program": row["program"] if row else ""})
+
+
+def _charge_download(
+    db: sqlite3.Connection, host: int, program: str, free: float, seconds: float, now: float
+) -> float:
+    """Give a program the time of the workers that wait for its files; return their processors."""
+    processors: float = min(free, db.execute(f"{_STAYING} AND guest IS NULL", (host,)).fetchone()[0])
+    if processors:
+        accounts = (program, 0, 0), ("", host, int(now // DAY))
+        rows = [(*account, now, now, processors * seconds) for account in accounts]
+        db.executemany(_ADD.format(part="transferring"), rows)
+    return processors
+
+
 def _charge_waiting(db: sqlite3.Connection, host: int, idle: _IdleTime, now: float) -> bool:
     """Share idle time among the programs that are computing anywhere; return False if none is."""
     programs = db.execute(_COMPUTING).fetchall()
@@ -130,7 +153,7 @@ def _charge_waiting(db: sqlite3.Connection, host: int, idle: _IdleTime, now: flo
         rows.append((program["program"], 0, 0, now, now, seconds))
         total += seconds
     if rows:
-        db.executemany(_WAIT, [*rows, ("", host, int(now // DAY), now, now, total)])
+        db.executemany(_ADD.format(part="waiting"), [*rows, ("", host, int(now // DAY), now, now, total)])
     return bool(rows)
 
 

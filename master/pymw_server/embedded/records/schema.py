@@ -527,6 +527,8 @@ ALTER TABLE host ADD COLUMN last_short_pause REAL NOT NULL DEFAULT 0;
 ALTER TABLE function_time ADD COLUMN noted REAL;
 ALTER TABLE function_time ADD COLUMN successor TEXT;
 """,
+    # The program for whose files a computer's workers are waiting (processor_time.py); "" for none.
+    "host.downloading": "ALTER TABLE host ADD COLUMN downloading TEXT NOT NULL DEFAULT '';",
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

@@ -175,13 +175,18 @@ class Exchange:
 
     def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier, host, fetches = worker.carrier, worker.host, self._scheduler.fetches
+        downloading = list[str]()
 
         def fits(workunit: Workunit, version: AppVersion) -> Fit:
             if db.execute(_RETURNS, (workunit.name,)).fetchone()[0] >= _MAX_RETURNS:
                 return Fit.NO
-            return fitting.fit(db, carrier, worker.request, workunit, version, fetches, now)
+            fit = fitting.fit(db, carrier, worker.request, workunit, version, fetches, now)
+            if fit is Fit.SOON:
+                downloading.append(workunit.name)
+            return fit
 
         guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
+        processor_time.note_download(db, host.id, next(iter(downloading), None))
         if isinstance(guest, MakeWay):
             return self._leave(db, carrier, now)
         if guest is None:

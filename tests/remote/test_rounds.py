@@ -1,21 +1,27 @@
-"""Rounds with new weights have one code bundle, and the project deletes the weights of earlier rounds."""
+"""Rounds with new weights have one code bundle, and the project deletes what earlier rounds have left."""
 
 import random
 import time
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import partial
+from types import SimpleNamespace
 
 import pymw
 import pytest
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.rpc import Rpc
-from pymw.interfaces import boinc_blobs
+from pymw.interfaces import boinc_blobs, boinc_collected
 from pymw.interfaces.boinc_blobs import StagedBlobs
+from pymw.interfaces.boinc_collected import CollectedJobs
 from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.large_data.blobs import Blob
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
 from pymw_worker.formats import container
 
 from tests.master.interfaces.tasks import SOON
+from tests.support.waiting import wait_for
 
 TABLE = random.Random(1).randbytes(1_500_000)
 
@@ -56,6 +62,56 @@ def test_rounds_with_new_weights_have_one_bundle_and_fill_no_disk(site, by_url, 
     bundles = [path for path in sizes if "function" in container.read(str(path), "bundle").members]
     assert len(bundles) == 1
     assert sorted(size for path, size in sizes.items() if path not in bundles) == [0.2, 0.2, 0.2, 1.5]
+
+
+def gradient(weights):
+    return weights[::-1]
+
+
+def has_file_of_job(site, nbytes):
+    """Return whether a result or arguments have about this size. End stays, which keep their own results."""
+    for client in site.clients:
+        client.tell("<quit/>")
+    paths = [*site.project.folder.glob("upload/*/*"), *site.project.folder.glob("download/*/*arguments_*")]
+    for path in paths:
+        with suppress(FileNotFoundError):
+            if nbytes <= path.stat().st_size < nbytes + 5000:
+                return True
+    return False
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("by_url", "has_run"), [(False, True), (True, False)])
+def test_collected_results_and_their_arguments_go_while_the_program_runs(site, tmp_path, by_url, has_run):
+    project = site.url if by_url else site.project.folder
+    with pymw.Master("boinc", project, run=tmp_path / "run" if has_run else None) as master:
+        weights = random.Random(89).randbytes(80_000 if by_url else 90_000)
+        assert master.submit(gradient, weights).result(SOON) == weights[::-1]
+        wait_for(
+            lambda: not has_file_of_job(site, len(weights)), "the project to delete the job's files", SOON
+        )
+
+
+class Run:
+    def __init__(self, *handles):
+        self.handles = handles
+
+    def wanted(self):
+        return self.handles
+
+
+def test_a_job_is_released_only_when_its_run_has_saved_all_calls_and_until_the_project_agrees(monkeypatch):
+    monkeypatch.setattr(boinc_collected, "_PAUSE", 0)
+    asked = []
+    collected = CollectedJobs(
+        SimpleNamespace(is_embedded=True, release_jobs=lambda names: asked.append(names) or names[:1])
+    )
+    task = SimpleNamespace(call=b"", options=Options())
+    for name, nbytes in {"b_1": 10**5, "b_2": 10**5, "b_3": 10**5, "b_4": 10**5, "b_small": 10}.items():
+        collected.add(name, task, Ending(ending.VALUE, bytes(nbytes)))
+    for run in (Run("b_1:7", "b_2"), Run("b_1:7"), None, None, None):
+        collected.release(run)
+    assert asked == [["b_3", "b_4"], ["b_2", "b_4"], ["b_1", "b_4"], ["b_4"]]
 
 
 def test_a_stock_server_is_asked_to_keep_large_data_only_briefly(idle, monkeypatch):

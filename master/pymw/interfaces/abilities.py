@@ -205,6 +205,12 @@ class Leftovers(Protocol):
     def save(self, place: str, names: set[str]) -> None:
         """Replace the names of a place. Raises RunError."""
 
+    def wanted(self) -> Collection[str]:
+        """Return the handles that a later program would `adopt`, even after a power failure now.
+
+        Raises RunError.
+        """
+
 
 class OutlivesProgram(ABC):
     """Keeps a run's tasks going between two starts of the program."""

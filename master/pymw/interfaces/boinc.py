@@ -41,6 +41,7 @@ from pymw.errors import ArgumentError, InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
 from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.boinc_collected import CollectedJobs
 from pymw.interfaces.boinc_copies import Copies
 from pymw.interfaces.boinc_jobs import JobMaker
 from pymw.interfaces.environments import NotReadyError
@@ -127,6 +128,7 @@ class BOINCInterface(Interface):
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
         self._held = HeldTasks(self._start_held)
         self._copies = Copies(self._backend, self._make_copy)
+        self._collected = CollectedJobs(self._backend)
         self.origin: dict[str, Any] = _origin(project_home, custom_args, key, account)
         self._delays = Delays(self._backend.reasons)
         # By job, including ended ones: users' functions that compare results, and maximum sizes of these.
@@ -490,7 +492,11 @@ class BOINCInterface(Interface):
         self._batches.update(batch_of(name) for _, name in tasks if name)
         self._add(adopted)
         # The thread that collects results has skipped the ends of these jobs.
-        self._report(self._backend.finished_jobs(sorted(existing)))
+        finished = self._backend.finished_jobs(sorted(existing))
+        for job in finished:
+            if job.is_removed:  # a copy of this run has collected it, so its task is computed again
+                self._cancel_job(adopted.pop(job.name))
+        self._report(finished)
         return list(adopted.values())
 
     def cancel(self, task: Task) -> None:
@@ -618,6 +624,7 @@ class BOINCInterface(Interface):
                     self._submit_for_new_platforms(self._delays.look(names))
                     self._tell_progress()
                     self._advise()
+                    self._collected.release(self.run_leftovers)
                     next_status = time.monotonic() + _STATUS_SECONDS
             except PyMWError as error:
                 if not self._backend.may_recover(error):
@@ -691,6 +698,8 @@ class BOINCInterface(Interface):
             end = ending_of(job, self._jobs.limit(task.options), self.read, files)
             messages = self._messages.pop(job.name, _NOTHING)
             end.records = end.records or messages.records
+            if job.result is not None:
+                self._collected.add(job.name, task, end)
             reports.append((task, end))
         if reports:
             self._told = None

@@ -26,6 +26,12 @@ class StoredLeftovers:
         """Replace the names of a place. Raises RunError."""
         self._store.set(self._setting(place), json.dumps(sorted(names)))
 
+    def wanted(self) -> list[str]:
+        """Return the handles of tasks whose ends are not safely on the disk. Raises RunError."""
+        handles = self._store.left()
+        self._store.sync()
+        return handles
+
     def _setting(self, place: str) -> str:
         with run_folder.error_context(self._store.folder, "read"):
             inode = (self._store.folder / run_folder.DATABASE).stat().st_ino

@@ -256,6 +256,11 @@ class Store:
                         self._writer.executemany(change.value, rows)
             self._keep_log()
 
+    def sync(self) -> None:
+        """Put on the disk what has been written. SQLite does so before it copies its log. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing:
+            self._writer.execute("PRAGMA wal_checkpoint(PASSIVE)")
+
     def find(self, key: bytes) -> StoredTask | None:
         """Return a task from the run, if it exists. Raises RunError."""
         rows = self._rows("SELECT number, state, attempts, worker, handle FROM tasks WHERE key = ?", key)

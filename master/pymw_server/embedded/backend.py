@@ -30,6 +30,7 @@ from pymw_worker import names
 from pymw_server.embedded import task_key_files
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Finished, Project, Success
+from pymw_server.embedded.records import input_files
 
 log = logging.getLogger("pymw.server")
 _LOOK_SECONDS = 60.0  # between checks for lost jobs
@@ -80,10 +81,13 @@ class EmbeddedBackend(Backend):
         return self._project.stage(path, "bundle")  # unlike a large file, it is not kept for other programs
 
     def stage_blobs(self, data: bytes, batch: str) -> str:
-        return self._project.stage(data, "data")
+        return self._project.stage(data, input_files.BLOBS)
 
     def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
         return self._project.release(names)
+
+    def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
+        return self._project.release_collected(names)
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
         staged = self._project.stage_all([job.arguments for job in jobs], "arguments")
@@ -214,5 +218,6 @@ def _ended(finished: Finished) -> FinishedJob:
             reason="" if names.RESULT in files else f"the file with the result of {finished.name} is gone",
             by=endings.facts(outcome.by),
             files=files.get(names.FILES),
+            is_removed=names.RESULT not in files,
         )
     return endings.failed(finished.name, outcome.mask, outcome.attempts)

@@ -42,6 +42,7 @@ from pymw_server.embedded.records import (
     accounts,
     app_versions,
     builds,
+    collected,
     database,
     functions,
     input_files,
@@ -319,6 +320,17 @@ class Project:
             with self._writing() as db, files.error_context(self.folder, "written"):
                 removed += input_files.drop_finished(db, self._layout, names[start : start + removal.PORTION])
         return removed
+
+    def release_collected(self, names: Sequence[str]) -> list[str]:
+        """Remove the results and own inputs of workunits that have succeeded; their logs and records stay.
+
+        Returns the names, except those whose results the project still needs. Raises ProjectError.
+        """
+        with files.error_context(self.folder, "written"):
+            with self._writing() as db:
+                released, leftovers = collected.release(db, self._layout, names)
+            leftovers.remove(Uploads(self._layout))
+        return released
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
         store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)

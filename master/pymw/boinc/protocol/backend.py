@@ -191,6 +191,7 @@ class FinishedJob:
         cancelled: whether it was cancelled.
         by: which computer did the work, and how long it took: host, boinc-platform, cpu, elapsed.
         disagreeing: the results, if too few of them agree.
+        is_removed: whether it has succeeded, but the project no longer has its result.
     """
 
     name: str
@@ -203,6 +204,7 @@ class FinishedJob:
     by: dict[str, str] = field(default_factory=dict)
     disagreeing: tuple[Replica, ...] = ()
     files: Path | None = None
+    is_removed: bool = False
 
 
 class Backend(
@@ -248,6 +250,13 @@ class Backend(
         """Let the project delete files from `stage_blobs` that no unfinished job of the batch names.
 
         It keeps those that other programs need. Returns the names for which this need not be called again.
+        """
+        return names
+
+    def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
+        """Let the project delete the results and arguments of jobs that no program will ask for again.
+
+        It keeps those that a quorum may still need. Returns the jobs for which this need not be called again.
         """
         return names
 

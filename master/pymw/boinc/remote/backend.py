@@ -170,6 +170,12 @@ class RemoteBackend(DescribedBackend):
             (self._folder.path / name).unlink(missing_ok=True)
         return released
 
+    def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
+        try:
+            return self._quick_rpc.release_jobs(names)
+        except Rejected:  # servers of earlier versions lack the call
+            return names
+
     def _upload_bundle(self, data: bytes | Path) -> str:
         name = job_names.remote_file("bundle", data)
         self._submission.upload({name: data}, self.progress)

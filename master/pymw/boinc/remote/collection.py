@@ -35,7 +35,7 @@ _GIVE_UP = 86_400.0  # seconds for which an ended job waits to be fetched
 _FETCHED = 100  # jobs that are fetched before they are reported
 _ROUND_SECONDS = 10.0  # after which no more of them are begun
 _UNDO_SECONDS = 30.0  # for pymw_assimilator to turn a stated failure into an error
-_NO_JOB = "no such job"
+_NO_JOB, _NO_FILE = "no such job", "no such file"
 # The output files of an earlier program's job: the result, the log, the task's own files.
 _MAX_NBYTES = (1 << 30, LOG_NBYTES, 1 << 34)
 
@@ -240,7 +240,10 @@ class Collection:
 
 
 def _unavailable(job: str, error: ProjectError) -> FinishedJob:
-    return FinishedJob(job, reason=f"the job {job} has ended, but its output is unavailable: {error}")
+    reason = f"the job {job} has ended, but its output is unavailable: {error}"
+    return FinishedJob(
+        job, reason=reason, is_removed=isinstance(error, Rejected) and _NO_FILE in error.reason
+    )
 
 
 def _by(fields: Fields) -> dict[str, str]:

@@ -317,6 +317,12 @@ class Rpc:
         released = {text.strip() for _, text in elements(replies.first_element(content, "released_files"))}
         return [name for name in names if name in released]
 
+    def release_jobs(self, names: Sequence[str]) -> list[str]:
+        """Let an embedded project remove the files of collected jobs; return those that it is done with."""
+        content = self._query("release_jobs", *(element("job_name", name) for name in names))
+        released = {text.strip() for tag, text in elements(content) if tag == "job_name"}
+        return [name for name in names if name in released]
+
     def upload_files(self, files: Mapping[str, Content], keep_until: float, advance: Advance) -> None:
         """Upload input files that the project lacks. Never repeated."""
         request = self._request("upload_files", (_files(files, keep_until),))

@@ -21,6 +21,7 @@ _DIGITS = 32  # of the SHA-256
 # Seconds for which an input stays after it was staged, without a workunit that uses it: a master may be about
 # to submit one.
 GRACE = 3600.0
+BLOBS = "data"  # the kind of the files with large data that a program on this computer releases itself
 # Layers and large data files stay for the next program: clients delete what the project no longer has.
 _IS_LARGE = "name GLOB 'large_*'"
 _UNUSED = f"""created + ({_IS_LARGE}) * {jobs.STICKY_SECONDS} < ?
@@ -73,6 +74,11 @@ def is_intact(layout: Layout, staged: Staged) -> bool:
     except FileNotFoundError:
         return False
     return (actual.nbytes, actual.md5) == (staged.nbytes, staged.md5)
+
+
+def is_blob_file(name: str) -> bool:
+    """Return whether a staged file is of the kind BLOBS."""
+    return name.startswith(f"{BLOBS}_")
 
 
 def large(db: sqlite3.Connection) -> LargeFiles:

@@ -34,7 +34,7 @@ from pymw_server.embedded.http.request_limits import address_of
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, input_files
+from pymw_server.embedded.records import app_versions, collected, input_files
 from pymw_server.embedded.records.removal import PORTION, Leftovers
 from pymw_server.embedded.rpc import commands, input_uploads, queries
 from pymw_server.embedded.rpc.finished_jobs import FinishedJobs
@@ -138,6 +138,8 @@ class RemoteHandler:
         self._check(http, request)
         if command == "wait_for_jobs":
             return await self._finished_jobs.answer(request)
+        if command == "release_jobs":
+            return await self._release_jobs(request)
         if (query := self._queries.get(command)) is not None:
             return await self._read(lambda db: query(db, self._layout, request))
         work = await asyncio.to_thread(commands.prepared, command, request)
@@ -150,6 +152,13 @@ class RemoteHandler:
         if command not in _FREQUENT:
             log.info("%s: %s, by the owner's key", address_of(http), command)
         return text
+
+    async def _release_jobs(self, request: str) -> str:
+        """Remove the files of jobs that their program has collected; return those that are done with."""
+        names = [name.strip() for tag, name in markup.elements(request) if tag == "job_name"][:PORTION]
+        released, leftovers = await self._writer.run(lambda db: collected.release(db, self._layout, names))
+        await self._remove(leftovers)
+        return "".join(markup.element("job_name", markup.escape(name)) for name in released)
 
     async def _job_file(self, http: Request) -> Response:
         boundary = input_uploads.boundary_of(http.headers.get("content-type", ""))

@@ -19,6 +19,10 @@ _WAIT = f"""
 INSERT OR IGNORE INTO comparison (result, by_program) SELECT :result, :by_program WHERE EXISTS (
     SELECT 1 FROM result WHERE workunit = :workunit AND id != :result AND outcome = {Outcome.SUCCESS:d}
     AND digest != :digest)"""
+# A copy that has lost its race is not blamed if it differs, and the program may have released the other file.
+_IS_DECIDED = """
+SELECT 1 FROM workunit JOIN result ON result.workunit = workunit.id
+WHERE workunit.id = ? AND canonical IS NOT NULL AND min_quorum = 1 AND role != ''"""
 _WAITING = """
 SELECT result.name, result.nonce, result.workunit, workunit.name AS job
 FROM comparison JOIN result ON result.id = comparison.result JOIN workunit ON workunit.id = result.workunit
@@ -49,6 +53,8 @@ class PendingComparison:
 
 def wait(db: sqlite3.Connection, result: int, workunit: int, digest: bytes, by_program: bool) -> None:
     """Queue a returned result for comparison, by its program or the server, if it differs from another."""
+    if db.execute(_IS_DECIDED, (workunit,)).fetchone() is not None:
+        return
     values = {"result": result, "workunit": workunit, "digest": digest, "by_program": by_program}
     db.execute(_WAIT, values)
 

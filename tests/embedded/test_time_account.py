@@ -274,6 +274,23 @@ def test_advice_names_what_most_of_the_time_goes_to(
     assert remedy in advice and bool(advice) == bool(remedy)
 
 
+def test_a_program_is_not_blamed_for_a_computer_s_first_downloads(
+    clock, project, new_client, jobs, logged
+) -> None:
+    jobs()
+    (worker,) = start_workers(new_client())
+    for _ in range(20):
+        clock.wait(5)
+        worker.client.ask(0)
+    for _ in range(8):
+        clock.wait(4)
+        deliver(worker, logged(elapsed=4, call=4), 4)
+        jobs()
+        assert worker.ask().job
+    assert seconds(project) == TimeShares(calls=32, transferring=100)
+    assert project.advice("sweep") == ""
+
+
 def test_a_program_is_not_blamed_while_its_jobs_wait_for_a_download(
     clock, project, new_client, jobs, logged
 ) -> None:

@@ -7,7 +7,7 @@ import sqlite3
 from collections.abc import Collection
 from dataclasses import astuple, dataclass, fields
 
-from pymw.boinc.protocol.statuses import State
+from pymw.boinc.protocol.statuses import Outcome, State
 
 # Before this, a program's time is mostly the first downloads of its computers.
 _LEAST_SECONDS, _LEAST_ATTEMPTS_PER_COMPUTER = 60.0, 3
@@ -45,6 +45,15 @@ SELECT updated - began AS seconds, attempts,
     (SELECT count(DISTINCT host) FROM time_account WHERE host > 0 AND updated >= own.began AND attempts > 0)
     AS computers
 FROM time_account AS own WHERE host = 0 AND day = 0 AND program = ?"""
+# The seconds besides their calls of the results that each computer got before it had returned any. The names
+# of a program's results begin with its own and "_", which "`" follows in the index.
+_FIRST_OVERHEAD = f"""
+WITH own AS (
+    SELECT host, sent, received, width * (held - in_calls - lost) AS overhead FROM result
+    WHERE name > :program || '_' AND name < :program || '`' AND +program = :program
+        AND +outcome = {Outcome.SUCCESS:d} LIMIT 10000),
+earliest AS (SELECT host, min(received) AS received FROM own GROUP BY host)
+SELECT total(overhead) FROM own JOIN earliest USING (host) WHERE own.sent < earliest.received"""
 _HAS_UNSENT = f"""
 SELECT 1 FROM result INDEXED BY result_turn
 WHERE state = {State.UNSENT:d} AND card IN ('', '*') AND program = ? LIMIT 1"""
@@ -100,6 +109,15 @@ def _shares(ended: tuple[float, ...] | None, running: tuple[float, ...] | None) 
     )
 
 
+def _is_mostly_overhead(db: sqlite3.Connection, program: str, shares: TimeShares) -> bool:
+    """Return whether starts and transfers take most of the time, without each computer's first downloads."""
+    overhead = shares.starting + shares.transferring
+    if overhead <= shares.total / 2:
+        return False
+    first: float = db.execute(_FIRST_OVERHEAD, {"program": program}).fetchone()[0]
+    return overhead - first > (shares.total - first) / 2
+
+
 def advice(db: sqlite3.Connection, program: str) -> str:
     """Return what most of a program's time goes to, with the remedy; "" if its author can't change that."""
     extent = db.execute(_EXTENT, (program,)).fetchone()
@@ -107,10 +125,13 @@ def advice(db: sqlite3.Connection, program: str) -> str:
         return ""
     if extent["attempts"] < _LEAST_ATTEMPTS_PER_COMPUTER * extent["computers"]:
         return ""
-    fractions = of_programs(db, name=program).get(program, TimeShares()).fractions()
+    shares = of_programs(db, name=program).get(program, TimeShares())
+    fractions = shares.fractions()
     # Both are what a job costs besides its calls, and they have a remedy in common.
     overhead = sorted(("starting", "transferring"), key=fractions.__getitem__)
-    causes = [overhead, ["discarded"]]
+    causes = [["discarded"]]
+    if _is_mostly_overhead(db, program, shares):
+        causes.append(overhead)
     if db.execute(_HAS_UNSENT, (program,)).fetchone() is None:  # otherwise the computers are the cause
         causes.append(["waiting"])
     for parts in causes:

@@ -22,6 +22,8 @@ from tests.support.waiting import wait_for
 
 VARIABLE = "PYMW_BOINC_PROJECT"
 ROOT = Path(__file__).parents[2]
+# The module has moved, but every release can import it by this path (old_paths.py).
+_SETUP = "import sys; from pymw.stock.setup.cli import main; sys.exit(main())"
 _ASK = 5.0  # seconds between requests: after a failed task, clients wait for minutes by themselves
 _SAID = 2000  # characters of each log that are told
 
@@ -129,13 +131,7 @@ class RealServer:
     def _call_setup(
         self, *options: object, release: Mapping[str, str] | None = None
     ) -> subprocess.CompletedProcess[str]:
-        command = [
-            sys.executable,
-            "-m",
-            "pymw_server.stock.setup.cli",
-            "--project-home",
-            str(self.home.folder),
-        ]
+        command = [sys.executable, "-c", _SETUP, "--project-home", str(self.home.folder)]
         return subprocess.run(
             [*command, *map(str, options)],
             capture_output=True,

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError
 from pymw_server.stock.assimilator import expired_files
 
@@ -62,6 +63,25 @@ def test_files_of_unfinished_workunits_stay(
     stock_project.database.change("UPDATE workunit SET assimilate_state = 2")
     one_round(stock_project)
     assert files.whole()
+
+
+def test_files_of_earlier_rounds_go_while_their_program_runs(
+    stock_project: StockProject, files: JobFiles
+) -> None:
+    """A job that was submitted by URL is not marked as done before its program ends."""
+    names = {
+        job: files.upload(job.encode(), PAST) for job in ("ended", "just_ended", "with_spare", "waiting")
+    }
+    for job, name in names.items():
+        columns = {"xml_doc": f"<name>{name}</name>".encode(), "assimilate_state": int(job != "waiting")}
+        (workunit,) = stock_project.finished({job: Attempt()}, batch=5, **columns)
+        if job == "with_spare":
+            stock_project.insert("result", name="spare", workunitid=workunit, server_state=State.IN_PROGRESS)
+    stock_project.database.change(
+        "UPDATE workunit SET mod_time = NOW() - INTERVAL 1 HOUR WHERE name <> 'just_ended'"
+    )
+    one_round(stock_project)
+    assert files.whole(names["just_ended"], names["with_spare"], names["waiting"])
 
 
 def test_batches_of_programs_that_were_killed_end(stock_project: StockProject) -> None:

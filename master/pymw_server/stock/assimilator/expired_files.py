@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.statuses import ErrorMask
+from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectError
 from pymw.system import files
 
@@ -46,8 +46,13 @@ _FIND = f"""
 _LOCK = f"SELECT id, name FROM job_file WHERE id IN ({{marks}}) AND {_EXPIRED} ORDER BY id FOR UPDATE"
 _REMOVE = "DELETE FROM job_file WHERE id IN ({marks})"
 _NOT_DONE = (0, 1)  # assimilate_state, in the order that a workunit goes through
+# A job that has ended keeps assimilate_state 1 until its program ends, which may be many rounds later. It
+# needs its files only while stated_failures.py may reopen it, or a computer still works on it.
+_NEEDS_FILES = f"""(
+    w.assimilate_state = 0 OR w.mod_time > NOW() - INTERVAL 10 MINUTE OR EXISTS (
+        SELECT 1 FROM result r WHERE r.workunitid = w.id AND r.server_state = {State.IN_PROGRESS:d}))"""
 _UNFINISHED = f"""
-    SELECT w.id, IF(w.xml_doc LIKE %s, w.xml_doc, NULL)
+    SELECT w.id, IF(w.xml_doc LIKE %s AND {_NEEDS_FILES}, w.xml_doc, NULL)
     FROM workunit w FORCE INDEX (wu_assim) JOIN app a ON a.id = w.appid
     WHERE a.name = %s AND w.assimilate_state = %s AND w.id > %s ORDER BY w.id LIMIT {_WORKUNITS}"""
 

@@ -6,6 +6,7 @@ It may be fresh or have PyMW already. It gets new versions of the application, a
 from __future__ import annotations
 
 import re
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -93,9 +94,11 @@ def test_what_is_wrong_before_changes_nothing(real: RealProject, tmp_path: Path)
     for path in real.folder.iterdir():
         (stopped / path.name).symlink_to(path)
     (stopped / "config.xml").unlink()
-    host = re.sub(rb"<db_host>[^<]*</db_host>", b"<db_host>127.0.0.2</db_host>", config)
-    (stopped / "config.xml").write_bytes(host)
-    output = real.setup(*arguments, status=2, cwd=stopped)
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))  # it doesn't listen, and no other program can
+        host = b"<db_host>127.0.0.1:%d</db_host>" % closed.getsockname()[1]
+        (stopped / "config.xml").write_bytes(re.sub(rb"<db_host>[^<]*</db_host>", host, config))
+        output = real.setup(*arguments, status=2, cwd=stopped)
     assert "cannot be reached as" in output and output.count("\n") == 1
     key = real.folder / "keys" / "code_sign_private"
     good = key.read_bytes()

@@ -16,6 +16,7 @@ from pymw.tasks import task_keys
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
+from pymw_server.stock.task_folder import LOCK
 
 from tests.support.chroot import Chroot
 from tests.support.waiting import wait_for
@@ -53,6 +54,7 @@ class RealServer:
 
     def install(self, *options: object, release: Mapping[str, str] | None = None) -> None:
         """Set it up with a new task key, and start its daemons. `release` is another PyMW's environment."""
+        make_lost_task_dir(self.home)
         key = task_keys.create(task_keys.path_of())
         self.first = self.setup(
             "-p", self.task_dir, "--key", key.path, *options, *self._if_there(), release=release
@@ -149,6 +151,13 @@ class RealServer:
             # The first to ask takes all waiting jobs, so a fixed order would starve the others.
             for client in random.sample(self.clients, len(self.clients)):
                 client.update()
+
+
+def make_lost_task_dir(home: ServerHome) -> None:
+    """Make an earlier session's task directory again if pytest has removed it, as pymw_setup demands."""
+    if home.has_task_dir and not (home.task_dir / LOCK).exists():
+        command = [sys.executable, "-c", _SETUP, "--project-home", str(home.folder)]
+        subprocess.run(command, timeout=300, check=True)
 
 
 def wanted() -> Path | None:

@@ -72,6 +72,7 @@ def real(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealProject]:
     """The project; its config.xml is at the end what it was after the last setup."""
     given = real_server.wanted()
     assert given is not None
+    real_server.make_lost_task_dir(ServerHome.open(given))
     folder = tmp_path_factory.mktemp("setup")
     key = task_keys.create(folder / "alice.pem").path
     yield RealProject(given.resolve(), key, folder / "tasks")

@@ -342,6 +342,9 @@ def test_reasons_for_waiting_come_from_the_database(project: StockProject, backe
     columns = {"workunitid": workunit, "server_state": 5, "outcome": 1, "hostid": host + 1}
     second = project.insert("result", name=f"{name}_1", **columns)
     assert why() == "its results have come, and the project has yet to check them"
+    project.database.change("UPDATE result SET validate_state = 1")  # the validator is not finished yet
+    assert why() == "its results have come, and the project has yet to check them"
+    project.database.change("UPDATE result SET validate_state = 0")
     project.database.change("DELETE FROM result WHERE id = %s", (second,))
     assert why() == (
         "waiting for a second computer to agree: every computer has had it; it waits for another one"

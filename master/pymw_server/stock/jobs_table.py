@@ -284,7 +284,8 @@ def _job(results: Sequence[tuple[Any, ...]], active: set[int], unmet: str, now: 
             problem = endings.cause(exit_status, text)
         elif outcome == Outcome.SUCCESS:
             successes += validity != Validity.INVALID
-            unchecked += validity == Validity.INIT
+            # BOINC's validator marks results as valid before it ends their workunit.
+            unchecked += validity in (Validity.INIT, Validity.VALID)
         if exit_status == UNSTARTED_LATE and received < deadline:
             clocks.append(host)
     quorum = results[0][0]

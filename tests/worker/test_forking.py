@@ -39,7 +39,8 @@ def test_a_forked_task_sees_what_one_in_a_new_process_sees(
 
 def test_the_master_s_own_python_variables_do_not_matter(serve: Serve) -> None:
     source = (
-        "import os\ndef task():\n    return hash('pymw'), sorted(n for n in os.environ if 'PYTHON' in n)\n"
+        "import os\ndef task():\n"
+        "    return hash('pymw'), sorted(n for n in os.environ if n.startswith('PYTHON'))\n"
     )
     found = [
         serve(variables={"PYTHONHASHSEED": seed, "PYTHONPATH": "/nowhere"}).run(source).value()

@@ -38,10 +38,21 @@ def lab(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Lab]
         yield lab
 
 
-def test_one_job_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached: Reached) -> None:
+def note(reached: Reached, lab: Lab, what: str) -> None:
+    version = lab.clients[0].version().removeprefix("BOINC client ")
+    reached(table="real", system="Wine 10", client=version, python="embedded", tried=what)
+
+
+def end_cleanly(lab: Lab) -> None:
+    """End the stay as a volunteer does. It must leave no file, and no error."""
     (client,) = lab.clients
-    version = client.version().removeprefix("BOINC client ")
-    reached(table="real", system="Wine 10", client=version, python="embedded", tried="a job that stays")
+    assert client.answer("--project", client.url, "nomorework") is not None
+    client.wait_for(lambda: not list(client.folder.glob("slots/*/*")), SECONDS, "empty its slot")
+    assert [host.errors for host in lab.project.hosts()] == [0]
+
+
+def test_one_job_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached: Reached) -> None:
+    note(reached, lab, "a job that stays")
     with lab.explaining(), pymw.Master(BOINCInterface(lab.project.folder), portable=True) as master:
         for number in range(1 + FURTHER_CALLS):
             future = master.submit(old_tasks.echo, number, "größe λ")
@@ -49,6 +60,14 @@ def test_one_job_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached:
             assert future.log["sandbox-stopped"] == "nothing", "Wine confines nothing"
         assert len(guests_done(lab.project)) == FURTHER_CALLS
         assert len(rows(lab.project, "SELECT DISTINCT stay FROM result WHERE stay != ''")) == 1
-        assert client.answer("--project", client.url, "nomorework") is not None
-        client.wait_for(lambda: not list(client.folder.glob("slots/*/*")), SECONDS, "empty its slot")
-    assert [host.errors for host in lab.project.hosts()] == [0]
+        end_cleanly(lab)
+
+
+def test_a_kept_process_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached: Reached) -> None:
+    note(reached, lab, "a kept process")
+    interface = BOINCInterface(lab.project.folder)
+    with lab.explaining(), pymw.Master(interface, portable=True, keep_process=True) as master:
+        most_calls = 2 * FURTHER_CALLS + 1  # the first stay may reach its end among them
+        counts = (master.submit(old_tasks.count_in_process).result(SECONDS) for _ in range(most_calls))
+        assert 1 + FURTHER_CALLS in counts
+        end_cleanly(lab)

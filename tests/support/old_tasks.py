@@ -19,6 +19,15 @@ def echo(*args, **keywords):
     return args, keywords
 
 
+def count_in_process():
+    """Return how often this process has been asked. It leaves a file open, which Windows cannot delete."""
+    import sys
+
+    streams = vars(sys).setdefault("streams_of_test", [])
+    streams.append(open("held.txt", "a"))
+    return len(streams)
+
+
 def copy_files(sources, to):
     """Write the contents of some files into one, in a new folder; return its size."""
     import os

@@ -29,8 +29,8 @@ DEBIAN = "Linux Debian Debian GNU/Linux 12 (bookworm) [6.1.0|libc 2.36] GenuineI
 KIND = Kind("program")
 
 
-def pool(number: int, last_request: float = 0, processors: int = 1) -> Pool:
-    return Pool.of([Computer(number, last_request, processors, (), memory=8e9)])
+def pool(number: int, last_request: float = 0, processors: int = 1, jobs: int = 0) -> Pool:
+    return Pool.of([Computer(number, last_request, processors, (), memory=8e9, jobs=jobs)])
 
 
 class Project:
@@ -152,12 +152,15 @@ def start_order(project: Project, fits, arrivals: dict[int, list[Kind]], seed: i
     """Let a computer ask for one job every ten seconds; return the program of each, or "" if it got none.
 
     As in BOINC's source, the feeder fills its first empty slots with the oldest jobs, and the scheduler takes
-    the first job that fits, from a random slot onwards.
+    the first job that fits, from a random slot onwards. As a real client does, the computer also contacts the
+    project in between, while it has no room for a job.
     """
     chance, slots, order = random.Random(seed), [None] * 100, []
+    jobs = 0
     for request in range(140):
         project.submit(arrivals.get(request, ()))
-        project.choose({"a": pool(1, 10 * request - 5, processors=2)}, 10 * request)
+        for now in (10 * request - 4, 10 * request):
+            project.choose({"a": pool(1, now - 1, processors=2, jobs=jobs)}, now)
         offered = {job.id: job for job in project.offered}
         slots = [number if number in offered else None for number in slots]
         for number in sorted(offered.keys() - set(slots)):
@@ -167,6 +170,7 @@ def start_order(project: Project, fits, arrivals: dict[int, list[Kind]], seed: i
         first = next(filter(fits, scanned), None)
         project.take(lambda job, first=first: job is first)
         order.append(first.kind.program if first else "")
+        jobs = 2 if first else 1
     return order
 
 

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 import pymw_platforms
+from pymw.boinc.protocol.statuses import State
 
 from pymw_server.stock.database import Database
 
@@ -17,6 +18,7 @@ _IS_ACTIVE = "h.rpc_time > UNIX_TIMESTAMP() - 86400"
 _ACTIVE = f"""
 SELECT id, rpc_time, p_ncpus, m_nbytes, d_free, CONCAT_WS(' ', os_name, os_version, p_vendor, p_model)
 FROM host h WHERE {_IS_ACTIVE}"""
+_JOBS = f"SELECT hostid, COUNT(*) FROM result WHERE server_state = {State.IN_PROGRESS:d} GROUP BY hostid"
 _PROVEN = f"""
 SELECT DISTINCT h.id, p.name FROM host h JOIN host_app_version had ON had.host_id = h.id
 JOIN app_version v ON v.id = had.app_version_id JOIN platform p ON p.id = v.platformid WHERE {_IS_ACTIVE}"""
@@ -31,6 +33,7 @@ class Computer:
         platforms: those that it may have, the widest first. It runs at least the last one.
         has_declined: whether it has ever asked while jobs with layers were waiting.
         memory, disk: its bytes of memory and of free disk; 0 if unknown.
+        jobs: how many it has, of all applications.
     """
 
     id: int
@@ -40,6 +43,7 @@ class Computer:
     has_declined: bool = False
     memory: float = 0.0
     disk: float = 0.0
+    jobs: int = 0
 
 
 def active(
@@ -63,6 +67,7 @@ def active(
     proven = defaultdict[int, set[str]](set)
     for host, platform in database.rows(_PROVEN):
         proven[host].add(platform)
+    jobs = dict(database.rows(_JOBS))
     declining = {each.id for each in earlier if each.has_declined}
     computers = []
     for host, last_request, processors, memory, disk, description in rows:
@@ -70,7 +75,9 @@ def active(
             declining.add(host)
         has_declined = host in declining
         platforms = platforms_of(description, offered, proven[host], has_declined)
-        computer = Computer(host, last_request, max(1, processors), platforms, has_declined, memory, disk)
+        computer = Computer(
+            host, last_request, max(1, processors), platforms, has_declined, memory, disk, jobs.get(host, 0)
+        )
         computers.append(computer)
     return computers
 

@@ -57,6 +57,7 @@ class Pool(NamedTuple):
         hosts: their ids.
         processors: of all together.
         last_request: the latest unix time at which one has asked.
+        last_unmet_request: the same for those that have fewer jobs than processors; 0 if none has.
         memory, disk: the most bytes that one has; 0 if unknown.
         least_memory, least_disk: the same for the fewest.
     """
@@ -64,6 +65,7 @@ class Pool(NamedTuple):
     hosts: frozenset[int]
     processors: int
     last_request: float
+    last_unmet_request: float
     memory: float
     disk: float
     least_memory: float
@@ -76,6 +78,9 @@ class Pool(NamedTuple):
             hosts=frozenset(each.id for each in computers),
             processors=sum(each.processors for each in computers),
             last_request=max(each.last_request for each in computers),
+            last_unmet_request=max(
+                (each.last_request for each in computers if each.jobs < each.processors), default=0.0
+            ),
             memory=max(each.memory for each in computers),
             disk=max(each.disk for each in computers),
             least_memory=min(each.memory for each in computers),
@@ -237,7 +242,7 @@ class Chooser:
                 taken=Counter(move.job.kind.program for move in taken if move.app == app),
                 places=Counter(job.kind.program for job in jobs),
                 able={job.kind.program for job in jobs if pool.all_take(job)},
-                last_request=pool.last_request,
+                last_unmet_request=pool.last_unmet_request,
             )
             self._lags[app].update(latest, now)
 

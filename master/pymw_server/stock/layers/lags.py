@@ -26,13 +26,14 @@ class Pass:
     Attributes:
         taken, places: by program, the jobs that computers have taken, and those that are still offered.
         able: the programs with an offered job that fits every computer. Others must not hold up any.
-        last_request: the latest unix time at which a computer has asked.
+        last_unmet_request: the latest unix time at which a computer has asked, and was left with a free
+            processor. Busy ones contact the project too, but take nothing.
     """
 
     taken: Counter[str]
     places: Counter[str]
     able: Collection[str]
-    last_request: float
+    last_unmet_request: float
 
 
 class Lags:
@@ -76,4 +77,4 @@ class Lags:
             self._rest = _FIRST_REST
         if self._alone_since is None or latest.taken:
             self._alone_since = now
-        return latest.last_request > self._alone_since
+        return latest.last_unmet_request > self._alone_since

@@ -52,10 +52,26 @@ x86_64-pc-linux-gnu, and were then imported on a system that has nothing but a L
 SERVERS = """\
 ## Stock BOINC servers
 
-[These tests of a real server](testing.md) ran on 2026-12-27, on three releases of BOINC's server and on its
-development version. The servers were compiled from BOINC's sources, and ran with Apache, PHP 8.2 and
-MariaDB. BOINC's example application got work on the same project during the tests. A 64-bit and a 32-bit
-Linux client were attached, except for `--cores` and `--gpu`, which had one 64-bit client.
+[These tests of a real server](testing.md) ran on servers that were compiled from BOINC's sources, with
+Apache, PHP 8.2 and MariaDB. The clients were Linux clients.
+
+**PyMW 1.4.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-29. All of this worked:
+
+* By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, and a
+  killed program that finds its jobs again.
+* By directory and by URL: large data in a variable and in a `partial`, which the client downloaded only once.
+  The server removed the data of earlier rounds. For 48 MB by URL, PHP's limits on uploads were raised.
+* `pymw_setup` and its check, agreement within a tolerance, and `--gpu` on a GPU that software simulates.
+* The first seven rows of the table below, and turns between two programs with packages.
+* Upgrades from PyMW 1.1.0 and from 1.3.0 while tasks were unfinished. A program of 1.4.0 with large data also
+  ran on a project of 1.3.0.
+
+With 1.4.0, the wasi runtime was not tried on a stock server, nor were packages together with a quorum,
+`--cores` or `--gpu`.
+
+**PyMW 1.2.0 was tried on three releases and on BOINC's development version**, on 2026-12-27. BOINC's example
+application got work on the same project during the tests. A 64-bit and a 32-bit client were attached, except
+for `--cores` and `--gpu`, which had one 64-bit client.
 
 | what was tried | 1.2.1 | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- | --- |

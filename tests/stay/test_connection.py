@@ -33,8 +33,6 @@ def test_a_blocked_connection_leaves_the_result_to_the_client(carriers):
         pytest.param(http_reply(b"<html>Please log in</html>"), "not a", id="portal"),
         *more(
             (b"HTTP/1.1 403 X\r\nContent-Length: 0\r\n\r\n", "403"),
-            (b"\xff\x00 no HTTP\r\n", "cannot be reached"),
-            (b"HTTP/1.1 200 X\r\nContent-Length: 99\r\n\r\nPYMW", "cut short"),
             (b"HTTP/1.1 200 X\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\nPYMW", "will not stay"),
         ),
     ],
@@ -45,9 +43,12 @@ def test_a_reply_that_is_not_an_answer_ends_the_stay(carrier, project, reply, re
     assert (set(project.paths), len(project.asks)) == ({"/lab/stay"}, 1)
 
 
-def test_an_ask_is_repeated_if_the_project_is_busy_or_the_connection_breaks(carrier, project):
+@pytest.mark.parametrize(
+    "broken", [b"", *more(b"\xff\x00 no HTTP\r\n", b"HTTP/1.1 200 X\r\nContent-Length: 99\r\n\r\nPYMW")]
+)
+def test_an_ask_is_repeated_if_the_project_is_busy_or_the_connection_breaks(carrier, project, broken):
     name = carrier.begin(seconds={"messages.BEAT": 600, "messages.SILENCE": 600}).count()
-    project.raw += [b"", b"HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n"]
+    project.raw += [broken, b"HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n"]
     (carrier.guest_slot / "enough").touch()
     assert carrier.call(RETURN, 1) == (1,)
     assert [value_in(ask) for ask in project.asks if ask.job == name] == ["enough"] * 3

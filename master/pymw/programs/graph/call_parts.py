@@ -87,10 +87,10 @@ def _loaders(parts: dict[CodeType, CallParts], cached: set[CodeType | None]) -> 
         others = parts.keys() - loaders
         of_each_call = _union(parts[code].opening | parts[code].rest for code in others)
         only_loading = _loading_names(parts, loaders) - of_each_call
-        found = {code for code in others if code.co_name in only_loading}
-        if not found:
+        further = {code for code in others if code.co_name in only_loading}
+        if not further:
             return loaders
-        loaders |= found
+        loaders |= further
 
 
 def _loading_names(parts: dict[CodeType, CallParts], loaders: set[CodeType]) -> frozenset[str]:

@@ -49,8 +49,8 @@ def checks(snapshot: Snapshot, workers: Workers) -> list[PickledCall]:
     if not places and _SIGNS.isdisjoint(snapshot.code.names):  # then its bytecode need not be read again
         return []
     parts = call_parts.of_task(snapshot)
-    found = [*_of_process(parts), *_of_libraries(parts, places), *_seeds(parts)]
-    return [PickledCall(call_checks.LeftSetting, *arguments) for arguments in found]
+    watched = [*_of_process(parts), *_of_libraries(parts, places), *_seeds(parts)]
+    return [PickledCall(call_checks.LeftSetting, *arguments) for arguments in watched]
 
 
 def _of_process(parts: CallParts) -> Iterator[tuple[str, bool]]:

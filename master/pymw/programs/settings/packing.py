@@ -197,8 +197,9 @@ def _defaults_loaded_later(settings: Settings, workers: Workers, snapshot: Snaps
     """
     if workers.is_local:
         return set()
-    found = snapshot.modules
-    imports = tuple(map(frozenset, (found.imported, found.libraries, found.submodules, found.unloaded)))
+    modules = snapshot.modules
+    groups = modules.imported, modules.libraries, modules.submodules, modules.unloaded
+    imports = tuple(map(frozenset, groups))
     first = workers.first_places.setdefault(imports, {place for place, _ in settings})
     return {place for place, value in settings if place not in first and table.is_default(place, value)}
 

@@ -2,7 +2,6 @@
 
 import os
 import signal
-import time
 from pathlib import Path
 
 import pymw
@@ -87,17 +86,13 @@ def test_the_processes_of_two_functions_are_kept(master):
 def test_each_job_has_its_own_log_and_times(master):
     busy = master.submit(act, "compute", 0.3)
     talks = [master.submit(act, "talk", word) for word in ("one", "two")]
-    failed = master.submit(act, "fail")
-    failed.exception(SOON)
-    began, after = time.monotonic(), master.submit(act)
-    after.result(SOON)
-    waited = time.monotonic() - began
+    failed, after = master.submit(act, "fail"), master.submit(act)
     assert len({future.result(SOON)[0] for future in [busy, *talks, after]}) == 1
     assert [(each.stdout, each.stderr) for each in talks] == [("one in C", "ONE\n"), ("two in C", "TWO\n")]
     assert "of this job" in failed.traceback
     assert (after.stdout, after.stderr, after.traceback) == ("", "", "")
     assert float(busy.log["cpu"]) >= 0.25 > float(after.log["cpu"])
-    assert float(busy.log["call"]) >= 0.25 and float(after.log["call"]) <= waited
+    assert float(busy.log["call"]) >= 0.25 > float(after.log["call"])
     assert int(after.log["memory"]) > 0 and after.log["restarts"] == "0"
 
 

@@ -28,6 +28,8 @@ def test_a_task_continues_after_its_client_quits_and_its_worker_is_killed(
         version = packages.get(LINUX, "none", runtime="wasi")
         with Trial(tmp_path / "client", version, job_of(programs.walk, STEPS)) as trial:
             trial.wait_for(lambda: trial.status().checkpoint_cpu_seconds > 0, 60, "see a snapshot")
+            # On a busy machine, the first snapshot can come while Python still starts.
+            trial.wait_for(lambda: trial.status().fraction_done > 0, 60, "see the first step")
             trial.stop()
             before = progress_in(trial)
             assert 0 < before < 1

@@ -1,0 +1,50 @@
+"""The worker of an earlier release and today's return results that agree.
+
+app_version_1.3.0.tar.xz is from commit 55ac0e7b:
+`pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.30`.
+"""
+
+import platform
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from tests.embedded.conftest import opened
+from tests.support.archives import extract
+from tests.support.packages import Packages
+from tests.support.soak import only_soaking
+from tests.support.waiting import wait_for
+
+pytestmark = only_soaking("two real clients work one after the other")
+
+HERE = Path(__file__).parent
+LINUX = "x86_64-pc-linux-gnu"
+JOBS = 4  # of quorum_program.py
+
+
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
+def test_an_app_version_of_1_3_0_agrees_with_a_new_one(
+    boinc_client: None, packages: Packages, tmp_path: Path
+) -> None:
+    with tarfile.open(HERE / "app_version_1.3.0.tar.xz") as archive:
+        extract(archive, tmp_path)
+    with opened(tmp_path, packages, version=tmp_path / "apps/pymw/1.30" / LINUX) as lab, lab.explaining():
+        command = [sys.executable, HERE / "quorum_program.py", lab.project.folder]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as program:
+            try:
+                wait_for(lambda: lab.project.counts().workunits == JOBS, "the jobs", 300)
+                old_client = lab.add_client()
+                wait_for(lambda: lab.project.counts().results_over == JOBS, "the old worker's results", 300)
+                old_client.stop(10)
+                assert lab.project.counts().succeeded == 0
+
+                lab.project.add_version(packages.get(LINUX, "none", version="1.40"))
+                new_client = lab.add_client()
+                printed, _ = program.communicate(timeout=300)
+            finally:
+                program.kill()
+        assert printed == "True True ValueError(4) [0, 1, 8, 27]\n"
+        assert "pymw_1.40_" in new_client.log() and "pymw_1.30_" not in new_client.log()

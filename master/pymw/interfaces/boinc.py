@@ -683,27 +683,35 @@ class BOINCInterface(Interface):
                 self._names.pop(task, None)
         reports = []
         for task, job in ended:
-            worker = f"computer {job.by['host']}" if "host" in job.by else None
-            if not task.running():
-                self.listener.started(task, worker)
-            elif worker is not None:  # other computers may have worked on it, too
-                task.worker = worker
-            if task.bundle is not None and job.result is not None and "elapsed" in job.by:
-                self._jobs.run_times.note(task.bundle.unbound_digest, float(job.by["elapsed"]))
-            files = None
-            # In a run, the job may be from a program that did not ask for what files=True brings back now.
-            if task.options.outputs and (job.files is not None or not task.options.sends_named_files):
-                most = task.options.disk or self._jobs.demand.disk
-                files = Outputs(job.files, task.owner.place(task), most)
-            end = ending_of(job, self._jobs.limit(task.options), self.read, files)
-            messages = self._messages.pop(job.name, _NOTHING)
-            end.records = end.records or messages.records
-            if job.result is not None:
-                self._collected.add(job.name, task, end)
-            reports.append((task, end))
+            self._note_worker(task, job)
+            reports.append((task, self._take_ending(task, job)))
         if reports:
             self._told = None
             self.listener.ended(reports)
+
+    def _note_worker(self, task: Task, job: FinishedJob) -> None:
+        """Record which computer has finished a task, and how long it has taken."""
+        worker = f"computer {job.by['host']}" if "host" in job.by else None
+        if not task.running():
+            self.listener.started(task, worker)
+        elif worker is not None:  # other computers may have worked on it, too
+            task.worker = worker
+        if task.bundle is not None and job.result is not None and "elapsed" in job.by:
+            self._jobs.run_times.note(task.bundle.unbound_digest, float(job.by["elapsed"]))
+
+    def _take_ending(self, task: Task, job: FinishedJob) -> Ending:
+        """Return how a task has ended, with its files and records, and count its result as collected."""
+        files = None
+        # In a run, the job may be from a program that did not ask for what files=True brings back now.
+        if task.options.outputs and (job.files is not None or not task.options.sends_named_files):
+            most = task.options.disk or self._jobs.demand.disk
+            files = Outputs(job.files, task.owner.place(task), most)
+        end = ending_of(job, self._jobs.limit(task.options), self.read, files)
+        messages = self._messages.pop(job.name, _NOTHING)
+        end.records = end.records or messages.records
+        if job.result is not None:
+            self._collected.add(job.name, task, end)
+        return end
 
     def _report_started(self) -> None:
         """Report which tasks volunteers are working on."""

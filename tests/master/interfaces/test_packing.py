@@ -6,7 +6,8 @@ import dataclasses
 import pickle
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -123,6 +124,16 @@ def worker(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "pymw_calls", calls)
 
 
+@contextmanager
+def in_no_time(master: pymw.Master) -> Iterator[None]:
+    """Stop the packer's clock until it has the calls of this block: its first jobs wait only briefly."""
+    now = time.monotonic()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("pymw.interfaces.packing.calls_per_job.time", SimpleNamespace(monotonic=lambda: now))
+        yield
+        wait_for(lambda: master._dispatcher.state()["waiting"] == 0)
+
+
 def square(x: int) -> int:
     return x * x
 
@@ -141,7 +152,8 @@ def fail_at_tens(x: int) -> int:
 def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
     interface = FakeVolunteer(seconds=1)
     with pymw.Master(interface) as master:
-        mapped = master.map(square, range(20_000))
+        with in_no_time(master):
+            mapped = master.map(square, range(20_000))
         interface.finish(master)
         assert list(mapped) == [x * x for x in range(20_000)]
         assert master.status()["finished"] == 20_000
@@ -154,8 +166,9 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
         many = master.for_many_calls()
-        for x in range(1800):
-            many.options(memory=1e8 * (1 + x % 2), priority=x % 3).submit(square, x)
+        with in_no_time(master):
+            for x in range(1800):
+                many.options(memory=1e8 * (1 + x % 2), priority=x % 3).submit(square, x)
         wait_for(lambda: any(isinstance(job, Job) for job in list(interface.sent)))
         jobs = [job for job in list(interface.sent) if isinstance(job, Job)]
         for job in jobs:
@@ -190,7 +203,8 @@ def test_calls_for_which_a_job_has_no_time_go_into_others(monkeypatch: pytest.Mo
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._PATIENCE", 0.025)
     interface = FakeVolunteer(seconds=10)
     with pymw.Master(interface) as master:
-        mapped = master.map(slow_square, range(1000))
+        with in_no_time(master):
+            mapped = master.map(slow_square, range(1000))
         wait_for(lambda: interface.sent)
         interface.work()
         assert max(interface.sizes) == 10

@@ -6,10 +6,12 @@ import sys
 import textwrap
 import threading
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pymw
 import pytest
+from pymw.dispatching import task_queue
 from pymw.interfaces.base import Task
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -43,6 +45,7 @@ def test_the_end_of_the_block_waits_for_all_tasks_and_closes_the_interface() -> 
     interface = Inline(hold=True)
     with pymw.Master(interface) as master:
         future = master.submit(add, 1)
+        wait_for(lambda: interface.held)
         threading.Timer(0.05, interface.go).start()
     assert future.done() and future.result() == 11
     assert interface.closed == 1
@@ -66,7 +69,7 @@ def test_higher_priorities_go_first_and_equal_ones_in_order() -> None:
         wait_for(lambda: len(interface.held) == 1)
         for priority, number in ((0, 1), (5, 2), (-1, 3), (5, 4), (0, 5)):
             master.options(priority=priority).submit(add, number)
-        while master.status()["waiting"] or interface.held:
+        while not master.wait(0):
             interface.go()
     assert [args[0] for args in interface.began] == [0, 2, 4, 1, 5, 3]
 
@@ -97,11 +100,15 @@ def test_a_task_that_runs_longer_than_its_timeout_is_stopped_and_says_so() -> No
         assert interface.cancelled == [future]
 
 
-def test_a_timeout_counts_each_attempt_by_itself() -> None:
+def test_a_timeout_counts_each_attempt_by_itself(monkeypatch: pytest.MonkeyPatch) -> None:
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(task_queue, "time", SimpleNamespace(monotonic=lambda: clock.now))
     interface = Inline(hold=True)
     with pymw.Master(interface, timeout=0.2, retries=1) as master:
         future = master.submit(add, 1)
-        wait_for(lambda: future.attempts == 2)
+        wait_for(lambda: interface.held)
+        clock.now += 0.3
+        wait_for(lambda: future.attempts == 2 and interface.held)
         interface.go()
         assert future.result(30) == 11
 
@@ -110,7 +117,7 @@ def test_cancel_reaches_waiting_and_running_tasks() -> None:
     interface = Inline(room=1, hold=True)
     with pymw.Master(interface) as master:
         running, waiting, other = (master.submit(add, number) for number in range(3))
-        wait_for(running.running)
+        wait_for(lambda: interface.held == [running])
         assert waiting.cancel() and running.cancel()
         assert interface.cancelled == [running]
         wait_for(
@@ -146,6 +153,7 @@ def test_leaving_a_map_early_cancels_what_is_left() -> None:
     interface = Inline(room=2, hold=True)
     with pymw.Master(interface) as master:
         values = master.map(add, range(100))
+        wait_for(lambda: len(interface.held) == 2)
         threading.Timer(0.05, interface.go).start()
         assert next(values) == 10
         values.close()  # type: ignore[attr-defined]
@@ -185,7 +193,7 @@ def test_an_end_that_is_reported_twice_counts_once() -> None:
     interface = Twice(hold=True)
     with pymw.Master(interface) as master:
         future = master.submit(add, 1)
-        wait_for(future.running)
+        wait_for(lambda: interface.held)
         interface.go()
         assert future.result(30) == 11
         assert master.status()["finished"] == 1 and master.status()["failed"] == 0
@@ -237,7 +245,7 @@ def test_a_scheduler_function_gets_lists_and_chooses() -> None:
         wait_for(lambda: len(interface.held) == 1)
         for number in range(1, 4):
             master.submit(add, number)
-        while master.status()["waiting"] or interface.held:
+        while not master.wait(0):
             interface.go()
     assert [args[0] for args in interface.began] == [0, 3, 2, 1]
     assert (3, [None]) in seen

@@ -21,6 +21,7 @@ from pymw.tasks.declarations import Changes, Sharing, Support
 from pymw.tasks.options import DECLARATIONS, Options, TaskOptions
 
 from tests.master.inline import Inline
+from tests.support.waiting import wait_for
 
 
 def test_editors_and_type_checkers_know_every_option() -> None:
@@ -144,6 +145,7 @@ def test_waiting_takes_any_number_of_seconds_and_infinity():
     interface = Inline(hold=True)
     with pymw.Master(interface) as master:
         later = master.submit(abs, -2)
+        wait_for(lambda: interface.held)
         threading.Timer(0.2, interface.go).start()
         assert later.result(math.inf) == 2
 

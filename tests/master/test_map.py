@@ -112,8 +112,8 @@ def test_a_map_does_not_keep_values_that_it_has_yielded(interface):
         for value in master.map(thing, range(20)):
             watched = weakref.ref(value)
             del value
-            gc.collect()
-            assert watched() is None
+            # The thread that has settled its task may not have returned yet.
+            wait_for(lambda watched=watched: gc.collect() >= 0 and watched() is None)
 
 
 def test_calls_are_made_even_if_their_values_are_never_read(interface):

@@ -53,6 +53,7 @@ def test_finished_tasks_are_not_run_again(master: MakeMaster) -> None:
         with master(interface) as each:
             futures = [each.submit(square, x) for x in range(50)]
             assert [future.result() for future in futures] == [x * x for x in range(50)]
+            assert each.wait(30)  # a task is counted after its future has the value
             assert each.status()["finished"] == 50
     assert sorted(calls) == list(range(50))
     assert interface.runs == 0
@@ -121,6 +122,7 @@ def test_cancelled_tasks_are_run_by_the_next_program(master: MakeMaster) -> None
     assert all(future.cancelled() for future in futures)
     with master() as each:
         assert each.submit(square, 7).result() == 49
+        assert each.wait(30)
         assert each.status()["finished"] == 1
 
 

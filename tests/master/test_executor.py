@@ -21,7 +21,7 @@ import pytest
 from loky.backend import get_context
 from pymw.system import interrupts
 
-from tests.master.interfaces.tasks import SOON, is_alive
+from tests.master.interfaces.tasks import SOON, is_alive, touch_and_wait_for
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -266,20 +266,20 @@ def test_what_cannot_be_pickled_is_a_pickling_error():
 
 
 def touch(path, seconds):
-    path.with_suffix(".begun").touch()
     time.sleep(seconds)
     path.touch()
 
 
 def test_a_running_task_is_not_cancelled(tmp_path):
     with pymw.Executor(1) as pool:
-        running = pool.submit(touch, tmp_path / "one", 0.5)
-        wait_for((tmp_path / "one.begun").exists)
+        running = pool.submit(touch_and_wait_for, tmp_path / "began", tmp_path / "go")
+        wait_for((tmp_path / "began").exists)
         waiting = [pool.submit(touch, tmp_path / str(number), 0) for number in range(20)]
         assert not running.cancel()
         assert waiting[-1].cancel() and waiting[-1].cancelled()
+        waiting[-2].add_done_callback(lambda _: (tmp_path / "go").touch())  # when shutdown cancels it
         pool.shutdown(cancel_futures=True)
-    assert running.result(SOON) is None and (tmp_path / "one").exists()
+    assert running.result(SOON) == "went"
     assert sum(one.cancelled() for one in waiting) > 10
 
 

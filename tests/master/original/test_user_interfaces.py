@@ -261,12 +261,16 @@ def test_an_interface_may_make_the_call_itself_and_name_no_workers(make_master: 
 
 def test_it_gets_no_more_tasks_at_once_than_it_has_workers(make_master: Make) -> None:
     running, most, lock = [0], [0], threading.Lock()
+    all_are_busy = threading.Event()
 
     class Counting(Local):
         def execute_task(self, task: Any, worker: int) -> None:
             with lock:
                 running[0] += 1
                 most[0] = max(most[0], running[0])
+                if running[0] == 3:
+                    all_are_busy.set()
+            assert all_are_busy.wait(60)
             time.sleep(0.01)
             with lock:
                 running[0] -= 1

@@ -16,7 +16,7 @@ from pymw.interfaces.generic import GenericInterface
 
 from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
-from tests.master.interfaces.tasks import SOON
+from tests.master.interfaces.tasks import SOON, announce_and_sleep
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -108,10 +108,10 @@ def test_each_task_gets_an_empty_folder() -> None:
     assert not Path(folder).exists()
 
 
-def test_a_killed_worker_fails_only_its_task_and_is_replaced() -> None:
+def test_a_killed_worker_fails_only_its_task_and_is_replaced(tmp_path: Path) -> None:
     with pymw.Master(GenericInterface(1)) as master:
-        future = master.submit(time.sleep, 100)
-        wait_for(future.running)
+        future = master.submit(announce_and_sleep, tmp_path / "pid")
+        wait_for((tmp_path / "pid").exists)
         worker = master.submit  # the next task shows that the worker was replaced
         wait_for(lambda: bool(_children()))
         for pid in _children():

@@ -14,6 +14,7 @@ import pytest
 from pymw.dispatching import task_queue
 from pymw.dispatching.task_queue import Limits
 
+from tests.master.interfaces.tasks import wait_for_file
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -69,30 +70,23 @@ def test_a_huge_limit_does_not_overflow_the_wait():
     assert 0 < limits.next() < 1e6
 
 
-def rest(seconds):
-    time.sleep(seconds)
-    return seconds
-
-
 @pytest.mark.skipif(os.name == "nt", reason="there is no SIGSTOP")
 @pytest.mark.parametrize("also_workers", [False, True])
 @pytest.mark.parametrize("interface", ["multicore", "generic"])
-def test_a_program_that_was_stopped_gives_its_tasks_their_time(interface, also_workers):
+def test_a_program_that_was_stopped_gives_its_tasks_their_time(interface, also_workers, tmp_path):
     """Ctrl-Z stops only the program, a paused container all of its processes.
 
-    Of a pause, up to a second counts, and a task that had not begun before it takes its whole time after it.
+    Of a pause, up to a second counts, and so does the start of the task's process.
     """
-    with pymw.Master(interface, max_workers=1, timeout=2) as master:
-        master.submit(rest, 0).result()
-        task = master.submit(rest, 0.2)
+    with pymw.Master(interface, max_workers=1) as master:
+        master.submit(wait_for_file, tmp_path).result()
+        task = master.options(timeout=4).submit(wait_for_file, tmp_path / "go")
         wait_for(task.running)
         others = psutil.Process().children(recursive=True) if also_workers else []
-        numbers = " ".join(str(process.pid) for process in [psutil.Process(), *others])
-        with subprocess.Popen(["sh", "-c", f"sleep 3; kill -CONT {numbers}"], start_new_session=True):
-            for process in others:
-                process.suspend()
-            os.kill(os.getpid(), signal.SIGSTOP)
-            assert task.result() == 0.2
+        numbers = " ".join(str(process.pid) for process in [*others, psutil.Process()])
+        pause = f"kill -STOP {numbers}; touch go; sleep 5; kill -CONT {numbers}"
+        with subprocess.Popen(["sh", "-c", pause], cwd=tmp_path, start_new_session=True):
+            assert task.result() == "went"
 
 
 def print_and_hang(handler):

@@ -9,6 +9,8 @@ import uuid
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.support.waiting import PATIENCE
+
 TIMEOUT = 60  # seconds in which a program that ends at once has ended, on a busy machine
 
 
@@ -21,12 +23,13 @@ class Done(NamedTuple):
     left: list
 
 
-def run(folder, source, *options, interrupt=None, cwd=None, environment=None, shell=""):
+def run(folder, source, *options, interrupt=None, cwd=None, environment=None, shell="", patience=PATIENCE):
     """Run a program.
 
     Args:
         interrupt: A file. Once the program has made it, it gets Ctrl-C, as from its terminal.
         shell: Redirections, as a shell takes them.
+        patience: The seconds in which its other processes must end after it.
     """
     path = folder / "program.py"
     path.write_text(source, encoding="utf-8")
@@ -54,10 +57,10 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
                 os.killpg(process.pid, signal.SIGINT)
             out, err = process.communicate(timeout=TIMEOUT)
         except BaseException:
-            kill(mark)
+            kill(mark, 0)
             process.kill()
             raise
-    return Done(process.returncode, out, err, kill(mark))
+    return Done(process.returncode, out, err, kill(mark, patience))
 
 
 def wait_for_file(path):
@@ -68,10 +71,10 @@ def wait_for_file(path):
         time.sleep(0.01)
 
 
-def kill(mark):
+def kill(mark, patience):
     """Kill the processes with this variable; returns the command lines of those that were alive."""
     found = []
-    end = time.monotonic() + 2  # what was killed needs a moment
+    end = time.monotonic() + patience  # what was killed needs a moment
     while (left := list(marked(mark))) and time.monotonic() < end:
         time.sleep(0.01)
     for pid, words in left:

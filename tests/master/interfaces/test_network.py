@@ -29,7 +29,7 @@ def test_the_network_option_reaches_boinc_jobs(tmp_path: Path) -> None:
     with Project.create(tmp_path / "lab", name="Lab", url=url, unsigned=True) as lab:
 
         def staged() -> list[Path]:
-            return list(lab.folder.rglob("arguments_*"))
+            return [path for path in lab.folder.rglob("arguments_*") if path.suffix != ".tmp"]
 
         with pymw.Master("boinc", project=lab.folder) as master:
             master.submit(abs, 1)

@@ -101,19 +101,19 @@ def test_the_calls_of_a_killed_program_are_counted_once(
     def summaries():
         return site.project.account().functions
 
+    def has_counted_all():
+        """A function is shown under its newest program that has jobs, once that has sent its counts."""
+        return [(each.tasks, each.program in killed) for each in summaries()] == [(465, False)]
+
     (tmp_path / "program.py").write_text(MAP_WITH_RUN)
     with opened(tmp_path, packages, 0) as site:
         monkeypatch.setenv(VARIABLE, site.key)
         command = [sys.executable, "program.py", site.url, str(tmp_path / "run")]
         for _ in range(2):
-            notes = []
-            with monkeypatch.context() as patch, subprocess.Popen(command, cwd=tmp_path) as program:
-                patch.setattr(
-                    functions, "note", lambda *a, note=functions.note, notes=notes: notes.append(note(*a))
-                )
+            killed = {each.program for each in summaries()}
+            with subprocess.Popen(command, cwd=tmp_path) as program:
                 try:
-                    wait_for(lambda: notes and summaries(), "its counts")  # noqa: B023
-                    wait_for(lambda: [each.tasks for each in summaries()] == [465], "465", tell=summaries)
+                    wait_for(has_counted_all, "its jobs and its counts", 150, summaries)
                 finally:
                     program.kill()
         monkeypatch.setattr(functions, "LEASE_SECONDS", 0)

@@ -43,7 +43,11 @@ def megabytes_of_inputs(site):
         *site.project.folder.glob("download/*/*bundle_*"),
         *site.project.folder.glob("download/*/data_*"),
     ]
-    return {path: round(path.stat().st_size / 1e6, 1) for path in paths}
+    sizes = {}
+    for path in paths:
+        with suppress(FileNotFoundError):
+            sizes[path] = round(path.stat().st_size / 1e6, 1)
+    return sizes
 
 
 @pytest.mark.slow
@@ -53,12 +57,18 @@ def test_rounds_with_new_weights_have_one_bundle_and_fill_no_disk(site, by_url, 
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.Sizes.next", lambda *_: 2)
     before = megabytes_of_inputs(site)
     project = site.url if by_url else site.project.folder
+
+    def new_inputs():
+        return {path: size for path, size in megabytes_of_inputs(site).items() if path not in before}
+
     with pymw.Pool(initializer=prepare, interface="boinc", project=project) as pool:
         for step in range(5):
             weights = bytearray([step]) + random.Random(step).randbytes(200_000)
             values = pool.map_async(partial(pick, weights), range(3)).get(SOON)
             assert values == [value + step + 1000 for value in TABLE[:3]]
-        sizes = {path: size for path, size in megabytes_of_inputs(site).items() if path not in before}
+        # The thread that has submitted a round releases older weights afterwards, and values don't wait.
+        wait_for(lambda: list(new_inputs().values()).count(0.2) <= 3, "their release", tell=new_inputs)
+        sizes = new_inputs()
     bundles = [path for path in sizes if "function" in container.read(str(path), "bundle").members]
     assert len(bundles) == 1
     assert sorted(size for path, size in sizes.items() if path not in bundles) == [0.2, 0.2, 0.2, 1.5]
@@ -82,7 +92,10 @@ def has_file_of_job(site, nbytes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("by_url", "has_run"), [(False, True), (True, False)])
-def test_collected_results_and_their_arguments_go_while_the_program_runs(site, tmp_path, by_url, has_run):
+def test_collected_results_and_their_arguments_go_while_the_program_runs(
+    site, tmp_path, monkeypatch, by_url, has_run
+):
+    monkeypatch.setattr(boinc_collected, "_PAUSE", 0)  # one slow request would put off the next for long
     project = site.url if by_url else site.project.folder
     with pymw.Master("boinc", project, run=tmp_path / "run" if has_run else None) as master:
         weights = random.Random(89).randbytes(80_000 if by_url else 90_000)

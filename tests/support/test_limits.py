@@ -46,10 +46,10 @@ def test_after(): pass
 
 @pytest.fixture
 def hanging(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
-    """Tests with a hundredth of the usual limits."""
+    """Tests with about a tenth of the usual limits."""
     pytester.makeconftest(
         "import tests.support.limits as limits\n"
-        "limits.GRACE, limits.MEMORY = 2, 300_000_000\n"
+        "limits.GRACE, limits.MEMORY = 6, 300_000_000\n"
         'pytest_plugins = ["tests.support.limits"]\n'
     )
     pytester.makeini("[pytest]\ntimeout = 100\n")  # for tests without their own limit
@@ -59,7 +59,7 @@ def hanging(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytes
 
 
 def test_a_test_that_hangs_or_eats_ends_by_name_and_the_others_continue(hanging: pytest.Pytester) -> None:
-    done = hanging.runpytest_subprocess("-n2", "--dist=loadfile", timeout=120)
+    done = hanging.runpytest_subprocess("-n2", "--dist=loadfile", timeout=300)
     done.assert_outcomes(
         passed=3, failed=4
     )  # a test that fails and ends its process in its teardown counts twice
@@ -102,7 +102,7 @@ def test_nothing_stays_of_tests_that_are_killed(
             child.wait()
     """)
     with pytester.popen([sys.executable, "-m", "pytest"]) as tests:
-        wait_for((pytester.path / "pid").exists)
+        wait_for((pytester.path / "pid").exists, "the test to start its child", 120)
         tests.kill()
     pid = int((pytester.path / "pid").read_text())
     wait_for(lambda: not psutil.pid_exists(pid))

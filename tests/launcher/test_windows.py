@@ -172,7 +172,7 @@ for round in range({number}):
         while not pythons() - before and time.monotonic() < began + took:
             time.sleep(0.001)
         took = time.monotonic() - began
-    else:
+    elif round > 1:  # the second is killed at once, because the first may have been unusually slow
         time.sleep(random.Random(round).uniform(0, 1.5 * took))
     result["had a Python"] += bool(pythons() - before)
     launcher.kill()

@@ -11,13 +11,16 @@ import pytest
 from pymw_packager.client_folder import PROJECT_FOLDER, Job
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.names import VERSION_XML
-from pymw_packager.trial import Trial, TrialError
+from pymw_packager.trial import TaskStatus, Trial, TrialError
 from pymw_packager.version_xml import VersionXml
 
 from tests.support.fake_client import is_all_read
 from tests.support.waiting import wait_for
 
+SECONDS = 120  # for any step of a client, on a busy machine
+
 # Sums its input, one number a second, and speaks just enough of BOINC's protocol: no part of PyMW.
+# Files in the client's folder pace it: `hurry` ends its pauses, and --until-seen waits for `seen FRACTION`.
 APPLICATION = """#!/usr/bin/python3
 import mmap, os, sys, time
 
@@ -38,6 +41,12 @@ def tell(done, checkpoint):
         channels[5121:5122 + len(text)] = text + b"\\0"
         channels[5120] = 1
 
+def pauses(done, until):
+    if "--until-seen" in sys.argv and done and not os.path.exists("../../seen %s" % done):
+        tell(done, 0)
+        return True
+    return time.time() < until and not os.path.exists("../../hurry")
+
 if sys.argv[1:] == ["--fail"]:
     sys.exit("it <failed> & said why")
 with open("boinc_mmap_file", "r+b") as file:
@@ -47,7 +56,7 @@ start = int(open("state").read()) if os.path.exists("state") else 0
 sys.stderr.write("starting at %d\\n" % start)
 for i in range(start, len(numbers)):
     until = time.time() + 1
-    while time.time() < until:
+    while pauses(i / len(numbers), until):
         word = hear()
         if b"quit" in word: sys.exit(0)
         if b"abort" in word: sys.exit(194)
@@ -90,7 +99,7 @@ def trial_of(app_version: Path, tmp_path: Path, work: Job) -> Trial:
 def test_the_client_runs_the_task_and_keeps_its_output(app_version: Path, tmp_path: Path) -> None:
     work = Job({"numbers": b"20 22"}, ("total",))
     with trial_of(app_version, tmp_path, work) as trial:
-        ended = trial.wait(30)
+        ended = trial.wait(SECONDS)
     assert ended.succeeded
     assert ended.outputs["total"].read_text() == "42"
     assert "starting at 0" in ended.stderr
@@ -99,8 +108,13 @@ def test_the_client_runs_the_task_and_keeps_its_output(app_version: Path, tmp_pa
 
 def test_progress_is_seen_on_the_way(app_version: Path, tmp_path: Path) -> None:
     seen: list[float] = []
-    with trial_of(app_version, tmp_path, Job({"numbers": b"1 2 3 4"}, ("total",))) as trial:
-        trial.wait(30, lambda status: seen.append(status.fraction_done))
+
+    def watch(status: TaskStatus) -> None:
+        seen.append(status.fraction_done)
+        (trial.folder / f"seen {status.fraction_done}").touch()
+
+    with trial_of(app_version, tmp_path, Job({"numbers": b"1 2 3 4"}, ("total",), "--until-seen")) as trial:
+        trial.wait(SECONDS, watch)
     assert seen == sorted(seen)
     assert {0.25, 0.5} < set(seen)
 
@@ -109,7 +123,7 @@ def test_a_failing_application_comes_back_with_its_exit_status_and_reason(
     app_version: Path, tmp_path: Path
 ) -> None:
     with trial_of(app_version, tmp_path, job(command_line="--fail")) as trial:
-        ended = trial.wait(30)
+        ended = trial.wait(SECONDS)
     assert not ended.succeeded
     assert (ended.state, ended.exit_status) == ("compute error", 1)
     assert "it <failed> & said why" in ended.stderr
@@ -117,43 +131,45 @@ def test_a_failing_application_comes_back_with_its_exit_status_and_reason(
 
 def test_an_output_that_is_missing_is_a_failure(app_version: Path, tmp_path: Path) -> None:
     with trial_of(app_version, tmp_path, job(1)) as trial:
-        ended = trial.wait(30)
+        ended = trial.wait(SECONDS)
     assert not ended.succeeded
     assert "unwritten" not in ended.outputs
 
 
 def test_a_suspended_task_makes_no_progress_and_a_resumed_one_ends(app_version: Path, tmp_path: Path) -> None:
-    with trial_of(app_version, tmp_path, Job({"numbers": b"1 2 3 4"}, ("total",))) as trial:
-        trial.wait_for(lambda: trial.status().fraction_done > 0, 20, "report progress")
+    with trial_of(app_version, tmp_path, Job({"numbers": b"1 " * 100}, ("total",))) as trial:
+        trial.wait_for(lambda: trial.status().fraction_done > 0, SECONDS, "report progress")
         trial.suspend()
-        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
-        trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), 30, "read the last report")
+        trial.wait_for(lambda: trial.status().activity == "SUSPENDED", SECONDS, "suspend the task")
+        trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), SECONDS, "read the last report")
         before = trial.status().fraction_done
         time.sleep(3)
         assert trial.status().fraction_done == before < 1
         trial.resume()
-        assert trial.wait(30).succeeded
+        (trial.folder / "hurry").touch()
+        assert trial.wait(SECONDS).succeeded
 
 
 def test_an_aborted_task_ends_as_aborted(app_version: Path, tmp_path: Path) -> None:
     with trial_of(app_version, tmp_path, job(100)) as trial:
-        trial.wait_for(lambda: trial.status().activity == "EXECUTING", 20, "start the task")
+        trial.wait_for(lambda: trial.status().activity == "EXECUTING", SECONDS, "start the task")
         trial.abort()
-        ended = trial.wait(30)
+        ended = trial.wait(SECONDS)
     assert (ended.state, ended.exit_status) == ("aborted", 203)
 
 
 def test_a_task_continues_where_it_was_when_the_client_starts_again(
     app_version: Path, tmp_path: Path
 ) -> None:
-    work = Job({"numbers": b"1 2 3 4"}, ("total",), "--checkpoint")
+    work = Job({"numbers": b"1 2 3 4 " * 25}, ("total",), "--checkpoint")
     with trial_of(app_version, tmp_path, work) as trial:
-        trial.wait_for(lambda: trial.status().checkpoint_cpu_seconds > 0, 20, "see a checkpoint")
+        trial.wait_for(lambda: trial.status().checkpoint_cpu_seconds > 0, SECONDS, "see a checkpoint")
         trial.stop()
+        (trial.folder / "hurry").touch()
         trial.start()
-        ended = trial.wait(30)
+        ended = trial.wait(SECONDS)
     assert ended.succeeded
-    assert ended.outputs["total"].read_text() == "10"
+    assert ended.outputs["total"].read_text() == "250"
     starts = [line for line in ended.stderr.splitlines() if line.startswith("starting at")]
     assert starts[0] == "starting at 0"
     assert starts[1:] != [] and "starting at 0" not in starts[1:]
@@ -161,7 +177,7 @@ def test_a_task_continues_where_it_was_when_the_client_starts_again(
 
 def test_nothing_runs_after_the_trial(app_version: Path, tmp_path: Path) -> None:
     with trial_of(app_version, tmp_path, job(100)) as trial:
-        trial.wait_for(lambda: trial.status().pid is not None, 20, "start the task")
+        trial.wait_for(lambda: trial.status().pid is not None, SECONDS, "start the task")
         pid = trial.status().pid
     assert pid is not None
     assert not Path(f"/proc/{pid}").exists()
@@ -203,11 +219,10 @@ def running_in(folder: Path, program: str = "") -> list[int]:
 def test_a_task_that_takes_too_long_is_an_error_that_quotes_the_log(
     app_version: Path, tmp_path: Path
 ) -> None:
-    with (
-        trial_of(app_version, tmp_path, job(100)) as trial,
-        pytest.raises(TrialError, match=r"(?s)did not finish the task within 1 s.*\n.*Starting task"),
-    ):
-        trial.wait(1)
+    with trial_of(app_version, tmp_path, job(100)) as trial:
+        trial.wait_for(lambda: trial.status().pid is not None, SECONDS, "start the task")
+        with pytest.raises(TrialError, match=r"(?s)did not finish the task within 1 s.*\n.*Starting task"):
+            trial.wait(1)
 
 
 def test_a_client_that_is_killed_is_an_error_that_says_so(app_version: Path, tmp_path: Path) -> None:

@@ -25,9 +25,9 @@ import os, time
 from pymw_worker import checkpoint
 def task():
     starts = checkpoint.load(0) + 1
-    checkpoint.save(starts)
     with open("../count", "a") as out:
         out.write("%d\\n" % os.getpid())
+    checkpoint.save(starts)
     while not os.path.exists("../enough"):
         time.sleep(0.01)
     return starts
@@ -127,7 +127,7 @@ def test_signatures_are_checked_again_when_a_guest_resumes(carrier, project):
 
 @pytest.mark.parametrize("damage", ["input", "link", *more("record")])
 def test_a_guest_whose_files_cannot_be_trusted_is_not_resumed(carrier, project, tmp_path, damage):
-    job = saving(carrier.begin())
+    job = saving(carrier.begin(seconds={"messages.BEAT": 600}))  # a last beat could arrive after the kill
     stop(carrier, signal.SIGKILL)
     room, asks = carrier.guest_slot.parent, len(project.asks)
     if damage == "link":
@@ -147,7 +147,7 @@ def test_a_guest_that_has_saved_nothing_is_given_back_when_the_client_quits(carr
     carrier.client.send("<quit/>")
     carrier.finish()
     assert not alive(pid)
-    assert project.heard(name, messages.DROPPED) or has_signed_off(project)
+    wait_for(lambda: project.heard(name, messages.DROPPED) or has_signed_off(project), "the guest's return")
 
 
 def test_after_an_abort_the_client_s_report_decides_about_the_guest(carrier, project):
@@ -214,7 +214,8 @@ def test_after_an_outage_the_stay_goes_on(carrier, project):
     project.raw.clear()
     assert carrier.call(RETURN, 1) == (1,)
     assert value_in(project.heard(name, messages.DONE)) == "enough"
-    assert not list(carrier.project.glob("*spare*"))
+    # The second result is kept, too, for as long as its answer is late.
+    carrier.attend(lambda: not list(carrier.project.glob("*spare*")), "the spares to be removed")
 
 
 def test_a_slow_upload_is_no_silence_and_continues_where_it_broke(carrier, project):

@@ -6,6 +6,7 @@ import pytest
 from pymw_worker.stay import lease, messages
 
 from tests.stay.bench import RETURN, value_in
+from tests.support.waiting import wait_for
 
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
@@ -36,7 +37,7 @@ def test_a_stay_without_a_guest_ends_when_it_is_suspended_for_long(carrier, proj
     carrier.begin(seconds={"lease.PAUSE": 0, "messages.HOLD": 0.1}).call(RETURN)
     carrier.client.send("<suspend/>")
     assert "computing is suspended" in carrier.finish()
-    assert (project.asks[-1].job, project.asks[-1].left) == ("", 0)
+    wait_for(lambda: (project.asks[-1].job, project.asks[-1].left) == ("", 0), "the worker's last ask")
 
 
 @pytest.mark.slow
@@ -56,7 +57,9 @@ def test_after_no_new_tasks_the_running_guest_is_the_last(carrier, project):
     carrier.attend(lambda: project.asks[-1].left == 0, "the worker to notice")
     (carrier.guest_slot / "enough").touch()
     assert "stayed for 1 more: it takes no more" in carrier.finish()
-    assert (value_in(project.asks[-1]), project.asks[-1].job, project.asks[-1].left) == ("enough", name, 0)
+    # A beat that the worker has given up may arrive after the result.
+    *_, last = (ask for ask in project.asks if ask.state != messages.RUNNING)
+    assert (value_in(last), last.job, last.left) == ("enough", name, 0)
 
 
 @pytest.mark.slow

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import pickle
 import signal
@@ -26,13 +27,14 @@ EMBEDDED = names.START % "embedded"
 
 
 # Tasks record their steps in the slot folder, which is the parent of the task's folder.
+# This one counts until the time is over, or the test creates the file `enough` there.
 COUNT = """
 import os, time
 def task(seconds=60):
     out = open("../count", "a")
     end = time.time() + seconds
     number = 0
-    while time.time() < end:
+    while time.time() < end and not os.path.exists("../enough"):
         number += 1
         out.write("%d\\n" % number)
         out.flush()
@@ -108,15 +110,18 @@ class Job:
         """Where a workunit's file is."""
         return (self.project if self.client else self.slot) / name
 
-    def start(self, *options: str, boot: str = BOOT) -> subprocess.Popen[bytes]:
-        """Start the worker."""
+    def start(self, *options: str, boot: str = BOOT, first: str = "") -> subprocess.Popen[bytes]:
+        """Start the worker. first: a statement that it runs before it imports its main module."""
+        boot = EMBEDDED if self.forks else boot
+        if first:
+            boot = boot.replace(";import pymw_worker", f";{first};import pymw_worker")
         command = [self.python, "-E", "-c", boot, str(self.worker), *options]
         if self.forks:
             # A launcher that is asked whether the runtime is whole, and says so.
             runtime = [str(self.project / ".pymw_doubt"), "/bin/true"]
             variables = environment.common_variables(os.environ, bool(self.client)).items()
             command = ["/usr/bin/env", "-i", *[f"{name}={value}" for name, value in variables]]
-            command += [self.python, "-c", EMBEDDED, str(self.worker), *runtime, *options]
+            command += [self.python, "-c", boot, str(self.worker), *runtime, *options]
         if self.client:
             self.process = self.client.start(command)
         else:
@@ -232,11 +237,12 @@ def processes_in(slot: Path) -> list[int]:
 def tasks_in(slot: Path) -> list[int]:
     """The task's process: the leader of a session that works in the task's folder."""
     home = slot / "pymw_task"
-    return [
-        pid
-        for pid in processes_in(home)
-        if Path(f"/proc/{pid}/cwd").readlink() == home and os.getsid(pid) == pid
-    ]
+    found = []
+    for pid in processes_in(home):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
+            if Path(f"/proc/{pid}/cwd").readlink() == home and os.getsid(pid) == pid:
+                found.append(pid)
+    return found
 
 
 def task_states(job: Job) -> list[str]:

@@ -28,14 +28,15 @@ m.main()
 
 @pytest.mark.fault("the clock jumps")
 def test_a_clock_that_jumps_by_days_disturbs_neither_reports_nor_the_time_used(jobs: Jobs) -> None:
-    job = jobs(COUNT, 2.2)
+    job = jobs(COUNT)
     job.start(boot=JUMPING)
     count(job)
     assert job.client
     for _ in range(2):
-        job.client.status(5)
+        job.client.status()
     assert job.client.send("<suspend/>") < 1
     assert job.client.send("<resume/>") < 1
+    (job.slot / "enough").touch()
     assert job.wait(30) == 0
     assert job.value() > 0
     assert 0 < float(job.log().facts["elapsed"]) < 30

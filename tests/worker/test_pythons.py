@@ -18,8 +18,10 @@ STEPS = """
 import time, pymw_worker
 from pymw_worker import checkpoint
 def task(steps):
-    step = checkpoint.load(0)
+    step = first = checkpoint.load(0)
     while step < steps:
+        if first == 0 and step == steps - 1:
+            time.sleep(600)  # only a later start finishes
         step += 1
         checkpoint.save(step)
         pymw_worker.progress(step / float(steps))

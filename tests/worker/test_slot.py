@@ -31,7 +31,7 @@ LOCKING = (
 
 @pytest.mark.fault("the slot's lock is held")
 def test_a_second_worker_in_the_slot_postpones_itself_and_disturbs_nothing(jobs: Jobs) -> None:
-    job = jobs(COUNT, 3)
+    job = jobs(COUNT, 600)
     first = job.start()
     count(job)
     second = job.start(boot=LOCKING)
@@ -39,6 +39,7 @@ def test_a_second_worker_in_the_slot_postpones_itself_and_disturbs_nothing(jobs:
     lines = (job.slot / "boinc_temporary_exit").read_text().splitlines()
     assert lines[0] == "600" and "slot directory lock" in lines[1]
     job.process = first
+    (job.slot / "enough").touch()
     assert job.wait() == 0
     assert job.succeeded()
 

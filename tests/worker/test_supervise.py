@@ -24,6 +24,8 @@ def task(steps):
     state["visits"] += 1
     open("kept", "a").write("%d\\n" % state["step"])
     while state["step"] < steps:
+        if state["visits"] == 1 and state["step"] == steps - 1:
+            time.sleep(600)  # only a later start finishes
         end = time.time() + 0.05
         while time.time() < end:
             pass
@@ -37,7 +39,7 @@ def task(steps):
 
 @pytest.mark.fault("suspended and resumed")
 def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
-    job = jobs(COUNT, 4)
+    job = jobs(COUNT)
     started = time.monotonic()
     job.start()
     count(job)
@@ -51,6 +53,7 @@ def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     assert job.client.receive() == "", "no status while suspended"
     job.client.send("<resume/>")
     wait_for(lambda: count(job) > held, "the task to go on", 30)
+    (job.slot / "enough").touch()
     assert job.wait() == 0
     assert float(job.log().facts["elapsed"]) < time.monotonic() - started - 1.3
 
@@ -59,9 +62,8 @@ def test_a_time_limit_counts_only_the_time_in_which_the_task_runs(jobs: Jobs) ->
     job = jobs(COUNT, timeout=2.0)
     started = time.monotonic()
     job.start()
-    count(job)
     assert job.client
-    job.client.send("<suspend/>")
+    job.client.send("<suspend/>")  # at once: the start of the task's Python alone may take the whole limit
     time.sleep(2.5)
     assert job.process and job.process.poll() is None
     job.client.receive()
@@ -175,10 +177,18 @@ def test_reports_give_cpu_time_and_progress_and_no_checkpoint_without_one(jobs: 
     )
     job.start()
     assert job.client
-    first, second = job.client.status(), job.client.status()
-    assert 0.1 < second["current_cpu_time"] - first["current_cpu_time"] < 5
-    assert second["fraction_done"] == 0.25
-    assert first["checkpoint_cpu_time"] == second["checkpoint_cpu_time"] == 0
+    client = job.client
+    reports = [client.status()]
+
+    def has_computed() -> bool:
+        reports.append(client.status())
+        seconds = reports[-1]["current_cpu_time"] - reports[0]["current_cpu_time"]
+        return seconds > 0.1 and reports[-1]["fraction_done"] > 0
+
+    wait_for(has_computed, "processor time and progress")
+    assert reports[-1]["current_cpu_time"] - reports[0]["current_cpu_time"] < 5
+    assert reports[-1]["fraction_done"] == 0.25
+    assert {report["checkpoint_cpu_time"] for report in reports} == {0}
     job.client.send("<abort/>")
     assert job.wait() == 194
 

@@ -14,6 +14,9 @@ from tests.worker.job import Jobs, alive, count, processes_in, task_states
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
+# On a busy machine a look at all processes takes long, and the next one would come only after a minute.
+LOOK_AT_EACH_REPORT = "from pymw_worker.posix import process;process._CENSUS_COST=0"
+
 
 @pytest.mark.fault("leaves grandchildren that outlive it")
 def test_suspend_reaches_processes_that_have_left_the_group(jobs: Jobs) -> None:
@@ -108,8 +111,9 @@ def test_kill_9_of_the_worker_leaves_no_process_of_the_task(jobs: Jobs) -> None:
             "    while True:\n"
             "        time.sleep(0.01)\n"
         )
-        process = job.start()
+        process = job.start(first=LOOK_AT_EACH_REPORT)
         count(job)
+        wait_for(lambda: (job.slot / "count").read_text() == "1\n" * 4, "four processes")  # noqa: B023
         assert job.client
         job.client.status()
         job.client.status()  # now the worker has seen all of them

@@ -55,21 +55,32 @@ def values(message: TaskMessages) -> list[int]:
     return [pickle.loads(data) for _, data in reports.unpack(message.records)]
 
 
+def next_values(job: Job) -> list[int]:
+    """Return the reports in the next message that has any."""
+    return next(found for _ in range(20) if (found := values(next_message(job))))
+
+
 @pytest.mark.forks_too
 def test_messages_bring_what_is_new_and_continue_after_a_restart(jobs: Jobs) -> None:
     job = jobs(TALKS, live=arguments.Live(1, True))
     job.start()
     first = next_message(job)
+    told = values(first)
+    while not (told and first.progress and first.stdout):  # messages also come before the first step is over
+        first = next_message(job)
+        told += values(first)
     assert first.progress == 0.5 and first.stdout.endswith(b"\n")
-    assert values(first)[0] == 1
-    second = next_message(job)
-    assert values(second)[0] == values(first)[-1] + 1
+    assert told[0] == 1
+    second = next_values(job)
+    assert second[0] == told[-1] + 1
     assert job.client
     job.client.send("<quit/>")
     assert job.wait() == 0
+    told += second
+    if (job.slot / TRICKLE_UP_FILE).exists():  # it was due before the request to quit came
+        told += values(next_message(job))
     job.start()
-    later = next(found for _ in range(20) if (found := values(next_message(job))))
-    assert later[0] == values(second)[-1] + 1, "what was said before is not said again"
+    assert next_values(job)[0] == told[-1] + 1, "what was said before is not said again"
     (job.slot / "enough").touch()
     assert job.wait() == 0 and job.succeeded()
     everything = [pickle.loads(data) for _, data in reports.unpack(job.log().reports)]

@@ -72,7 +72,16 @@ class Calls(running.TaskCase):
         self.assertFalse("pymw_calls" in self.traceback(), self.traceback())
 
     def test_a_job_makes_no_other_call_when_its_time_is_over(self):
-        source = "import time\ndef one(x):\n    time.sleep(x)\n    return x\n"
+        source = (
+            "class Clock:\n"
+            "    now = 0.0\n"
+            "    def time(self):\n"
+            "        return self.now\n"
+            "clock = pymw_calls.time = Clock()\n"
+            "def one(x):\n"
+            "    clock.now += x\n"
+            "    return x\n"
+        )
         values, failures = self.run_calls(source, [0, 0, 0.5, 60, 60], 0.3)
         self.assertEqual((values, failures), ([0, 0, 0.5], {}))
         self.assertEqual(int(durable.read_bytes(self.path(names.CALL_TIME)).split()[1]), 3)

@@ -18,14 +18,20 @@ def vanish(status):  # type: ignore[no-untyped-def]
     os._exit(status)
 
 
-def count(steps, seconds):  # type: ignore[no-untyped-def]
-    """Return the sum of the steps, each of which takes some seconds; report progress."""
+def count(steps, seconds, waits=False):  # type: ignore[no-untyped-def]
+    """Return the sum of the steps, each of which takes some seconds; report progress.
+
+    waits: whether the last step waits until the slot has a file `enough`.
+    """
+    import os
     import time
 
     import pymw_worker
 
     done = 0
     for i in range(steps):
+        while waits and i == steps - 1 and not os.access("../enough", os.F_OK):
+            time.sleep(0.05)
         time.sleep(seconds)
         done += i
         pymw_worker.progress((i + 1.0) / steps)
@@ -33,7 +39,10 @@ def count(steps, seconds):  # type: ignore[no-untyped-def]
 
 
 def count_with_checkpoints(steps, seconds):  # type: ignore[no-untyped-def]
-    """Return the sum of the steps and at which step each start began; keep a checkpoint after each step."""
+    """Return the sum of the steps and at which step each start began; keep a checkpoint after each step.
+
+    The first start never makes the last step: it waits to be ended.
+    """
     import time
 
     import pymw_worker
@@ -42,6 +51,8 @@ def count_with_checkpoints(steps, seconds):  # type: ignore[no-untyped-def]
     state = checkpoint.load({"i": 0, "done": 0, "starts": []})
     state["starts"].append(state["i"])
     while state["i"] < steps:
+        if len(state["starts"]) == 1 and state["i"] == steps - 1:
+            time.sleep(600)
         until = time.time() + seconds
         while time.time() < until:
             pass  # uses the processor, so that the checkpoint's CPU time rises

@@ -158,9 +158,10 @@ def test_a_client_that_crashes_and_is_started_at_once_finds_its_task_again(volun
 
 @pytest.mark.fault("a stale finish file", "kill -9 of the client")
 def test_a_task_that_ended_while_there_was_no_client_is_a_success(volunteer: Volunteer) -> None:
-    with volunteer(job_of(jobs.count, 15, 0.2)) as trial:
+    with volunteer(job_of(jobs.count, 15, 0.2, True)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         leave(trial)
+        (slot_of(trial) / "enough").touch()
         wait_for((slot_of(trial) / "boinc_finish_called").exists, "the finish file", 20)
         wait_for(lambda: not processes_in(slot_of(trial)), "the worker to end", 20)
         trial.start()

@@ -70,12 +70,13 @@ def test_a_task_whose_process_dies_is_an_error_with_its_reason_in_stderr(volunte
 
 @pytest.mark.fault("suspended and resumed")
 def test_a_suspended_task_makes_no_progress_and_finishes_when_resumed(volunteer_64: Volunteer) -> None:
-    with volunteer_64(job_of(jobs.count, 20, 0.2)) as trial:
+    with volunteer_64(job_of(jobs.count, 20, 0.2, True)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         trial.suspend()
         trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
         trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), 30, "read the last report")
         before = trial.status().fraction_done
+        (trial.folder / "slots" / "0" / "enough").touch()
         time.sleep(5)  # more than all that is left of the task would take
         assert trial.status().fraction_done == before < 1
         trial.resume()

@@ -41,10 +41,11 @@ def copy_files(sources, to):
     return os.path.getsize(to)
 
 
-def litter(names, steps):
+def litter(names, steps, waits=False):
     """Write files with these names, then count with checkpoints.
 
     Returns the step at which the last start began, and the names whose files it has found with their content.
+    With `waits`, the first start never makes the last step: it waits to be ended.
     """
     import os
     import stat
@@ -67,6 +68,8 @@ def litter(names, steps):
         os.mkdir("read-only")
         os.chmod("read-only", stat.S_IREAD)
     for step in range(first, steps):
+        if waits and first == 0 and step == steps - 1:
+            time.sleep(600)
         checkpoint.save(step + 1)
         pymw_worker.progress((step + 1.0) / steps)
         time.sleep(0.1)

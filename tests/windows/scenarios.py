@@ -20,7 +20,7 @@ from typing import Any
 
 from tests.support import fake_client  # copied too, into the same folders
 
-SECONDS = 90
+SECONDS = 200
 
 
 def finish(client: Any, process: subprocess.Popen[bytes]) -> int:
@@ -64,6 +64,7 @@ def suspend_and_resume(client: Any, command: list[str]) -> dict[str, Any]:
     silent = client.receive() == ""
     client.send("<resume/>")
     after = float(client.status()["fraction_done"])
+    Path(client.slot, "enough").touch()
     return {
         "obeyed": obeyed,
         "before": before,
@@ -152,6 +153,7 @@ def throttle(client: Any, command: list[str]) -> dict[str, Any]:
             delays.append(client.send(message))
             client.receive()
             time.sleep(1)
+    Path(client.slot, "enough").touch()
     return {"slowest": max(delays), "exit": finish(client, process)}
 
 

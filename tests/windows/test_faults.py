@@ -18,12 +18,12 @@ from tests.windows import hard_tasks
 from tests.windows.volunteer import Play, Windows
 
 PLAYS = {
-    "suspend": Play("suspend_and_resume", jobs.count, (60, 0.1)),
+    "suspend": Play("suspend_and_resume", jobs.count, (60, 0.1, True)),
     "checkpoint": Play("quit_and_start_again", jobs.count_with_checkpoints, (20, 0.2)),
     "abort": Play("abort", old_tasks.litter, (ODD_NAMES, 1000)),
     "kill launcher": Play("kill_the_launcher", jobs.count, (1000, 0.1)),
     "kill all": Play("kill_all", old_tasks.litter, (ODD_NAMES, 1000)),
-    "odd names": Play("quit_and_start_again", old_tasks.litter, (ODD_NAMES, 30)),
+    "odd names": Play("quit_and_start_again", old_tasks.litter, (ODD_NAMES, 30, True)),
     "exit 7": Play("run", jobs.vanish, (7,)),
     "crash": Play("run", hard_tasks.crash),
     "exit 0": Play("run", jobs.vanish, (0,)),
@@ -40,7 +40,7 @@ PLAYS = {
     "finished": Play("run_finished", jobs.total, ([20, 22],)),
     "kill worker": Play("kill_the_worker", jobs.count, (1000, 0.05)),
     "kill task": Play("kill_the_task", jobs.count, (1000, 0.05)),
-    "throttle": Play("throttle", jobs.count, (60, 0.05)),
+    "throttle": Play("throttle", jobs.count, (60, 0.05, True)),
     "quit": Play("quit_while_suspended", old_tasks.litter, (ODD_NAMES, 1000)),
 }
 

@@ -18,24 +18,25 @@ SOURCE = """
 import os, subprocess, sys, time
 from pymw_worker import checkpoint
 jobs = []
-ticker = "import time\\nwhile True:\\n    open('ticks', 'a').write('.')\\n    time.sleep(0.02)"
+ticker = "import time\\nwhile True:\\n    print(time.time(), file=open('ticks', 'a'))\\n    time.sleep(0.02)"
 open("ticks", "a").close()
 subprocess.Popen([sys.executable, "-c", ticker])
 
 def ticks():
-    return os.path.getsize("ticks")
+    with open("ticks") as lines:
+        return [float(line) for line in lines if line.endswith("\\n")]
 
 def task(word, seconds=0):
     jobs.append(word)
     print(word)
-    before = ticks()
+    began, before = time.time(), ticks()
     while ticks() == before:  # the child runs whenever a job does
         time.sleep(0.01)
     time.sleep(seconds)
     if word == "saves" and not checkpoint.load():
         checkpoint.save(True)
         time.sleep(600)
-    return jobs, before, ticks()
+    return jobs, ticks(), began, time.time()
 """
 
 
@@ -90,7 +91,9 @@ def test_processes_are_kept_paused_and_resumed(wine: Wine, windows_python: Path,
     endings = [project.heard(job.name, messages.DONE) for job in jobs]
     a, x, b, y, saves = map(value_in, endings)
     assert [each[0] for each in (a, x, b, y)] == [["own", "a"], ["x"], ["own", "a", "b"], ["x", "y"]]
-    assert b[1] - a[2] < (x[2] - x[1]) / 2, "the child has run while another job did"
+    ticks, (began, ended) = b[1], x[2:]
+    assert ticks[0] < began < ended
+    assert not [tick for tick in ticks if began < tick < ended], "the child has run while another job did"
     assert (saves[0], log_in(endings[-1]).facts["restarts"]) == (["saves"], "1")
     assert [log_in(ending).stdout.strip().decode() for ending in endings] == [call[0] for call in calls]
     assert not [path for path in windows.kept().iterdir() if path.suffix in (".kpt", ".kin")]

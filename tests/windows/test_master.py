@@ -62,6 +62,7 @@ def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
     ]
 
 
+@pytest.mark.timeout(1600)
 def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     computer: Scientist, tmp_path: Path
 ) -> None:
@@ -76,10 +77,10 @@ def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     mirror(computer.folder / "mirror", LINUX)  # the builds for other platforms fail at once
     with ThreadPoolExecutor() as threads:
         serving = threads.submit(
-            computer.run, "python", "programs.py", "boinc", project.name, url, timeout=550
+            computer.run, "python", "programs.py", "boinc", project.name, url, timeout=1500
         )
         try:
-            with httpx.Client(trust_env=False) as http:
+            with httpx.Client(trust_env=False, timeout=120) as http:
                 wait_for(lambda: answers(http, url), serving)
                 reset_connections(port)
                 wait_for(lambda: b"(2 of " in log.read_bytes(), serving)

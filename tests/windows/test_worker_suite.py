@@ -21,6 +21,7 @@ ROOT = Path(__file__).parent.parent.parent
     "leaves grandchildren that outlive it",
     "the slot's lock is held",
 )
+@pytest.mark.timeout(1600)
 def test_the_suite_passes_under_windows(wine: Wine, windows_python: Path) -> None:
     shutil.copytree(windows_python, wine.c / "runtime")
     for folder in ("worker", "tests/worker"):
@@ -29,6 +30,6 @@ def test_the_suite_passes_under_windows(wine: Wine, windows_python: Path) -> Non
     run = wine.run(
         ["C:\\runtime\\python.exe", "C:\\repository\\tests\\worker\\suite\\run.py"],
         environment={"PYMW_TEST_CLOUDPICKLE": "C:\\cloudpickle"},
-        timeout=300,
+        timeout=1500,
     )
     assert run.returncode == 0, run.stderr

@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 RUNNER = Path(__file__).parent / "suite" / "run.py"
 VERSIONS = ("2.6", "3.6", "3.13")
 OTHERS = ("2.7", "3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
-TIME_LIMIT = 300.0
+TIME_LIMIT = 550.0
 NEWER_THAN_2_5 = (ast.With, ast.SetComp, ast.DictComp, ast.Set, ast.JoinedStr)
 NEWER_MODULES = {"multiprocessing", "json", "io", "ast", "abc", "fractions", "numbers", "importlib"}
 

@@ -58,6 +58,9 @@ return import("./storage.js").then(async ({ get, put, remove }) => {
   await remove("client /pymw/");
 });
 """
+STORED_DONE = """
+return import("./storage.js").then(async ({ get }) => (await get("client /pymw/")).done);
+"""
 RECORD = """
 const status = document.getElementById("status");
 window.statuses = [status.innerText];
@@ -168,6 +171,7 @@ def test_share_snapshots_and_time_limits_hold_over_plain_http(lab: Lab, browser:
         wait_for(future.done, "the time limit", SECONDS, tell)
         assert time.monotonic() - began > 4 * limit
         assert isinstance(future.exception(), pymw.TimeLimitExceeded)
+    wait_for(lambda: browser.script(STORED_DONE), "the page to store its totals", SECONDS, tell)
     first, second = browser.tab(), browser.new_tab()
     browser.show(second)
     browser.open(by_plain_http(lab))

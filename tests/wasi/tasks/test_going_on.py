@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 import re
@@ -92,7 +93,8 @@ def test_a_task_that_is_ended_again_and_again_gives_the_same_result(
             break
         if number % 2:
             for pid in processes_in(job.slot):
-                os.kill(pid, signal.SIGKILL)
+                with contextlib.suppress(ProcessLookupError):  # it has ended with the worker
+                    os.kill(pid, signal.SIGKILL)
         else:
             assert job.client is not None
             job.client.send("<quit/>")

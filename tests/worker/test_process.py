@@ -14,7 +14,7 @@ from tests.worker.job import Jobs, alive, count, processes_in, task_states
 
 pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
-# On a busy machine a look at all processes takes long, and the next one would come only after a minute.
+# So that a report shows that the worker has looked. test_serve.py waits for its usual look instead.
 LOOK_AT_EACH_REPORT = "from pymw_worker.posix import process;process._CENSUS_COST=0"
 
 

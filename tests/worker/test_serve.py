@@ -154,9 +154,6 @@ def test_kill_9_of_the_worker_ends_the_tree(serve: Serve, tmp_path: Path) -> Non
     worker = shutil.copytree(ROOT / "worker", tmp_path / "worker", ignore=shutil.ignore_patterns("*.pyc*"))
     with (worker / "pymw_worker/posix/guard.py").open("a", encoding="utf-8") as file:
         file.write(NOTE_VICTIMS)
-    # On a busy machine a look at all processes takes long, and the next one would come only after a minute.
-    with (worker / "pymw_worker/posix/process.py").open("a", encoding="utf-8") as file:
-        file.write("_CENSUS_COST = 0\n")
     service = serve(worker=worker)
     service.run(RETURN)  # the guard has another task behind it
     victims = pids(service.submit(STUBBORN), 4)

@@ -6,6 +6,7 @@ threads, because a process with threads cannot be forked safely.
 
 import errno
 import os
+import resource
 import select
 import signal
 import sys
@@ -20,7 +21,7 @@ from pymw_worker.system.clock import LONGEST_STEP, Clock, Deadline
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 _CHASES = 20  # looks for processes that a task starts faster than they are stopped
 _KILL_TIMEOUT = 5.0  # seconds; some processes do not end even after SIGKILL
-_CENSUS_COST = 400  # a census may take 1/400 of the time
+_CENSUS_COST = 400  # censuses may take 1/400 of a processor
 _SHORTEST_WAIT = 0.001  # seconds; shorter waits are beyond poll(2)
 
 
@@ -111,8 +112,10 @@ class Tree(object):
         if self._aside:
             return self._cpu
         if not 0.0 <= self._next_census - started < 3600.0:  # due, or the clock was changed
+            # Not by the clock: on a busy computer, a process that leaves the group would be missed for long.
+            before = _own_cpu()
             self._take_census()
-            self._next_census = started + _CENSUS_COST * max(0.0, time.time() - started)
+            self._next_census = started + _CENSUS_COST * (_own_cpu() - before)
         else:
             self._members = census.refresh(self._members)
             self._count_cpu()
@@ -259,6 +262,12 @@ def _is_running(child):
         return os.waitpid(child, os.WNOHANG)[0] == 0
     except OSError:  # it has been collected
         return False
+
+
+def _own_cpu():
+    """Return the CPU seconds of this process and of its ended children, such as `ps`."""
+    usages = [resource.getrusage(resource.RUSAGE_SELF), resource.getrusage(resource.RUSAGE_CHILDREN)]
+    return sum([usage.ru_utime + usage.ru_stime for usage in usages])
 
 
 def _has_processes(group):

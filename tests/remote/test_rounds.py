@@ -92,10 +92,7 @@ def has_file_of_job(site, nbytes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("by_url", "has_run"), [(False, True), (True, False)])
-def test_collected_results_and_their_arguments_go_while_the_program_runs(
-    site, tmp_path, monkeypatch, by_url, has_run
-):
-    monkeypatch.setattr(boinc_collected, "_PAUSE", 0)  # one slow request would put off the next for long
+def test_collected_results_and_their_arguments_go_while_the_program_runs(site, tmp_path, by_url, has_run):
     project = site.url if by_url else site.project.folder
     with pymw.Master("boinc", project, run=tmp_path / "run" if has_run else None) as master:
         weights = random.Random(89).randbytes(80_000 if by_url else 90_000)
@@ -125,6 +122,25 @@ def test_a_job_is_released_only_when_its_run_has_saved_all_calls_and_until_the_p
     for run in (Run("b_1:7", "b_2"), Run("b_1:7"), None, None, None):
         collected.release(run)
     assert asked == [["b_3", "b_4"], ["b_2", "b_4"], ["b_1", "b_4"], ["b_4"]]
+
+
+def test_only_releases_that_are_slow_twice_put_off_the_next(monkeypatch):
+    clock = SimpleNamespace(now=0.0)
+    monkeypatch.setattr(boinc_collected, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    durations = [0.0, 5.0, 0.0, 5.0, 5.0, 0.0]
+
+    def release_none(names):
+        clock.now += durations.pop(0)
+        return []
+
+    collected = CollectedJobs(SimpleNamespace(is_embedded=True, release_jobs=release_none))
+    collected.add("b_1", SimpleNamespace(call=b"", options=Options()), Ending(ending.VALUE, bytes(10**5)))
+    for _ in range(10):
+        collected.release(None)
+    assert durations == [0.0]
+    clock.now += 100
+    collected.release(None)
+    assert not durations
 
 
 def test_a_stock_server_is_asked_to_keep_large_data_only_briefly(idle, monkeypatch):

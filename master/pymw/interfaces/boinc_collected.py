@@ -21,7 +21,7 @@ from pymw.tasks.ending import Ending
 
 _LARGE = 1 << 16  # bytes; smaller files take hardly more room than the job's log and records, which stay
 _PORTION = 200  # jobs in one request
-_PAUSE = 20  # times the duration of the last release: results must not wait, and a large run is slow to ask
+_PAUSE = 20  # times the duration of a release: results must not wait, and a large run is slow to ask
 
 log = logging.getLogger("pymw")
 
@@ -34,6 +34,7 @@ class CollectedJobs:
         self._lock = threading.Lock()
         self._names: set[str] = set()
         self._next_release = 0.0
+        self._last_duration = 0.0
 
     def add(self, name: str, task: Task, end: Ending) -> None:
         """Note that the result of a task's job has been read. Any thread may call it."""
@@ -52,7 +53,10 @@ class CollectedJobs:
             self._release(run)
         except (PyMWError, OSError) as error:  # the next call tries again
             log.info("the project cannot delete collected results now: %s", error)
-        self._next_release = began + _PAUSE * (time.monotonic() - began)
+        duration = time.monotonic() - began
+        # One slow release may have met a stall, which says nothing about the next.
+        self._next_release = began + _PAUSE * min(duration, self._last_duration)
+        self._last_duration = duration
 
     def _release(self, run: Leftovers | None) -> None:
         with self._lock:

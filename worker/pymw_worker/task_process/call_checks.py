@@ -309,6 +309,11 @@ class FunctionChecks(object):
 
     def after_call(self, checks_of_call):
         """Report what the call has done."""
+        self._report_imports()
+        self._report_changes(checks_of_call)
+
+    def _report_imports(self):
+        """Report the program's modules that the call has loaded or looked for."""
         if self.folders:
             if _searches in sys.meta_path:
                 sys.meta_path.remove(_searches)
@@ -318,6 +323,9 @@ class FunctionChecks(object):
             if name in sys.modules:
                 self.unsent_modules.remove(name)
                 report(UNSENT_MODULE, name)
+
+    def _report_changes(self, checks_of_call):
+        """Run the checks, as far as there is time. One that has reported a change is not run again."""
         if not (checks_of_call or self.caches or _process.checks):
             return
         of_arguments = _process.checks.pop(ARGUMENT, [])

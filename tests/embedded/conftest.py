@@ -56,6 +56,16 @@ class Lab:
         return client
 
     @contextmanager
+    def holding(self) -> Iterator[None]:
+        """In this block, the tasks of tasks.py that wait to be released don't end, unless they are guests."""
+        hold = self.folder / "hold"
+        hold.touch()
+        try:
+            yield
+        finally:
+            hold.unlink()
+
+    @contextmanager
     def explaining(self) -> Iterator[None]:
         """If this block fails, print what the server and the clients say."""
         try:

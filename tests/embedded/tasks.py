@@ -17,12 +17,24 @@ def rest(seconds):  # type: ignore[no-untyped-def]
     return seconds
 
 
-def large_after(seconds, size):  # type: ignore[no-untyped-def]
-    """Return incompressible bytes, after this many seconds."""
+def square_when_released(x, seconds):  # type: ignore[no-untyped-def]
+    """Return the square, this many seconds after the end of Lab.holding."""
     import os
     import time
 
+    while os.path.exists("../../../../hold"):  # noqa: PTH110
+        time.sleep(0.1)
     time.sleep(seconds)
+    return x * x
+
+
+def large_when_released(size):  # type: ignore[no-untyped-def]
+    """Return incompressible bytes, after the end of Lab.holding."""
+    import os
+    import time
+
+    while os.path.exists("../../../../hold"):  # noqa: PTH110
+        time.sleep(0.1)
     return os.urandom(size)
 
 

@@ -21,6 +21,7 @@ from tests.embedded import books
 from tests.embedded.conftest import Lab, opened
 from tests.embedded.control import connect, disconnect, executing
 from tests.embedded.survivor import square_after
+from tests.embedded.tasks import square_when_released
 from tests.support.packages import Packages
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
@@ -60,13 +61,14 @@ def absent(
         interface = BOINCInterface(lab.project.folder)
         interface.set_boinc_args(target_nresults=1, delay_bound=25)
         with pymw.Master(interface, portable=True) as master:
-            computer = Absent(lab, master.submit(square_after, 12, 2))
+            computer = Absent(lab, master.submit(square_when_released, 12, 2))
             computer.future.add_done_callback(computer.settled.append)
             try:
-                away = lab.add_client()
-                wait_for(lambda: executing(away), "the task to run", 60, lab.tell)
-                disconnect(away)
-                lab.server.kill()  # it would give up a retry that no client takes in time
+                with lab.holding():
+                    away = lab.add_client()
+                    wait_for(lambda: executing(away), "the task to run", 60, lab.tell)
+                    disconnect(away)
+                    lab.server.kill()  # it would give up a retry that no client takes in time
                 yield computer
             finally:
                 computer.future.cancel()  # the master would wait for it

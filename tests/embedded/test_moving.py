@@ -43,12 +43,13 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
     """It is backed up while a client computes, and moves to another folder and port."""
     project, archive, moved, port = lab.project, tmp_path / "lab.tar.gz", tmp_path / "lab2", free_port()
     new = f"http://127.0.0.1:{port}/pymw/"
-    project.submit([work.workunit(project, "wu", tasks.large_after, 12, 3_000_000)])
-    client = lab.add_client()
+    project.submit([work.workunit(project, "wu", tasks.large_when_released, 3_000_000)])
     with lab.explaining():
-        wait_for(lambda: executing(client), "the task to run", 60, lab.tell)
-        run("backup", project.folder, archive)
-        assert lab.server.stop() == 0
+        with lab.holding():
+            client = lab.add_client()
+            wait_for(lambda: executing(client), "the task to run", 60, lab.tell)
+            run("backup", project.folder, archive)
+            assert lab.server.stop() == 0
         run("restore", archive, moved, "--url", new)
         server = Server(moved, port)
         server.start()

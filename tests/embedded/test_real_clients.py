@@ -85,16 +85,17 @@ def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
 
 def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
     project = lab.project
-    project.submit([work.workunit(project, f"rest_{i}", tasks.rest, 6) for i in range(2)])
-    client = lab.add_client(ncpus=2)
-    wait_for(lambda: "EXECUTING" in client.tasks(), "a task to run", 60, lab.tell)
-    lab.server.kill()
+    project.submit([work.workunit(project, f"rest_{i}", tasks.square_when_released, 6, 0) for i in range(2)])
+    with lab.holding():
+        client = lab.add_client(ncpus=2)
+        wait_for(lambda: "EXECUTING" in client.tasks(), "a task to run", 60, lab.tell)
+        lab.server.kill()
     wait_for(lambda: "upload" in client.tasks(), "the tasks to end", 60, lab.tell)
     lab.server.start()
     for i in range(2):
         finished = work.outcome(project, f"rest_{i}", 60, lab.tell)
         assert isinstance(finished.outcome, Success)
-        assert value_in(finished.outcome.files["pymw_result"]) == 6
+        assert value_in(finished.outcome.files["pymw_result"]) == 36
     counts = project.counts()
     assert (counts.hosts, counts.succeeded, counts.results_over) == (1, 2, 2)
     assert lab.server.stop() == 0

@@ -6,6 +6,7 @@ from contextlib import contextmanager, suppress
 import psutil
 from pymw_server.embedded.volunteer import Volunteer
 
+from tests.support.waiting import wait_for
 from tests.worker.job import processes_in
 
 
@@ -31,6 +32,17 @@ def connect(client: Volunteer) -> None:
     """Restore a client's network."""
     assert client.answer("--set_network_mode", "always") is not None
     client.update()
+
+
+def saved_state(client: Volunteer) -> str:
+    """The text of a client's state file, which is missing for a moment whenever the client replaces it."""
+
+    def text() -> str:
+        with suppress(FileNotFoundError):
+            return (client.folder / "client_state.xml").read_text(errors="replace")
+        return ""
+
+    return wait_for(text, "the client's state file")
 
 
 def executing(client: Volunteer) -> int:

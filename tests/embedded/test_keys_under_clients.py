@@ -13,6 +13,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded.conftest import opened
+from tests.embedded.control import saved_state
 from tests.reach import roots
 from tests.support.packages import Packages
 from tests.support.soak import more
@@ -56,8 +57,7 @@ def test_all_keys_are_replaced_during_a_map(
         for key in (["--code-signing"], ["--upload"], ["--volunteers"], [], ["--code-signing"]):
             assert main(["project", "key", str(project.folder), "--new", *key]) == 0
         public = Layout(project.folder).read_key("code_sign_public")
-        state = client.folder / "client_state.xml"
-        wait_for(lambda: public in state.read_text(errors="replace"), "the client to take the new key", 120)
+        wait_for(lambda: public in saved_state(client), "the client to take the new key", 120)
         assert "Finished download of pymw_worker" not in client.log(), "it was sent with the first key"
         limit_downloads(client, 10**9)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from contextlib import suppress
 from functools import partial
 
 import pymw
@@ -25,7 +26,11 @@ def test_rounds_with_new_weights_download_the_rest_once_and_fill_no_disk(lab: La
     lab.add_client()
 
     def on_client() -> list[int]:
-        return sorted(path.stat().st_size // 100_000 for path in lab.folder.glob("client0/projects/*/data_*"))
+        sizes = []
+        for path in lab.folder.glob("client0/projects/*/data_*"):
+            with suppress(FileNotFoundError):  # the client has just deleted it
+                sizes.append(path.stat().st_size // 100_000)
+        return sizes
 
     with lab.explaining(), pymw.Pool(interface="boinc", project=lab.project.folder) as pool:
         for step in range(9):

@@ -22,6 +22,7 @@ from pymw_worker.formats import outcome as outcomes
 
 from tests.embedded import work
 from tests.embedded.conftest import Lab, opened
+from tests.embedded.control import saved_state
 from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
@@ -105,7 +106,7 @@ def set_proxies(client: Volunteer, http_port: int = 0, socks_port: int = 0) -> N
 
 
 def deadlines(client: Volunteer) -> list[float]:
-    state = (client.folder / "client_state.xml").read_text()
+    state = saved_state(client)
     return [float(deadline) for deadline in re.findall("<report_deadline>([0-9.]+)<", state)]
 
 

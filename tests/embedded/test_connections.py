@@ -98,8 +98,9 @@ def test_a_client_may_ask_again_as_soon_as_it_has_a_files_last_byte(project, mon
 def test_the_connections_of_an_address_are_limited(project: Project, connect: Connect) -> None:
     with served(project) as port:
         silent = [connect(port) for _ in range(MOST + 2)]
-        assert [is_open(connection) for connection in silent] == [True] * MOST + [False] * 2
         assert ask(connect(port, "127.0.0.3")) == b"HTTP/1.1 200"
+        # That answer shows that the server has dealt with the earlier connections.
+        assert [is_open(connection) for connection in silent] == [True] * MOST + [False] * 2
         silent[0].close()
         assert ask(connect(port)) == b"HTTP/1.1 200"
 
@@ -110,9 +111,10 @@ def test_silent_connections_count_before_the_handshake(
     context = ssl.create_default_context(cafile=certificate[0])
     with served(project, *certificate) as port:
         silent = [connect(port) for _ in range(MOST + 2)]
-        assert [is_open(connection) for connection in silent] == [True] * MOST + [False] * 2
         with context.wrap_socket(connect(port, "127.0.0.3"), server_hostname="127.0.0.1") as other:
             assert ask(other) == b"HTTP/1.1 200"
+        # That answer shows that the server has dealt with the earlier connections.
+        assert [is_open(connection) for connection in silent] == [True] * MOST + [False] * 2
         silent[0].close()
         with context.wrap_socket(connect(port), server_hostname="127.0.0.1") as same:
             assert ask(same) == b"HTTP/1.1 200"

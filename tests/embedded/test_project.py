@@ -23,6 +23,7 @@ from pymw_server.embedded.records import input_files
 from pymw_server.embedded.records.job_queries import Failure, Success
 
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.embedded.situations import change
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
@@ -276,9 +277,10 @@ class TestTime:
     def test_a_late_report_is_taken_and_its_replacement_is_not_needed(
         self, project: Project, new_client: NewClient, submit: Submit
     ) -> None:
-        submit(delay_bound=0.3, rsc_fpops_est=1e8)
+        submit(delay_bound=3600, rsc_fpops_est=1e8)
         late, other = new_client(), new_client()
         late.ask()
+        change(project, "UPDATE result SET deadline = deadline - 3600")  # only this attempt is to be late
 
         def other_gets_work() -> bool:
             other.ask()
@@ -296,12 +298,13 @@ class TestTime:
     def test_a_retry_without_an_eligible_computer_ends_as_could_not_send(
         self, project: Project, new_client: NewClient, submit: Submit
     ) -> None:
-        submit(delay_bound=0.5, rsc_fpops_est=1e8)
+        submit(delay_bound=3600, rsc_fpops_est=1e8)
         client = new_client()
         client.ask()
         client.fail("wu_0", 193)
         client.ask()
-        assert project.wait_for_news(0, 10)
+        change(project, "UPDATE workunit SET delay_bound = 0.5")  # only the retry is to be late
+        assert project.wait_for_news(0, 60)
         (finished,) = project.finished_since(0)
         assert isinstance(finished.outcome, Failure)
         assert finished.outcome.mask == ErrorMask.COULDNT_SEND

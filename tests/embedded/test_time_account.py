@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.cli.main import main
-from pymw_server.embedded.http import rounds
+from pymw_server.embedded.http import app, rounds
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records.time_shares import TimeShares
 from pymw_worker import names
@@ -38,6 +38,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
     clock = Clock()
     monkeypatch.setattr(time, "time", lambda: clock.now)
     monkeypatch.setattr(rounds, "_running", lambda: clock.now)
+    monkeypatch.setattr(app, "STAYS_SECONDS", 3600.0)  # a test logs those problems itself, and counts them
     return clock
 
 

@@ -22,6 +22,7 @@ def patience(monkeypatch):
     """Simulated workers send no beats, and a busy machine may hold a test up."""
     monkeypatch.setattr(messages, "SILENCE", 600.0)
     monkeypatch.setattr(client_queue, "SETTLING", 600.0)
+    monkeypatch.setattr(processors, "START_SECONDS", 600.0)
 
 
 def asking_for(client, monkeypatch, instances, extra=""):

@@ -17,7 +17,6 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_packager import task_keys
-from pymw_packager.client_process import free_port
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
@@ -26,7 +25,7 @@ from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server import Server
+from tests.embedded.server import Server, reserved_port
 from tests.embedded.site import Site
 from tests.support.packages import Packages
 
@@ -106,9 +105,12 @@ def opened(
     settings: more of Settings. A test that turns a feature off says why.
     """
     settings = {"next_rpc_delay": 2, **settings}  # otherwise each test would wait for idle clients
-    port = free_port()
-    url = f"http://127.0.0.1:{url_port or port}/pymw/"
-    with Project.create(folder / "lab", name="Lab", url=url, unsigned=not signed, **settings) as created:
+    with ExitStack() as stack:
+        port = stack.enter_context(reserved_port())
+        url = f"http://127.0.0.1:{url_port or port}/pymw/"
+        created = stack.enter_context(
+            Project.create(folder / "lab", name="Lab", url=url, unsigned=not signed, **settings)
+        )
         trust = (
             (task_keys.read_public(Layout(created.folder).task_key.with_suffix(".pub")),) if signed else ()
         )

@@ -3,12 +3,25 @@
 import socket
 import subprocess
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from pymw_packager.client_process import dies_with_us
 
 from tests.support.waiting import wait_for
+
+
+@contextmanager
+def reserved_port() -> Iterator[int]:
+    """Yield a port for a Server. Nobody else is given it during the block, even while no server runs."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        port = holder.getsockname()[1]
+        if sys.platform != "linux":  # only there may a server listen beside a socket that is merely bound
+            holder.close()
+        yield port
 
 
 class Server:

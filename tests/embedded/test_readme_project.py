@@ -16,14 +16,13 @@ import pymw
 import pytest
 from pymw.boinc.protocol.statuses import Outcome
 from pymw_packager import launcher_config, usual
-from pymw_packager.client_process import free_port
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 
 from tests.docs.blocks import ROOT, blocks_of
 from tests.embedded.conftest import Lab
-from tests.embedded.server import Server
+from tests.embedded.server import Server, reserved_port
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 
@@ -35,9 +34,15 @@ THREE_WEEKS = 21 * 86_400
 
 
 @pytest.fixture(scope="module")
-def readme(boinc_client: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+def port() -> Iterator[int]:
+    with reserved_port() as reserved:
+        yield reserved
+
+
+@pytest.fixture(scope="module")
+def readme(boinc_client: None, port: int, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     """The project just after `create` and the start of `serve`, with one client that attaches."""
-    folder, port = tmp_path_factory.mktemp("readme"), free_port()
+    folder = tmp_path_factory.mktemp("readme")
     create = ["project", "create", "lab", "--url", f"http://127.0.0.1:{port}/pymw/"]
     subprocess.run([Path(sys.executable).with_name("pymw"), *create], cwd=folder, check=True, timeout=SOON)
     with Project.open(folder / "lab") as project, ExitStack() as ending:

@@ -61,7 +61,7 @@ class Browser:
 
     def sees(self, text: str, selector: str = "main") -> None:
         """Wait until this text is visible: a click does not wait for the page that it leads to."""
-        wait_for(lambda: text in self.text(selector), text, 20, lambda: self.text("body"))
+        wait_for(lambda: text in self.text(selector), text, 60, lambda: self.text("body"))
 
     def errors(self) -> list[str]:
         """The messages in the console."""
@@ -150,7 +150,7 @@ def _driven(driver: str, capabilities: dict[str, object], **environment: str) ->
     )
     with httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=240, trust_env=False) as http:
         try:
-            wait_for(lambda: _ready(http), driver, 20, str)
+            wait_for(lambda: _ready(http), driver, 120, str)
             answer = http.post("/session", json={"capabilities": {"alwaysMatch": capabilities}})
             assert answer.status_code == 200, answer.text
             browser = Browser(http, str(answer.json()["value"]["sessionId"]))

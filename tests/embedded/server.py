@@ -45,7 +45,7 @@ class Server:
         command += ["--host", "127.0.0.1", "--port", str(self.port), *self.options]
         with self.log.open("ab") as log:
             self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        wait_for(self._answers, "the server to answer", 60, self._log)
+        wait_for(self._answers, "the server to answer", 240, self._log)
 
     def kill(self) -> None:
         """Kill it, as a power failure would."""

@@ -30,7 +30,7 @@ def test_a_32_bit_client_is_given_its_application(
     with lab.explaining(), pymw.Master(BOINCInterface(lab.project.folder), portable=True) as master:
         future = master.submit(where)
         lab.add_client(folder=folder, prefix=prefix)
-        assert future.result(120) == (32, "/usr/bin/python3")
+        assert future.result(300) == (32, "/usr/bin/python3")
         assert future.log["boinc-platform"] == PLATFORM
         assert PLATFORM in [path.name.rpartition("_")[2] for path in folder.glob("projects/*/pymw_*")]
         (host,) = lab.project.hosts()

@@ -28,7 +28,7 @@ from tests.embedded.endings import Lost, die_at_once, fail, greet, unreturnable,
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-SOON = 120.0  # seconds for some tasks through a real client, on a busy machine
+SOON = 240.0  # seconds for some tasks through a real client, on a busy machine
 
 
 @dataclasses.dataclass

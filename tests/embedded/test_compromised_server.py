@@ -147,7 +147,7 @@ def ended(boinc_client: None, folder: Path) -> Iterator[dict[str, Finished]]:
             try:
                 client.start()
                 yield {
-                    one.name: work.outcome(lab, one.name, 90, lambda: client.log()[-6000:])
+                    one.name: work.outcome(lab, one.name, 300, lambda: client.log()[-6000:])
                     for one in workunits
                 }
             finally:

@@ -44,7 +44,7 @@ def connect() -> Iterator[Connect]:
     """Opens connections to a port, from a computer that is not a proxy."""
     with contextlib.ExitStack() as stack:
         yield lambda port, source="127.0.0.2": stack.enter_context(
-            socket.create_connection(("127.0.0.1", port), 5, (source, 0))
+            socket.create_connection(("127.0.0.1", port), 20, (source, 0))
         )
 
 

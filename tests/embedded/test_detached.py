@@ -94,7 +94,7 @@ def kill_after_one_value(project: Project, run: Path, client: FakeVolunteer, fol
     os._exit(0)
     """
     with subprocess.Popen([sys.executable, "-c", textwrap.dedent(program)]) as killed:
-        wait_for(lambda: unfinished(project) == 1)
+        wait_for(lambda: unfinished(project) == 1, "the program's job", 120)
         compute(client, folder, 1)
     assert (killed.returncode, project.counts().workunits) == (0, 1)
 

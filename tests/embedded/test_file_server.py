@@ -30,12 +30,14 @@ def test_tasks_succeed_through_a_separate_file_server(packages: Packages, tmp_pa
         with contextlib.ExitStack() as stack:
             main = stack.enter_context(
                 httpx.Client(
-                    base_url=f"http://127.0.0.1:{stack.enter_context(served(project))}", trust_env=False
+                    base_url=f"http://127.0.0.1:{stack.enter_context(served(project))}",
+                    timeout=60,
+                    trust_env=False,
                 )
             )
             stack.callback(server.kill)
             server.start()
-            files = stack.enter_context(httpx.Client(trust_env=False))
+            files = stack.enter_context(httpx.Client(timeout=60, trust_env=False))
             client = FakeVolunteer(main, project.volunteer_key(), "c")
             reply = client.ask()
             assert files.get(f"{files_url}download/{bundle}").content == b"code"

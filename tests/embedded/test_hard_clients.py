@@ -28,7 +28,7 @@ from tests.support.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
 TASKS, KILLS = rounds(60, 200), rounds(4, 10)
-SECONDS = 150.0  # until all tasks are back, on a busy machine
+SECONDS = 300.0  # until all tasks are back, on a busy machine
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +66,7 @@ def absent(
             try:
                 with lab.holding():
                     away = lab.add_client()
-                    wait_for(lambda: executing(away), "the task to run", 60, lab.tell)
+                    wait_for(lambda: executing(away), "the task to run", SECONDS, lab.tell)
                     disconnect(away)
                     lab.server.kill()  # it would give up a retry that no client takes in time
                 yield computer
@@ -120,7 +120,7 @@ def test_a_client_that_was_offline_past_its_deadline_does_no_harm(absent: Absent
         assert first.host != second.host
         assert f"name: {first.workunit}_0\n" in away.tasks(), "it has something to report"
         connect(away)
-        wait_for(lambda: first.workunit not in away.tasks(), "the late report's answer", 60, lab.tell)
+        wait_for(lambda: first.workunit not in away.tasks(), "the late report's answer", SECONDS, lab.tell)
         late, same = books.lines(project)
         assert (late.host, late.outcome, late.validity) == (first.host, Outcome.SUCCESS, Validity.VALID)
         assert same == second
@@ -174,18 +174,18 @@ def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_p
         with program.start() as process:
             try:
                 # Those that were sent first may be over when the last are.
-                wait_for(lambda: sent() == tasks, "all to be sent", 60, hard_lab.tell)
+                wait_for(lambda: sent() == tasks, "all to be sent", SECONDS, hard_lab.tell)
             finally:
                 process.kill()
         # The quick ones end while no program listens.
-        wait_for(lambda: ended() >= tasks // 2, "some to end", 60, hard_lab.tell)
+        wait_for(lambda: ended() >= tasks // 2, "some to end", SECONDS, hard_lab.tell)
         assert ended() < tasks
         values = f"{[x * x for x in range(tasks)]}\n"
         assert program.finish(SECONDS) == values
         after = books.made(project)
         assert after["workunit"] - before["workunit"] == tasks
         assert project.counts().workunits == 0, "nothing is left behind"
-        assert program.finish(30) == values, "all values are kept"
+        assert program.finish(SECONDS) == values, "all values are kept"
         assert books.made(project) == after
     with closing(store.open_to_read(run)) as kept:
         states_kept = kept.execute("SELECT state, COUNT(*) FROM tasks GROUP BY state").fetchall()

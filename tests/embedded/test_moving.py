@@ -47,7 +47,7 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
     with lab.explaining():
         with lab.holding():
             client = lab.add_client()
-            wait_for(lambda: executing(client), "the task to run", 60, lab.tell)
+            wait_for(lambda: executing(client), "the task to run", 240, lab.tell)
             run("backup", project.folder, archive)
             assert lab.server.stop() == 0
         run("restore", archive, moved, "--url", new)
@@ -56,7 +56,7 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
         try:
             with redirected(project.settings.url, new), Project.open(moved) as copy:
                 assert copy.counts().succeeded == 0
-                outcome = work.outcome(copy, "wu", 90, lab.tell).outcome
+                outcome = work.outcome(copy, "wu", 240, lab.tell).outcome
                 assert isinstance(outcome, Success)
                 assert outcome.files["pymw_result"].stat().st_size > 3_000_000
                 assert [host.id for host in copy.hosts()] == [host.id for host in project.hosts()]
@@ -91,7 +91,10 @@ def test_a_backup_is_complete_and_no_id_is_reused_after_a_restore(
         (finished,) = copy.finished_since(0)
         assert isinstance(finished.outcome, Success)
         assert finished.outcome.files["pymw_result"].read_bytes() == b"value"
-        with served(copy) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
+        with (
+            served(copy) as port,
+            httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+        ):
             other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)
             other.path = "/x/"
             other.ask()
@@ -111,7 +114,7 @@ def test_a_copy_does_not_wait_for_the_first_project_s_computers(
     with (
         Project.open(tmp_path / "lab2") as copy,
         served(copy) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
     ):
         assert copy.hosts() == []
         other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)

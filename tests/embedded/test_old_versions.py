@@ -33,7 +33,9 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(usual, "BUILDS", {LINUX: usual.BUILDS[LINUX]})
     monkeypatch.setattr(
         "pymw_server.embedded.http.serve.serve",
-        lambda *_: wait_for(lambda: "builder" not in {each.name for each in threading.enumerate()}, "builds"),
+        lambda *_: wait_for(
+            lambda: "builder" not in {each.name for each in threading.enumerate()}, "builds", 240
+        ),
     )
     with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/") as project:
         yield project

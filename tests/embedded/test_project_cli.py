@@ -170,7 +170,7 @@ def test_a_log_file_begins_anew_each_day(project: Project, tmp_path: Path) -> No
     os.utime(log, (0, 0))
     server = Server(project.folder, free_port(), "--log", str(log))
     server.start()
-    assert httpx.get(f"http://127.0.0.1:{server.port}/pymw/", trust_env=False).status_code == 200
+    assert httpx.get(f"http://127.0.0.1:{server.port}/pymw/", timeout=60, trust_env=False).status_code == 200
     assert server.stop() == 0
     assert "serving http://127.0.0.1:8080/pymw/" in log.read_text()
     (earlier,) = tmp_path.glob("server.log.*")
@@ -251,7 +251,7 @@ def test_one_server_at_a_time_serves_the_apps_folder_over_tls(
     server.start()
     try:
         context = ssl.create_default_context(cafile=str(chain))
-        with httpx.Client(verify=context, trust_env=False) as http:
+        with httpx.Client(verify=context, timeout=60, trust_env=False) as http:
             page = http.get(f"https://127.0.0.1:{port}/pymw/").text
         assert f'href="https://127.0.0.1:{port}/pymw/cgi"' in page
         assert "another server" in run("serve", folder, "--port", free_port(), status=2)

@@ -20,6 +20,8 @@ from tests.embedded.server import Server
 from tests.support.packages import Packages, log_facts, value_in
 from tests.support.waiting import wait_for
 
+SECONDS = 240.0  # for a step, on a busy machine
+
 
 @pytest.fixture(scope="module")
 def busy_lab(shared_lab: Lab) -> Lab:
@@ -36,7 +38,7 @@ def busy_lab(shared_lab: Lab) -> Lab:
 
 
 def test_a_client_attaches_and_brings_back_a_result(busy_lab: Lab) -> None:
-    finished = work.outcome(busy_lab.project, "one", 60, busy_lab.tell)
+    finished = work.outcome(busy_lab.project, "one", SECONDS, busy_lab.tell)
     assert isinstance(finished.outcome, Success)
     assert value_in(finished.outcome.files["pymw_result"]) == 42
     assert "Linux" in log_facts(finished.outcome.files["pymw_log"])["platform"]
@@ -44,7 +46,7 @@ def test_a_client_attaches_and_brings_back_a_result(busy_lab: Lab) -> None:
 
 
 def test_two_clients_compute_the_same_and_agree(busy_lab: Lab) -> None:
-    finished = work.outcome(busy_lab.project, "both", 90, busy_lab.tell)
+    finished = work.outcome(busy_lab.project, "both", SECONDS, busy_lab.tell)
     assert isinstance(finished.outcome, Success)
     assert value_in(finished.outcome.files["pymw_result"]) == 2
     hosts = busy_lab.project.hosts()
@@ -53,7 +55,7 @@ def test_two_clients_compute_the_same_and_agree(busy_lab: Lab) -> None:
 
 
 def test_a_task_that_dies_fails_the_workunit_and_says_why(busy_lab: Lab) -> None:
-    finished = work.outcome(busy_lab.project, "dies", 90, busy_lab.tell)
+    finished = work.outcome(busy_lab.project, "dies", SECONDS, busy_lab.tell)
     assert isinstance(finished.outcome, Failure)
     assert finished.outcome.mask == ErrorMask.TOO_MANY_ERRORS
     (attempt,) = finished.outcome.attempts
@@ -64,13 +66,15 @@ def test_a_task_that_dies_fails_the_workunit_and_says_why(busy_lab: Lab) -> None
 def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
     project = shared_lab.project
     errors = sum(host.errors for host in project.hosts())
-    project.submit([work.workunit(project, "endless", jobs.count, 1000, 0.1, batch="sweep")])
+    project.submit([work.workunit(project, "endless", jobs.count, 9000, 0.1, batch="sweep")])
 
     def running() -> bool:
         return any(map(task_processes, shared_lab.clients))
 
-    wait_for(lambda: project.state_of(["endless"])["endless"].state == "in progress", "it to be sent", 60)
-    wait_for(running, "the task to run", 60, shared_lab.tell)
+    wait_for(
+        lambda: project.state_of(["endless"])["endless"].state == "in progress", "it to be sent", SECONDS
+    )
+    wait_for(running, "the task to run", SECONDS, shared_lab.tell)
     assert project.cancel(batch="sweep") == 1
     finished = work.outcome(project, "endless", 5, shared_lab.tell)
     assert isinstance(finished.outcome, Failure)
@@ -79,7 +83,7 @@ def test_a_cancelled_task_is_stopped_in_the_client(shared_lab: Lab) -> None:
     def stopped() -> bool:
         return project.counts().results_in_progress == 0 and not running()
 
-    wait_for(stopped, "the client to report", 60, shared_lab.tell)
+    wait_for(stopped, "the client to report", SECONDS, shared_lab.tell)
     assert sum(host.errors for host in project.hosts()) == errors, "no computer is blamed"
 
 
@@ -88,12 +92,12 @@ def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
     project.submit([work.workunit(project, f"rest_{i}", tasks.square_when_released, 6, 0) for i in range(2)])
     with lab.holding():
         client = lab.add_client(ncpus=2)
-        wait_for(lambda: "EXECUTING" in client.tasks(), "a task to run", 60, lab.tell)
+        wait_for(lambda: "EXECUTING" in client.tasks(), "a task to run", SECONDS, lab.tell)
         lab.server.kill()
-    wait_for(lambda: "upload" in client.tasks(), "the tasks to end", 60, lab.tell)
+    wait_for(lambda: "upload" in client.tasks(), "the tasks to end", SECONDS, lab.tell)
     lab.server.start()
     for i in range(2):
-        finished = work.outcome(project, f"rest_{i}", 60, lab.tell)
+        finished = work.outcome(project, f"rest_{i}", SECONDS, lab.tell)
         assert isinstance(finished.outcome, Success)
         assert value_in(finished.outcome.files["pymw_result"]) == 36
     counts = project.counts()
@@ -104,8 +108,8 @@ def test_a_killed_server_continues_where_it_was(lab: Lab) -> None:
 def test_a_task_with_two_cores_runs_alone_on_two_processors(lab: Lab) -> None:
     lab.project.submit([work.workunit(lab.project, "wide", tasks.threads, cores=2)])
     client = lab.add_client(ncpus=2)
-    wait_for(lambda: "resources: 2 CPUs" in client.tasks(), "the task", 60, lab.tell)
-    finished = work.outcome(lab.project, "wide", 60, lab.tell)
+    wait_for(lambda: "resources: 2 CPUs" in client.tasks(), "the task", SECONDS, lab.tell)
+    finished = work.outcome(lab.project, "wide", SECONDS, lab.tell)
     assert isinstance(finished.outcome, Success)
     assert value_in(finished.outcome.files["pymw_result"]) == 2
 
@@ -129,9 +133,9 @@ def test_a_broken_upload_resumes(
             return 0
 
         # The client resumes at what the server has stored when it asks, and a busy server lags behind.
-        wait_for(lambda: stored() > 1_100_000, "the first part to be stored", 90, lab.tell)
+        wait_for(lambda: stored() > 1_100_000, "the first part to be stored", SECONDS, lab.tell)
         proxy.may_cut.set()
-        finished = work.outcome(project, "large", 90, lab.tell)
+        finished = work.outcome(project, "large", SECONDS, lab.tell)
         assert isinstance(finished.outcome, Success)
         assert len(value_in(finished.outcome.files["pymw_result"])) == 3_200_000
         resumed = [offset for offset in proxy.offsets if offset]
@@ -145,7 +149,7 @@ def test_a_client_attaches_with_the_weak_key_that_create_prints(lab: Lab) -> Non
     lab.clients.append(client)
     client.start()
     assert client.answer("--project_attach", url, project.volunteer_key()) is not None
-    finished = work.outcome(project, "one", 90, lab.tell)
+    finished = work.outcome(project, "one", SECONDS, lab.tell)
     assert isinstance(finished.outcome, Success)
     (host,) = project.hosts()
     assert host.account == "volunteers"
@@ -172,7 +176,7 @@ def test_a_volunteer_makes_an_account_and_attaches_with_tls(
             account = found_again.partition("account key: ")[2].strip()
             assert len(account) == 32 and account in created
             assert client.answer("--project_attach", url, account) is not None
-            finished = work.outcome(project, "one", 90, client.log)
+            finished = work.outcome(project, "one", SECONDS, client.log)
             assert isinstance(finished.outcome, Success)
             (host,) = project.hosts()
             assert host.account == "A volunteer"

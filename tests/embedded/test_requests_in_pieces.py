@@ -44,7 +44,7 @@ def test_a_request_may_come_in_pieces_and_slowly(
 
 
 def connected(http: httpx.Client) -> socket.socket:
-    return socket.create_connection((http.base_url.host, http.base_url.port or 80), 5)
+    return socket.create_connection((http.base_url.host, http.base_url.port or 80), 60)
 
 
 def answer(connection: socket.socket) -> bytes:

@@ -78,7 +78,7 @@ def test_calls_that_share_a_job_agree_one_by_one(
                 work_on_all(project, client, tmp_path, rounds_to)
             return master.wait(0)
 
-        wait_for(all_done, "the calls", 60, str)
+        wait_for(all_done, "the calls", 120, str)
         status = master.status()
         lines = books.lines(project)
     assert (status["finished"], status["failed"]) == (9, 1)
@@ -96,9 +96,9 @@ def test_a_program_that_was_killed_finds_its_shared_jobs_again(
     client.ask()  # with one known processor, seven jobs are made before the first has ended
     with subprocess.Popen(command) as first:
         try:
-            wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
+            wait_for(lambda: project.counts().results_unsent, "the first job", 120, str)
             work_on_all(project, client, tmp_path, 0)
-            wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
+            wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 120, str)
         finally:
             first.kill()
     assert project.counts().workunits < 10
@@ -118,11 +118,11 @@ def test_jobs_that_the_owner_cancels_are_not_retried(
     client.ask()
     with pymw.Master(interface) as master:
         futures = master.map(math.sqrt, range(10))
-        wait_for(lambda: project.counts().results_unsent, "the first job", 30, str)
+        wait_for(lambda: project.counts().results_unsent, "the first job", 120, str)
         work_on_all(project, client, tmp_path, 0)
-        wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 30, str)
+        wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 120, str)
         project.cancel(list(interface._tasks))
-        wait_for(lambda: master.status()["failed"] >= 3, "the end of their calls", 30, str)
+        wait_for(lambda: master.status()["failed"] >= 3, "the end of their calls", 120, str)
         with pytest.raises(pymw.ResultLost, match="it was cancelled"):
             list(futures)
 

@@ -142,7 +142,7 @@ def test_a_volunteer_who_demands_a_full_sandbox_gives_other_tasks_back(
 
     with lab.explaining(), pymw.Master(BOINCInterface(lab.project.folder), portable=True) as master:
         confined = attach("confined", [])
-        wait_for(lab.project.hosts, "the first computer")
+        wait_for(lab.project.hosts, "the first computer", SECONDS)
         confined.answer("--project", confined.url, "nomorework")
         attach("open", ["setpriv", "--pdeathsig", "KILL", *filtered(WITHOUT_LANDLOCK)])
         future = master.submit(keep_shared_memory)

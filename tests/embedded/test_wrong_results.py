@@ -15,6 +15,7 @@ from tests.embedded.survivor import square_after
 from tests.support.waiting import wait_for
 
 TASKS = 4
+SOON = 240.0  # seconds for a step, on a busy machine
 SECONDS = 2  # a client counts whole seconds, and zero seconds give no credit
 RIGHT = b"_dumps(value, forms)\n        except MemoryError:\n            raise\n        except:  #"
 WRONG = RIGHT.replace(b"value,", b"value+1,").replace(b":  #", b":#")
@@ -53,18 +54,18 @@ def test_a_client_that_returns_wrong_results_is_outvoted(lab: Lab) -> None:
     with lab.explaining(), pymw.Master(interface, portable=True) as master:
         liar = lab.add_client(ncpus=4)
         first = master.submit(square_after, 7, SECONDS)
-        wait_for(lambda: executing(liar), "it to run a task", 60, lab.tell)
+        wait_for(lambda: executing(liar), "it to run a task", SOON, lab.tell)
         honest = [lab.add_client(ncpus=4) for _ in range(2)]
         with kept_from_work(*honest):
             with kept_from_work(liar):  # or its honest worker would stay for the program's next call
-                wait_for(lambda: not executing(liar), "the worker to end", 60, lab.tell)
+                wait_for(lambda: not executing(liar), "the worker to end", SOON, lab.tell)
                 doctor(liar)
             interface.set_boinc_args(target_nresults=3, min_quorum=2)
             futures = [master.submit(square_after, x, SECONDS) for x in range(TASKS)]
-            wait_for(lambda: taken(lab) == 1 + TASKS, "it to take the others", 60, lab.tell)
-        assert first.result(90) == 49, "its application was whole"
-        assert [future.result(120) for future in futures] == [x * x for x in range(TASKS)]
-        wait_for(lambda: project.counts().results_in_progress == 0, "the last reports", 60, lab.tell)
+            wait_for(lambda: taken(lab) == 1 + TASKS, "it to take the others", SOON, lab.tell)
+        assert first.result(SOON) == 49, "its application was whole"
+        assert [future.result(SOON) for future in futures] == [x * x for x in range(TASKS)]
+        wait_for(lambda: project.counts().results_in_progress == 0, "the last reports", SOON, lab.tell)
         _judge(lab)
 
 

@@ -51,11 +51,12 @@ def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> 
             run("backup", project.folder, archive)
             assert lab.server.stop() == 0
         run("restore", archive, moved, "--url", new)
+        with Project.open(moved) as copy:
+            assert copy.counts().succeeded == 0
         server = Server(moved, port)
         server.start()
         try:
             with redirected(project.settings.url, new), Project.open(moved) as copy:
-                assert copy.counts().succeeded == 0
                 outcome = work.outcome(copy, "wu", 240, lab.tell).outcome
                 assert isinstance(outcome, Success)
                 assert outcome.files["pymw_result"].stat().st_size > 3_000_000

@@ -21,6 +21,7 @@ from tests.support.require import require
 DAY = 86_400
 LONG = 15 * DAY  # a runtime that has not been used for so long is removed
 OTHER = "pymw_runtime_0123456789abcdef"
+WAITS = ("futex", "restart_syscall", "wait4", "nanosleep", "clock_nanosleep")
 
 
 def old_runtime(folder: Path) -> Path:
@@ -59,12 +60,12 @@ def remove(application: Application) -> None:
 def steps(application: Application) -> list[tuple[str, int]]:
     """Each system call of the launcher until it becomes the worker, numbered among those of its name.
 
-    The calls by which its two threads wait for each other are left out, as their number varies.
+    The calls by which it waits for its other thread or for a Python are left out, as their number varies.
     """
     trace = application.root / "trace"
     assert application.run(before=["strace", "-qq", "-o", str(trace)]).returncode == 0
     names = re.findall(r"^(\w+)\(", trace.read_text(errors="replace"), re.MULTILINE)
-    names = [name for name in names[: names.index("execve", 1)] if name not in ("futex", "restart_syscall")]
+    names = [name for name in names[: names.index("execve", 1)] if name not in WAITS]
     return [(name, names[: index + 1].count(name)) for index, name in enumerate(names)][1:]
 
 

@@ -47,7 +47,7 @@ quick:
 	$(run) pytest $(side_by_side) --quick $(ARGS)
 
 soak:
-	@scripts/setup test
+	@scripts/setup soak
 	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 --durations=10 --reach=docs/reach.md $(ARGS)
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)

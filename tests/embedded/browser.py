@@ -122,7 +122,7 @@ def chromium() -> Iterator[Browser]:
 def webkit() -> Iterator[Browser]:
     """WebKitGTK's own small browser: Safari's engine. It needs a screen."""
     screen = shutil.which("Xvfb")
-    require(screen, "Debian's packages xvfb and webkit2gtk-driver")
+    require(screen and shutil.which("WebKitWebDriver"), "xvfb and webkit2gtk-driver (scripts/apt-packages)")
     command = [*dies_with_us(), str(screen), "-displayfd", "1", "-nolisten", "tcp"]
     with (
         tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as home,

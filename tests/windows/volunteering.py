@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pymw_packager.client_folder import Job
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
+from pymw_worker.stay import messages
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.windows.volunteer import Windows
@@ -34,6 +35,8 @@ def work_on_all(project: Project, client: FakeVolunteer, computer: Callable[[str
         outputs = [logical_name for _, logical_name in _REFERENCE.findall(text)]
         job = Job(downloads, outputs, html.unescape(Reply(workunit).value("command_line")))
         assert windows.play_job("run", job) == {"exit": 0}, windows.stderr()
-        client.finish(name, *(windows.project.joinpath(name).read_bytes() for name in outputs))
+        # Spares are optional: a worker writes them only for a guest whose result it could not deliver.
+        required = [windows.project / output for output in outputs if output not in messages.SPARES]
+        client.finish(name, *(path.read_bytes() for path in required))
     client.ask(0)
     return len(results)

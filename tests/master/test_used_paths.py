@@ -208,6 +208,11 @@ EACH = "for name in os.listdir('data'):\n        "
             "",
             DATA.rpartition(" ")[0],
         ),
+        (
+            "name = 'a.npy'\n    " + EACH + "if DEBUG: return\n    open('data/' + name)",
+            "",
+            DATA.rpartition(" ")[0],
+        ),
         ("return [p for p in sorted(Path('data').iterdir()) if p.match('*.npy')]", "", "data/a.npy"),
         ("return [open(e.path) for e in os.scandir('data') if e.name.startswith('1')]", "", "data/1.csv"),
         ("return [open(p) for p in glob.glob('data/*.csv') if 'all' in p]", "", "data/all.csv"),

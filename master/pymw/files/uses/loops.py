@@ -233,8 +233,9 @@ def _has_condition(node: Loop) -> bool:
 
 @functools.lru_cache(maxsize=4096)
 def _assigned_in(node: Loop) -> frozenset[str]:
-    """Return the variables that a round of a loop assigns."""
-    parts = [node.test, *node.body] if isinstance(node, ast.While) else node.body
+    """Return the variables that a round of a loop assigns, with the loop's own."""
+    head = node.test if isinstance(node, ast.While) else node.target
+    parts = [head, *node.body]
     names = [inner for part in parts for inner in ast.walk(part) if isinstance(inner, ast.Name)]
     return frozenset(name.id for name in names if isinstance(name.ctx, ast.Store))
 

@@ -5,6 +5,7 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
@@ -81,7 +82,8 @@ class Task:
 
     def send(self, request: str) -> None:
         """Ask for a snapshot (`save`) or for the end with one (`stop`)."""
-        os.write(self.requests, f"{request}\n".encode())
+        with suppress(BrokenPipeError):  # it has ended meanwhile, and `end` tells how
+            os.write(self.requests, f"{request}\n".encode())
 
     def kill(self) -> None:
         """End it as a power failure would."""

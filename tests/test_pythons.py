@@ -53,8 +53,8 @@ def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_
     # Under Python 3.14 Hypothesis miscounts the references to its own generator.
     ignored = "-Wignore:It looks like `register_random` was passed"
     pytest_there = [python, "-m", "pytest", "-q", "--tb=short", ignored, *folders]
-    # Some tests are rightly skipped in other versions.
-    variables = {name: value for name, value in os.environ.items() if name != "CI"}
+    # Some tests are rightly skipped in other versions, and the usual Python has already soaked them.
+    variables = {name: value for name, value in os.environ.items() if name not in ("CI", "PYMW_SOAK")}
     for command in (
         [uv, "venv", "--python", base, tmp_path / "env"],
         [uv, *install],

@@ -171,6 +171,21 @@ def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
     assert project.finished(["job"])
 
 
+def test_a_damaged_layer_stays_until_the_client_has_forgotten_all_of_its_tasks(
+    project: Project, new_client: NewClient
+) -> None:
+    """A client no longer lists a file that it was told to delete, but keeps it while any task names it."""
+    computer = Computer(new_client(ncpus=2), 10 * TASK)
+    file = submit_with(project, "job", b"a")
+    submit_with(project, "other", b"a")
+    assert sorted(computer.ask().values("wu_name")) == ["job", "other"]
+    computer.client.fail("job_0", 0, unloadable(f"the layer {file} is gone", "damaged"))
+    assert computer.ask().values("delete_file_info") == [file]
+    computer.client.finish("other_0")
+    assert "job" not in computer.ask().values("wu_name"), "the client would keep the file for it"
+    assert computer.ask().values("wu_name") == ["job"]
+
+
 def test_submitting_again_replaces_the_server_s_damaged_file(project: Project) -> None:
     path = Layout(project.folder).download(project.stage(b"layer", "large"))
     path.write_bytes(b"laxer")

@@ -13,6 +13,7 @@ idle computer gets a *tidying task*, which does nothing else. That task exists o
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
@@ -34,6 +35,9 @@ ON CONFLICT (host, file) DO UPDATE SET is_damaged = 1"""
 _IN_USE = f"""
 SELECT input_use.file FROM result JOIN input_use ON input_use.workunit = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
+_OF_RESULTS = """
+SELECT input_use.file FROM result JOIN input_use ON input_use.workunit = result.workunit
+WHERE result.name IN (SELECT value FROM json_each(?))"""
 # For queries of the table `host`: the bytes that a task can have there, with the room of our layers.
 LENT = "(lent_disk + (SELECT total(disk) FROM host_file WHERE host_file.host = host.id))"
 
@@ -144,7 +148,7 @@ class VolunteerDisk:
         damaged = {each.file for each in self._files if each.is_damaged}
         if not damaged:
             return damaged
-        kept = damaged & (self._listed | self._in_use())
+        kept = damaged & (self._listed | self._in_use() | self._of_ended_tasks())
         deleted = [(self._host, file) for file in damaged - kept]
         self._db.executemany("DELETE FROM host_file WHERE host = ? AND file = ? AND disk = 0", deleted)
         self._db.executemany("UPDATE host_file SET is_damaged = 0 WHERE host = ? AND file = ?", deleted)
@@ -152,6 +156,14 @@ class VolunteerDisk:
 
     def _in_use(self) -> set[str]:
         return {row["file"] for row in self._db.execute(_IN_USE, (self._host,))}
+
+    def _of_ended_tasks(self) -> set[str]:
+        """Return the inputs of the tasks that the client still has, although they may be over here.
+
+        It forgets a reported task only after this reply. A new task in the reply would keep the file.
+        """
+        names = [report.name for report in self._request.reports] + list(self._request.others or ())
+        return {row["file"] for row in self._db.execute(_OF_RESULTS, (json.dumps(names),))}
 
 
 def _files_of(workunit: Workunit) -> set[str]:

@@ -21,7 +21,7 @@ help:
 	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
 	@echo 'make test    run every test (PART=worker for those of one part, ARGS="-k checkpoint" for some)'
 	@echo 'make test-changed  run the tests that uncommitted changes can reach (SINCE=main: changes since a commit)'
-	@echo 'make soak    repeat what depends on chance much more often (over an hour)'
+	@echo 'make soak    repeat what depends on chance much more often (about three hours)'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/reach.md'

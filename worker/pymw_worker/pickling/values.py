@@ -49,6 +49,7 @@ _IMMUTABLE = dict.fromkeys(state_comparison.ATOMS + (tuple,))
 _SETS = {set: 1, frozenset: 1}
 _NAMED = (type, types.FunctionType)
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
+_TUPLE_MAKERS = ("collections", "typing")  # the modules whose methods any class of named tuples may have
 _CREATED = "__pymw_made__"  # marks modules that this one has created
 
 
@@ -295,7 +296,7 @@ def _is_nameless_tuple(obj, module):
         return True
     if "<locals>" in name:  # the program's class would lack its methods
         methods = [value for value in vars(obj).values() if type(value) in (types.FunctionType, property)]
-        return not [method for method in methods if getattr(method, "__module__", "") != "collections"]
+        return not [method for method in methods if getattr(method, "__module__", "") not in _TUPLE_MAKERS]
     is_of_program = hasattr(module, "_pymw_path") or hasattr(module, _CREATED)
     return "." not in name and not is_of_program and id(obj) not in map(id, list(vars(module).values()))
 

@@ -33,6 +33,7 @@ TOOLS = (
     "pandas",
     "joblib",
     "loky",
+    "pyyaml",
 )
 QUICK = ["--quick", *sorted(map(str, ROOT.glob("tests/master/test_*.py")))]
 RULES = ["tests/master/test_whole_programs.py", "-k", "each_rule"]

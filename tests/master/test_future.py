@@ -134,7 +134,9 @@ def test_a_waiting_future_takes_few_bytes() -> None:
         tracemalloc.stop()
     assert len(some) == number
     # From Python 3.13 on, an object of a class without slots among its bases comes with room for attributes.
-    assert taken < (400 if sys.version_info < (3, 13) else 500)
+    # Python 3.14 adds a word for each attribute that the class's methods assign, even if it has a slot.
+    reserved = 8 * len(Future.__static_attributes__) if sys.version_info >= (3, 14) else 0
+    assert taken - reserved < (400 if sys.version_info < (3, 13) else 500)
 
 
 def test_times_and_progress_follow_the_task() -> None:

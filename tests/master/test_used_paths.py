@@ -213,6 +213,12 @@ EACH = "for name in os.listdir('data'):\n        "
             "",
             DATA.rpartition(" ")[0],
         ),
+        (
+            EACH + "if name.endswith('.npy'): open('data/' + name)\n    open('data/' + name)",
+            "",
+            DATA.rpartition(" ")[0],
+        ),
+        (EACH + "if name.endswith('.npy'): last = name\n    open('data/' + last)", "data/a.npy", ""),
         ("return [p for p in sorted(Path('data').iterdir()) if p.match('*.npy')]", "", "data/a.npy"),
         ("return [open(e.path) for e in os.scandir('data') if e.name.startswith('1')]", "", "data/1.csv"),
         ("return [open(p) for p in glob.glob('data/*.csv') if 'all' in p]", "", "data/all.csv"),

@@ -28,6 +28,7 @@ from pymw.files.uses.values import (
     Text,
     Unknown,
     computed,
+    for_each,
     has_wildcard,
     options,
 )
@@ -202,9 +203,12 @@ class Library:
 
     def _is_listed(self, path: object) -> bool:
         """Return whether a loop that is being read has got a path from a listing."""
-        if self._record.doubt is not Doubt.CHOICE or not isinstance(path, Text):
-            return False
-        return os.path.abspath(path) in self._record.listed  # noqa: PTH100  links stay as they are
+        return self._record.doubt is Doubt.CHOICE and self._record.is_entry(path)
+
+    def _unless_listed_folder(self, path: object) -> object:
+        """Return a path to open; UNKNOWN for a directory of a listing, as no task can open that."""
+        is_folder = self._record.is_entry(path) and Path(str(path)).is_dir()
+        return UNKNOWN if is_folder else path
 
     def _opened(self, call: Call) -> OpenFile | None:
         """Return the file of one of Python's functions that open one; None for any other call."""
@@ -226,8 +230,7 @@ class Library:
         return None
 
     def _open(self, path: object, modes: object) -> OpenFile:
-        if self._is_listed(path) and Path(str(path)).is_dir():  # the task would fail, so it must skip it
-            return OpenFile(UNKNOWN)
+        path = for_each(path, self._unless_listed_folder)
         for mode in options(modes):
             letters = mode if isinstance(mode, str) and not has_wildcard(mode) else "r+"
             # A task needs no file to append to it: its lines are appended here.

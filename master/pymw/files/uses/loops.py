@@ -168,12 +168,11 @@ class Loops(Statements):
             self.record.listed[os.path.abspath(entry.path)] = pattern  # noqa: PTH100  links stay as they are
             mark = self._mark(scope)
             self.assign(node.target, entry.value, scope)
-            end = self._round(node, scope, Doubt.CHOICE)
+            ends.append(self._round(node, scope, Doubt.CHOICE))  # even an idle round leaves its variables
             if self._has_done_nothing(mark, scope):
                 kind = Kind.SKIP
             else:
                 kind = Kind.FOLDER if os.path.isdir(entry.path) else Kind.LIST  # noqa: PTH112
-                ends.append(end)
             self.record.use_text(entry.path, kind, is_sure=False)
         self.restore(merged(ends), scope)
 

@@ -112,6 +112,12 @@ class Record:
             return path
         return computed(_joined, self.folder, path)
 
+    def is_entry(self, path: object) -> bool:
+        """Return whether some loop has got a path from a listing."""
+        if not self.listed or not isinstance(path, Text):
+            return False
+        return os.path.abspath(path) in self.listed  # noqa: PTH100  links stay as they are
+
     def _listing_of(self, path: str) -> str:
         """Return the pattern of the first listing on the way to a path; "" if there is none."""
         if not self.listed:

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 from pymw_server.stock.computers import Computer, platforms_of
-from pymw_server.stock.layers.choice import PATIENCE, Chooser, Pool
+from pymw_server.stock.layers.choice import PATIENCE, Chooser, PlatformPool
 from pymw_server.stock.layers.turns import TURN
 from pymw_server.stock.layers.waiting_jobs import HELD, Kind, Queue, WaitingJob
 
@@ -29,8 +29,8 @@ DEBIAN = "Linux Debian Debian GNU/Linux 12 (bookworm) [6.1.0|libc 2.36] GenuineI
 KIND = Kind("program")
 
 
-def pool(number: int, last_request: float = 0, processors: int = 1, jobs: int = 0) -> Pool:
-    return Pool.of([Computer(number, last_request, processors, (), memory=8e9, jobs=jobs)])
+def pool(number: int, last_request: float = 0, processors: int = 1, jobs: int = 0) -> PlatformPool:
+    return PlatformPool.of([Computer(number, last_request, processors, (), memory=8e9, jobs=jobs)])
 
 
 class Project:

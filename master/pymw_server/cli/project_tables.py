@@ -16,7 +16,7 @@ from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.records.input_files import LargeFiles
 from pymw_server.embedded.records.job_queries import Counts, HostSummary
 from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
-from pymw_server.embedded.records.waiting import Account
+from pymw_server.embedded.records.waiting import TaskAccount
 from pymw_server.embedded.settings import Settings
 
 _STATES = ("waiting", "running", "done", "failed")
@@ -26,7 +26,7 @@ _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", 
 
 
 def print_status(
-    settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str, account: Account
+    settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str, account: TaskAccount
 ) -> None:
     """Print a project's status; `delay` says why no tasks are being sent."""
     print(f"{settings.name}  {settings.url}")

@@ -440,7 +440,7 @@ class Project:
             programs.renew_lease(db, batch, time.time())
             return tallies.note_calls(db, batch, sums.ended, sums.submitted)
 
-    def account(self) -> waiting.Account:
+    def account(self) -> waiting.TaskAccount:
         """Return where the project's tasks are: their numbers by function, and why they wait."""
         with self._reading() as db:
             return waiting.account(db, self.settings, time.time(), self._stopped())

@@ -64,7 +64,7 @@ AND NOT EXISTS (SELECT 1 FROM result WHERE workunit = workunit.id AND state = {S
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
-class Account:
+class TaskAccount:
     """Where the tasks of a project are.
 
     Attributes:
@@ -80,7 +80,7 @@ class Account:
         return sum(getattr(function, state) for function in self.functions)
 
 
-def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> Account:
+def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str = "") -> TaskAccount:
     """Return where the project's tasks are. `stopped` is why the server does not run, or ""."""
     since = math.inf if stopped else active_since(settings, now)
     summaries = functions.summaries(db, since, now)
@@ -99,7 +99,7 @@ def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str
         census.add(
             [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
         )
-    return Account(summaries, census.shares())
+    return TaskAccount(summaries, census.shares())
 
 
 def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:

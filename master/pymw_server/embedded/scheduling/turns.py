@@ -44,7 +44,7 @@ class Turns:
         self._waiting: set[int] = set()  # at the previous request
         self._arrival = _Arrival(0, 0.0, 0.0)
 
-    def line(self, programs: Sequence[Program], now: float) -> Line:
+    def order(self, programs: Sequence[Program], now: float) -> TurnOrder:
         """Return the order for one request, given all programs that have work."""
         old = [each for each in programs if each.id in self._waiting and not each.is_abandoned]
         start = min(map(self.balance, old), default=0.0) - _HEAD_START
@@ -58,7 +58,7 @@ class Turns:
             elif program.id not in self._waiting and not program.is_abandoned:
                 self.add(program, max(0.0, start - self.balance(program)))
         self._waiting = {each.id for each in programs if not each.is_abandoned}
-        return Line(self, programs)
+        return TurnOrder(self, programs)
 
     def _next_in_series(self, old: Sequence[Program], now: float) -> float:
         """Return the lowest balance for a new program, given those that wait."""
@@ -85,7 +85,7 @@ class Turns:
             self.add(other, max(0.0, lowest - self.balance(other)))
 
 
-class Line:
+class TurnOrder:
     """The programs that one request has yet to serve, in the order of their turns."""
 
     def __init__(self, turns: Turns, programs: Sequence[Program]) -> None:

@@ -37,7 +37,7 @@ from pymw_server.embedded.scheduling.occupancy import Occupancy
 from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, Positions, ProgramQueue
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Reservations
-from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, Line, Turns
+from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, TurnOrder, Turns
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
 from pymw_server.embedded.validation import causes, deadlines, transitions
@@ -319,63 +319,63 @@ class ResultQueue:
             stuck[candidate.row["program"]].append(candidate)
         waiting = programs.waiting(db, search.queue, now)
         waiting += programs.named(db, stuck.keys() - {program.name for program in waiting}, now)
-        line = self._turns[search.queue].line(waiting, now)
+        order = self._turns[search.queue].order(waiting, now)
         positions = self._positions_of(wanted.host.id).setdefault(search.card, {})
         part = max(_LEAST_PART, _MAX_SKIPPED // max(1, len(waiting)))
         queues: dict[int, ProgramQueue] = {}
-        while line and not search.is_over():
-            program = line.first
+        while order and not search.is_over():
+            program = order.first
             if program.id not in queues:
                 queues[program.id] = ProgramQueue(
                     db, search.queue, program, stuck[program.name], positions, part
                 )
-            self._step(db, search, line, queues[program.id], now)
+            self._step(db, search, order, queues[program.id], now)
 
     def _step(
-        self, db: sqlite3.Connection, search: _Search, line: Line, queue: ProgramQueue, now: float
+        self, db: sqlite3.Connection, search: _Search, order: TurnOrder, queue: ProgramQueue, now: float
     ) -> None:
         """Deal with the next result of the program whose turn it is."""
         candidate = queue.head
         if candidate is None:
-            line.drop()
+            order.drop()
             return
         offer = self._offer(db, search, candidate, now)
         if isinstance(offer, _Offer) and search.adds(offer):
             self._send(db, search, candidate, offer, now)
             was_reserved = self._reservations.release(candidate.row["id"])
-            line.serve(offer.advance, SWITCH_COST if was_reserved else 0.0)
+            order.serve(offer.advance, SWITCH_COST if was_reserved else 0.0)
             queue.pop()
         elif offer is _Choice.UNSUITABLE:
             queue.skip()
         elif offer is _Choice.NEEDS_ROOM:
-            if not self._lets_others_go_first(search, line, candidate.row, now):
-                self._make_room(db, search, line, candidate.row, now)
+            if not self._lets_others_go_first(search, order, candidate.row, now):
+                self._make_room(db, search, order, candidate.row, now)
                 queue.postpone()
         else:
             search.is_too_busy |= offer is not _Choice.FOR_OTHERS
             queue.postpone()
 
-    def _lets_others_go_first(self, search: _Search, line: Line, row: sqlite3.Row, now: float) -> bool:
+    def _lets_others_go_first(self, search: _Search, order: TurnOrder, row: sqlite3.Row, now: float) -> bool:
         """Return whether a result's program must fall further behind before more stays end for it."""
         if self._reservations.has(row["id"], search.wanted.host.id):
             return False
-        return line.defer(SWITCH_COST * (1 + self._reservations.count(line.first.id, now)))
+        return order.defer(SWITCH_COST * (1 + self._reservations.count(order.first.id, now)))
 
     def _make_room(
-        self, db: sqlite3.Connection, search: _Search, line: Line, row: sqlite3.Row, now: float
+        self, db: sqlite3.Connection, search: _Search, order: TurnOrder, row: sqlite3.Row, now: float
     ) -> None:
         """Keep the processor that asks free for a result, or limit what it runs until the others are free."""
         result, cores = row["id"], jobs.read(row["job"]).cores
         if cores == 1 or search.occupancy(db, now).until_free(cores) <= SOON:
-            search.is_reserved = self._reserves(search, line, result, cores, now)
+            search.is_reserved = self._reserves(search, order, result, cores, now)
         elif search.gap == math.inf:  # a computer waits for one result at a time
             host, occupancy = search.wanted.host.id, search.occupancy(db, now)
-            search.gap = self._reservations.gap(result, line.first.id, host, cores, occupancy, now)
+            search.gap = self._reservations.gap(result, order.first.id, host, cores, occupancy, now)
 
-    def _reserves(self, search: _Search, line: Line, result: int, cores: int, now: float) -> bool:
+    def _reserves(self, search: _Search, order: TurnOrder, result: int, cores: int, now: float) -> bool:
         """Return whether the processor that asks stays free for a result that will soon have room."""
         wanted = search.wanted
-        if not self._reservations.reserve(result, line.first.id, wanted.host.id, now):
+        if not self._reservations.reserve(result, order.first.id, wanted.host.id, now):
             return False
         if isinstance(wanted.receiver, StayingWorker):
             return self._reservations.end_stay(result, wanted.host.id, cores, now)

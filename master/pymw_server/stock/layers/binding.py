@@ -20,7 +20,7 @@ from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.layers import waiting_jobs
 from pymw_server.stock.layers.backlog import Backlog
-from pymw_server.stock.layers.choice import Chooser, Move, Pool
+from pymw_server.stock.layers.choice import Chooser, Move, PlatformPool
 from pymw_server.stock.layers.layer_cache import LayerCache
 from pymw_server.stock.layers.waiting_jobs import HELD, WaitingJob
 
@@ -48,7 +48,7 @@ class Binding:
         self._backlog: Backlog | None = None
         self._offered: list[WaitingJob] = []  # at the start of the last pass
         self._active: list[Computer] = []
-        self._pools: dict[str, Pool] = {}  # the same, by application
+        self._pools: dict[str, PlatformPool] = {}  # the same, by application
         self._apps: list[str] = []  # those for platforms that the feeder reads
         self._waiting_since: float | None = None
         self.platforms: tuple[str, ...] = ()
@@ -67,7 +67,9 @@ class Binding:
         by_app = {app: [each for each in active if _platform(app) in each.platforms] for app in apps}
         self._apps = apps
         self._active = active
-        self._pools = {app: Pool.of(its_computers) for app, its_computers in by_app.items() if its_computers}
+        self._pools = {
+            app: PlatformPool.of(its_computers) for app, its_computers in by_app.items() if its_computers
+        }
         self.platforms = tuple(sorted({name for each in active for name in each.platforms}))
 
     def sweep(self) -> None:

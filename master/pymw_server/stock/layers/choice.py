@@ -50,7 +50,7 @@ class Move(NamedTuple):
     app: str
 
 
-class Pool(NamedTuple):
+class PlatformPool(NamedTuple):
     """The computers of one platform.
 
     Attributes:
@@ -72,7 +72,7 @@ class Pool(NamedTuple):
     least_disk: float
 
     @classmethod
-    def of(cls, computers: Sequence[Computer]) -> Pool:
+    def of(cls, computers: Sequence[Computer]) -> PlatformPool:
         """Sum up at least one computer."""
         return cls(
             hosts=frozenset(each.id for each in computers),
@@ -137,7 +137,7 @@ class _Round:
 
     offered: Mapping[Kind, list[WaitingJob]]
     held: HeldJobs
-    pools: Mapping[str, Pool]
+    pools: Mapping[str, PlatformPool]
     running: Mapping[Queue, int]
     slots: int
     now: float
@@ -182,7 +182,7 @@ class Chooser:
         self,
         offered: Sequence[WaitingJob],
         held: HeldJobs,
-        pools: Mapping[str, Pool],
+        pools: Mapping[str, PlatformPool],
         running: Mapping[Queue, int],
         slots: int,
         now: float,
@@ -234,7 +234,11 @@ class Chooser:
         return taken
 
     def _update_lags(
-        self, offered: Sequence[WaitingJob], taken: Sequence[Move], pools: Mapping[str, Pool], now: float
+        self,
+        offered: Sequence[WaitingJob],
+        taken: Sequence[Move],
+        pools: Mapping[str, PlatformPool],
+        now: float,
     ) -> None:
         for app, pool in pools.items():
             jobs = [job for job in offered if job.app == app]

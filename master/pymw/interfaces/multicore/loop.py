@@ -70,7 +70,7 @@ class Loop:
         if any(worker.needs_the_loop for worker in pool.workers):
             pause = 0.0
         elif any(worker.batches for worker in pool.workers):
-            pause = _SOON if any(worker.hurry for worker in pool.workers) else _OFTEN
+            pause = _SOON if any(worker.must_report_start for worker in pool.workers) else _OFTEN
         else:
             return refused
         self._wakes_at = min(self._wakes_at, time.monotonic() + pause)
@@ -276,7 +276,7 @@ class Loop:
         """Check a worker that has tasks."""
         entry = worker.current()
         if entry is None:
-            return _SOON if worker.hurry else _OFTEN
+            return _SOON if worker.must_report_start else _OFTEN
         if not entry.wanted:
             process.was_killed = True
             process.kill()
@@ -293,9 +293,9 @@ class Loop:
         ended += self._pool.take_early(worker, reports)
         if worker.current() is not entry or process.cut_at is not None:
             return _SOON
-        return self._unstick(worker, entry)
+        return self._requeue_waiting_tasks(worker, entry)
 
-    def _unstick(self, worker: Worker, entry: Entry) -> float:
+    def _requeue_waiting_tasks(self, worker: Worker, entry: Entry) -> float:
         """Give the tasks behind a long one to other workers; return the seconds until the next check."""
         position = entry.position
         if not any(other.position > position for batch in worker.batches for other in batch.open()):

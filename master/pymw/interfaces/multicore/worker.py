@@ -206,7 +206,7 @@ class Worker:
         return self.process.connection.is_sending or (self.is_worn and not self.batches)
 
     @property
-    def hurry(self) -> bool:
+    def must_report_start(self) -> bool:
         """Return whether the start of a task must be reported at once, to measure a time limit."""
         return any(
             entry.task.options.timeout and not entry.told

@@ -233,7 +233,7 @@ def run_alone(
             durable.do_without_sync()  # files written here are deleted with the master
         is_only_task = len(_before) == 1 and threading.current_thread() is threading.main_thread()
     try:
-        with live.hearing_thread():
+        with live.accepting_reports():
             if not is_only_task:  # otherwise other tasks would lose their changes
                 return facts(), run(digest, data, call, _streams[0], live, None, wanted)
             if not _surroundings:
@@ -253,7 +253,7 @@ def run_in_thread(
 ) -> Ending:
     """Call a function in a thread of the master's own process; the value is not pickled."""
     started = time.time()
-    with live.hearing_thread():
+    with live.accepting_reports():
         try:
             value = function(*args, **kwargs)
             end = Ending(ending.VALUE, value=value, elapsed=time.time() - started)

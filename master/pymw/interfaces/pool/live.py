@@ -71,7 +71,7 @@ class TaskFeedback:
         _lives.append(self)
 
     @contextmanager
-    def hearing_thread(self) -> Iterator[None]:
+    def accepting_reports(self) -> Iterator[None]:
         """Accept reports from this thread, and from other threads as long as they can only be this task's."""
         _here.live = self
         _lives.append(self)

@@ -20,10 +20,7 @@ def function(*args: Any, **kwargs: Any) -> None:
 def main() -> None:
     """Measure, and print one line for each kind of arguments."""
     code = code_bundle.pickled(function)
-    for name, args in {
-        "numbers and a text": (1, 2.5, "text"),
-        "collections": ([1, 2.5], {"k": "text"}),
-    }.items():
+    for name, args in ARGUMENTS.items():
         pack = timeit.Timer(lambda args=args: code.pack(args, {}))  # type: ignore[misc]
         dump = timeit.Timer(lambda args=args: cloudpickle.dumps((args, {})))  # type: ignore[misc]
         # In turns, so that a busy moment affects both.

@@ -39,7 +39,7 @@ QUICK = ["--quick", *sorted(map(str, ROOT.glob("tests/master/test_*.py")))]
 RULES = ["tests/master/test_whole_programs.py", "-k", "each_rule"]
 
 
-@pytest.mark.timeout(1200)
+@pytest.mark.timeout(3600 if SOAKING else 1200)
 @pytest.mark.parametrize("version", [OLDEST, NEWEST])
 def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_path: Path) -> None:
     if version == OLDEST:

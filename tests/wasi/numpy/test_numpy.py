@@ -39,27 +39,35 @@ def test_windows_computes_the_same_bits(start: Start, platform: str) -> None:
         assert on_windows.start(program, home, "/programs/bits.py").end() == expected
 
 
+def take_files(folder: Path) -> dict[str, bytes]:
+    """Return the contents of the files that a task has written, and remove them."""
+    files = {path.name: path.read_bytes() for path in folder.iterdir()}
+    for name in files:
+        (folder / name).unlink()
+    return files
+
+
 def test_a_task_is_stopped_anywhere_and_continues_elsewhere(start: Start, tmp_path: Path) -> None:
-    began = time.monotonic()
-    status, expected, complaints = start("steps.py", "400", snapshot="never").end()
+    task = start("steps.py", "400", snapshot="never")
+    began = time.monotonic()  # only now, because the first start builds the runtime
+    status, expected, complaints = task.end()
     took = time.monotonic() - began
     assert (status, complaints) == (0, "")
-    files = {path.name: path.read_bytes() for path in (tmp_path / "work").iterdir()}
-    for path in (tmp_path / "work").iterdir():
-        path.unlink()
+    files = take_files(tmp_path / "work")
 
-    moments, stops = random.Random(21), 0
-    while True:
+    # The machine's speed varies, so it may take several tasks to make all stops.
+    moments, stops, finished = random.Random(21), 0, 0
+    while stops < STOPS or status == STOPPED:
         # Every eighth time on another computer: those that QEMU emulates are slow.
         platform = list(EMULATED)[stops // 8 % len(EMULATED) if stops % 8 == 7 else 0]
-        task = start("steps.py", "400", platform=platform)
+        task = start("steps.py", "400", platform=platform, snapshot=f"snapshot{finished}")
         if stops < STOPS:
             time.sleep(moments.uniform(0, 2 * took / STOPS) * (1 if platform.startswith("x86_64") else 10))
             task.send("stop")
         status, lines, complaints = task.end()
-        if status != STOPPED:
-            break
-        stops += 1
-    assert (status, lines, complaints) == (0, expected, "")
-    assert {path.name: path.read_bytes() for path in (tmp_path / "work").iterdir()} == files
-    assert stops > STOPS / 2
+        if status == STOPPED:
+            stops += 1
+        else:
+            assert (status, lines, complaints) == (0, expected, "")
+            assert take_files(tmp_path / "work") == files
+            finished += 1

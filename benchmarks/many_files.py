@@ -9,17 +9,16 @@ whole.
 
 import os
 import random
-import re
 import subprocess
 import sys
 import tempfile
 import threading
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 from pymw_server.embedded.volunteer import Volunteer
 
-from tests.embedded.conftest import opened
-from tests.support.packages import Packages
+from benchmarks.relay import CountedVolunteer
 
 PROGRAM = """
 import glob, resource, sys
@@ -42,19 +41,19 @@ usage = resource.getrusage(resource.RUSAGE_SELF)
 print(nbytes, usage.ru_utime + usage.ru_stime, usage.ru_maxrss * 1024)
 """
 FLAT_FIELD = 2_000_000  # bytes of a file that all calls name
+# Arguments, bundles and large files that the client has downloaded, and those that stays have.
+INPUTS = ("projects/*/[abl]*_*", "slots/*/pymw_stay/inputs/*")
 
 
-class Downloads(threading.Thread):
-    """Watches the files of tasks that a client has.
+class HeldFiles(threading.Thread):
+    """Watches the files of tasks that a client and its workers have.
 
     Attributes:
-        sizes: The bytes of each, by name.
-        most: The most bytes that it has had at once.
+        most: The most bytes that they have had at once.
     """
 
     def __init__(self, client: Volunteer) -> None:
         super().__init__()
-        self.sizes: dict[str, int] = {}
         self.most = 0
         self.is_over = threading.Event()
         self._client = client
@@ -62,20 +61,19 @@ class Downloads(threading.Thread):
     def run(self) -> None:
         """Look five times a second; a client keeps a file for several seconds at least."""
         while not self.is_over.wait(0.2):
-            present = {}
-            for path in self._client.folder.glob("projects/*/[abl]*_*"):  # arguments, bundles, large files
-                try:
-                    present[path.name] = path.stat().st_size
-                except FileNotFoundError:
-                    continue
-            self.most = max(self.most, sum(present.values()))
-            for name, size in present.items():
-                self.sizes[name] = max(size, self.sizes.get(name, 0))
+            present = 0
+            for pattern in INPUTS:
+                with suppress(FileNotFoundError):  # a stay has ended meanwhile
+                    present += sum(map(size_of, self._client.folder.glob(pattern)))
+            self.most = max(self.most, present)
 
-    def total(self) -> int:
-        """Return the bytes of all downloads; a file that was downloaded twice counts twice."""
-        names = re.findall(r"Finished download of ([abl]\w+)", self._client.log())
-        return sum(self.sizes[name] for name in names)
+
+def size_of(path: Path) -> int:
+    """Return the bytes of a file; 0 if it is gone."""
+    try:
+        return path.stat().st_size
+    except FileNotFoundError:
+        return 0
 
 
 def run(project: Path, how: str) -> tuple[int, str]:
@@ -93,20 +91,21 @@ def main(folder: Path, files: int = 10_000, size: int = 10_000) -> None:
     Path("photos").mkdir()
     for number in range(files):
         Path(f"photos/{number}.jpg").write_bytes(chance.randbytes(size))
-    with opened(folder, Packages(folder)) as lab:
-        client = lab.add_client(ncpus=4)
-        downloads = Downloads(client)
-        downloads.start()
+    with ExitStack() as running:
+        pool = CountedVolunteer(folder, running, False, 0)
+        (client,) = pool.clients
+        held = HeldFiles(client)
+        held.start()
         try:
-            read, cost = run(lab.project.folder, "named")
+            read, cost = run(pool.lab, "named")
         finally:
-            downloads.is_over.set()
+            held.is_over.set()
         print(f"files=True: {cost}")
         print(f"  the calls name {(read + FLAT_FIELD) / 1e6:.1f} MB")
-        print(f"  the volunteer downloads {downloads.total() / 1e6:.1f} MB")
-        print(f"  and holds at most {downloads.most / 1e6:.1f} MB at once")
+        print(f"  the volunteer downloads {pool.relay.replies / 1e6:.1f} MB, with Python and the worker")
+        print(f"  and holds at most {held.most / 1e6:.1f} MB at once")
         client.stop(10)
-        bundle, cost = run(lab.project.folder, "listed")
+        bundle, cost = run(pool.lab, "listed")
         print(f'files=["photos/"], until its first task is submitted: {cost}')
         print(f"  every volunteer downloads and holds {bundle / 1e6:.1f} MB, however few calls it makes")
 

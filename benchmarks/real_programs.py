@@ -12,12 +12,10 @@ Bytes are counted between the volunteer and the project, and between the program
 
 import argparse
 import os
-import socket
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -25,66 +23,19 @@ from typing import NamedTuple
 
 import psutil
 
-from benchmarks.pools import Cluster, Volunteers
+from benchmarks.pools import Cluster
 from benchmarks.programs.harness import PROCESSORS
+from benchmarks.relay import CountedVolunteer, Relay
 
 FOLDER = Path(__file__).parent / "programs"
 PROGRAMS = sorted(path.stem for path in FOLDER.glob("*.py") if path.stem != "harness")
 WITH_INITIALIZER = {"kd_tree"}  # Dask has none
 
 
-class Relay:
-    """Forwards connections to a port, and counts their bytes.
+class OneVolunteer(CountedVolunteer):
+    """A client with the processors that the programs use."""
 
-    Attributes:
-        port: Its own.
-        requests, replies: The bytes to that port, and from it.
-    """
-
-    def __init__(self, target: int, running: ExitStack) -> None:
-        self.requests = self.replies = 0
-        self._target = target
-        self._lock = threading.Lock()
-        self._listener = running.enter_context(socket.create_server(("127.0.0.1", 0)))
-        self.port = self._listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self) -> None:
-        with suppress(OSError):
-            while True:
-                outer, _ = self._listener.accept()
-                threading.Thread(target=self._connect, args=(outer,), daemon=True).start()
-
-    def _connect(self, outer: socket.socket) -> None:
-        with suppress(OSError), outer, socket.create_connection(("127.0.0.1", self._target)) as inner:
-            back = threading.Thread(target=self._forward, args=(inner, outer, True), daemon=True)
-            back.start()
-            self._forward(outer, inner, False)
-            back.join()
-
-    def _forward(self, source: socket.socket, target: socket.socket, is_reply: bool) -> None:
-        buffer = memoryview(bytearray(1 << 20))
-        with suppress(OSError):
-            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while size := source.recv_into(buffer):
-                with self._lock:
-                    if is_reply:
-                        self.replies += size
-                    else:
-                        self.requests += size
-                target.sendall(buffer[:size])
-        with suppress(OSError):
-            target.shutdown(socket.SHUT_WR)
-
-
-class OneVolunteer(Volunteers):
-    """One client, whose connections go through a Relay."""
-
-    computers, processors = 1, PROCESSORS
-
-    def public_port(self, port: int, delay: float) -> int:
-        self.relay = Relay(port, self._running)
-        return self.relay.port
+    processors = PROCESSORS
 
 
 class SmallCluster(Cluster):

@@ -1,0 +1,61 @@
+"""Counts the bytes between computers and their server."""
+
+import socket
+import threading
+from contextlib import ExitStack, suppress
+
+from benchmarks.pools import Volunteers
+
+
+class Relay:
+    """Forwards connections to a port, and counts their bytes.
+
+    Attributes:
+        port: Its own.
+        requests, replies: The bytes to that port, and from it.
+    """
+
+    def __init__(self, target: int, running: ExitStack) -> None:
+        self.requests = self.replies = 0
+        self._target = target
+        self._lock = threading.Lock()
+        self._listener = running.enter_context(socket.create_server(("127.0.0.1", 0)))
+        self.port = self._listener.getsockname()[1]
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def _accept(self) -> None:
+        with suppress(OSError):
+            while True:
+                outer, _ = self._listener.accept()
+                threading.Thread(target=self._connect, args=(outer,), daemon=True).start()
+
+    def _connect(self, outer: socket.socket) -> None:
+        with suppress(OSError), outer, socket.create_connection(("127.0.0.1", self._target)) as inner:
+            back = threading.Thread(target=self._forward, args=(inner, outer, True), daemon=True)
+            back.start()
+            self._forward(outer, inner, False)
+            back.join()
+
+    def _forward(self, source: socket.socket, target: socket.socket, is_reply: bool) -> None:
+        buffer = memoryview(bytearray(1 << 20))
+        with suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while size := source.recv_into(buffer):
+                with self._lock:
+                    if is_reply:
+                        self.replies += size
+                    else:
+                        self.requests += size
+                target.sendall(buffer[:size])
+        with suppress(OSError):
+            target.shutdown(socket.SHUT_WR)
+
+
+class CountedVolunteer(Volunteers):
+    """One client, whose connections go through a Relay."""
+
+    computers = 1
+
+    def public_port(self, port: int, delay: float) -> int:
+        self.relay = Relay(port, self._running)
+        return self.relay.port

@@ -52,12 +52,15 @@ def merged(states: list[State]) -> State:
     """Return the state where several ways meet."""
     if len(states) == 1:
         return states[0]
-    variables: dict[str, object] = {}
+    # Join each variable's values at once, because a listing has a state for each of its entries.
+    values_by_name: dict[str, dict[int, object]] = {}
     for state in states:
         for name, value in state.variables.items():
-            earlier = variables.setdefault(name, value)
-            if earlier is not value:
-                variables[name] = one_of([earlier, value])
+            values_by_name.setdefault(name, {})[id(value)] = value
+    variables: dict[str, object] = {}
+    for name, values in values_by_name.items():
+        first, *others = values.values()
+        variables[name] = one_of([first, *others]) if others else first
     folder = one_of(state.folder for state in states)
     return State(variables, folder, min(state.doubt for state in states))
 

@@ -3,16 +3,15 @@
 
 PYTHON ?= python3
 export PYTHON
-# Only the command line sets these two: a variable of the environment must not make CI run fewer tests.
+# Only the command line sets this: a variable of the environment must not make CI run fewer tests.
 PART =
-SINCE = HEAD
 # Containers often set it: each of the many processes would compile every module anew.
 unexport PYTHONDONTWRITEBYTECODE
 run := .venv/bin/python -m
 # Much of the tests' time is waiting, for clients' own clocks: six files at a time, each file in one process, in order.
 side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 
-.PHONY: help demo quick test test-changed soak coverage fault-matrix reach check docs programs clean
+.PHONY: help demo quick test soak coverage fault-matrix reach check docs programs clean
 .DEFAULT_GOAL := help
 
 help:
@@ -20,7 +19,6 @@ help:
 	@echo '             (ARGS=--browser: volunteers are web browsers; yours, too)'
 	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
 	@echo 'make test    run every test (PART=worker for those of one part, ARGS="-k checkpoint" for some)'
-	@echo 'make test-changed  run the tests that uncommitted changes can reach (SINCE=main: changes since a commit)'
 	@echo 'make soak    repeat what depends on chance much more often (about three hours)'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
@@ -37,10 +35,6 @@ demo:
 test:
 	@scripts/setup test
 	$(run) pytest $(side_by_side) --durations=10 $(if $(PART),--part=$(PART)) $(ARGS)
-
-test-changed:
-	@scripts/setup test
-	$(run) pytest $(side_by_side) --durations=10 --since=$(SINCE) $(ARGS)
 
 quick:
 	@scripts/setup check

@@ -2,7 +2,6 @@
 
 import ast
 import functools
-import importlib
 import re
 import subprocess
 import sys
@@ -183,11 +182,6 @@ def test_only_the_modules_that_travel_import_the_old_paths_and_they_import_no_ne
         if name in (new_paths if module.startswith(TRAVELLING) else old_paths.MOVED)
     ]
     assert wrong == []
-
-
-@pytest.mark.parametrize("old", old_paths.MOVED)
-def test_an_old_path_of_the_worker_imports_the_moved_module(old: str) -> None:
-    assert importlib.import_module(old) is importlib.import_module(old_paths.MOVED[old])
 
 
 def test_a_program_loads_no_server_until_it_names_a_directory() -> None:

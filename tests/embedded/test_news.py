@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import closing, contextmanager
+from unittest import mock
 
 import httpx
 import pytest
@@ -102,6 +103,22 @@ def test_a_waiting_program_gets_a_value_without_polling(
     with next_values(backend) as waiting:
         compute(client, value)
         assert waiting.result(NEVER / 5) == {f"{BATCH}_1": value}
+
+
+def test_cancelling_a_workunit_wakes_a_waiting_thread(project: Project, by_directory: Backend) -> None:
+    submit(by_directory)
+    with (
+        Project.open(project.folder) as owner,
+        mock.patch.object(project._bell, "wait", wraps=project._bell.wait) as waits,
+        mock.patch.object(owner._bell, "ring", wraps=owner._bell.ring) as rings,
+    ):
+        waiting = threading.Thread(target=project.wait_for_news, args=(0, NEVER), daemon=True)
+        waiting.start()
+        wait_for(lambda: waits.call_count > 1, "a wait after the ring that comes with the greeting")
+        assert owner.cancel([f"{BATCH}_1"]) == 1
+        assert rings.called, "or the server would learn of it only in its next round"
+        waiting.join(NEVER / 5)
+        assert not waiting.is_alive()
 
 
 def test_a_small_value_comes_with_the_news(

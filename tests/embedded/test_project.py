@@ -5,7 +5,6 @@ import stat
 import subprocess
 import sys
 import textwrap
-import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -228,14 +227,6 @@ def test_a_file_that_is_removed_while_being_staged_is_stored_again(
     monkeypatch.setattr(input_files, "record", meanwhile)
     assert project.stage(b"code", "bundle") == name
     assert Layout(project.folder).download(name).read_bytes() == b"code"
-
-
-def test_cancelling_a_workunit_wakes_a_waiting_thread(project: Project, submit: Submit) -> None:
-    submit()
-    timer = threading.Timer(0.2, project.cancel, [["wu"]])
-    timer.start()
-    assert project.wait_for_news(0, 10)
-    timer.join()
 
 
 def test_progress_and_counts_follow_the_workunits(

@@ -167,6 +167,7 @@ def answers(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterat
             place=open_minded.submit(point, 3),
             locked=open_minded.submit(unreturnable),
             dying=open_minded.submit(die_at_once),
+            # The limit includes the start of the task's Python, at the lowest priority.
             late=open_minded.options(timeout=15, outputs="*").submit(print_and_wait),
             leaving=open_minded.options(outputs=["*.csv"]).submit(leave),
             refused=careful.submit(box, 3),
@@ -276,7 +277,7 @@ def test_a_task_that_runs_for_too_long_is_stopped_by_its_computer(answers: Answe
     error = answers.late.exception(SOON)
     assert isinstance(error, errors.TimeLimitExceeded), shared_lab.tell()
     assert answers.late.stdout == "begun\n"
-    assert 15 < float(answers.late.log["elapsed"]) < 40
+    assert 0 < float(answers.late.log["elapsed"]) - 15 < 25, "the seconds after its limit"
 
 
 def test_volunteers_refuse_unsigned_tasks_without_running_them(answers: Answers, shared_lab: Lab) -> None:

@@ -47,6 +47,7 @@ def test_after(): pass
 @pytest.fixture
 def hanging(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
     """Tests with about a tenth of the usual limits."""
+    # In the grace, a busy pytest must format and send a failure; after two seconds the guard can be first.
     pytester.makeconftest(
         "import tests.support.limits as limits\n"
         "limits.GRACE, limits.MEMORY = 6, 300_000_000\n"

@@ -9,9 +9,10 @@ import uuid
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.support.waiting import PATIENCE
+import psutil
 
 TIMEOUT = 60  # seconds in which a program that ends at once has ended, on a busy machine
+GRACE = 2  # seconds in which its other processes end after it, if they get a processor when they need one
 
 
 class Done(NamedTuple):
@@ -23,13 +24,12 @@ class Done(NamedTuple):
     left: list
 
 
-def run(folder, source, *options, interrupt=None, cwd=None, environment=None, shell="", patience=PATIENCE):
+def run(folder, source, *options, interrupt=None, cwd=None, environment=None, shell=""):
     """Run a program.
 
     Args:
         interrupt: A file. Once the program has made it, it gets Ctrl-C, as from its terminal.
         shell: Redirections, as a shell takes them.
-        patience: The seconds in which its other processes must end after it.
     """
     path = folder / "program.py"
     path.write_text(source, encoding="utf-8")
@@ -57,10 +57,10 @@ def run(folder, source, *options, interrupt=None, cwd=None, environment=None, sh
                 os.killpg(process.pid, signal.SIGINT)
             out, err = process.communicate(timeout=TIMEOUT)
         except BaseException:
-            kill(mark, 0)
+            kill(mark)
             process.kill()
             raise
-    return Done(process.returncode, out, err, kill(mark, patience))
+    return Done(process.returncode, out, err, kill(mark))
 
 
 def wait_for_file(path):
@@ -71,16 +71,31 @@ def wait_for_file(path):
         time.sleep(0.01)
 
 
-def kill(mark, patience):
+def kill(mark):
     """Kill the processes with this variable; returns the command lines of those that were alive."""
     found = []
-    end = time.monotonic() + patience  # what was killed needs a moment
-    while (left := list(marked(mark))) and time.monotonic() < end:
+    start = time.monotonic()
+    slept = 0.0
+    while (left := list(marked(mark))) and slept < GRACE and time.monotonic() < start + TIMEOUT:
+        is_excused = any(is_still_starting(pid) for pid, _ in left)
         time.sleep(0.01)
+        if not is_excused:
+            slept += 0.01
     for pid, words in left:
         found.append(words)
         os.kill(pid, signal.SIGKILL)
     return found
+
+
+def is_still_starting(pid):
+    """Return whether a process wants a processor and has had little: a busy machine delays Python's start."""
+    try:
+        process = psutil.Process(pid)
+        times = process.cpu_times()
+        is_asleep = process.status() in (psutil.STATUS_SLEEPING, psutil.STATUS_STOPPED)
+    except psutil.NoSuchProcess:
+        return False
+    return not is_asleep and times.user + times.system < GRACE
 
 
 def marked(mark):

@@ -258,7 +258,7 @@ def test_workers_of_a_killed_master_remove_their_functions_files(tmp_path):
 def test_this_module_s_programs_would_be_found(tmp_path):
     """The helper `run` does detect leftover processes."""
     source = f"import subprocess; subprocess.Popen({['sleep', '100']!r}, stdout=-3, stderr=-3)"
-    assert "sleep" in str(ends.run(tmp_path, source, patience=2).left)
+    assert "sleep" in str(ends.run(tmp_path, source).left)
     assert subprocess.DEVNULL == -3 and sys.platform == "linux"
 
 

@@ -140,6 +140,12 @@ def test_the_client_s_own_proxy_comes_before_that_of_its_environment(monkeypatch
     assert Preferences(init_data(proxy=HTTP_PROXY), LAB).proxy == ("127.0.0.1", 1)
 
 
+@pytest.mark.parametrize("proxy", [HTTP_PROXY, "<use_socks_proxy/>"])
+def test_no_proxy_also_exempts_from_a_proxy_that_the_client_has_chosen(monkeypatch, proxy):
+    monkeypatch.setenv("no_proxy", "localhost,lab.example")  # the client has read HTTP_PROXY or SOCKS_SERVER
+    assert Preferences(init_data(proxy=proxy), LAB).proxy is None
+
+
 def test_nothing_is_sent_if_windows_has_detected_a_proxy(tmp_path, project, monkeypatch):
     monkeypatch.setattr(proxies, "is_detected", lambda _: True)
     link = connection.Connection(volunteer_settings(tmp_path, url=project.url))

@@ -2,6 +2,7 @@
 
 The client has three sources, in this order: its own settings, a proxy that Windows has detected, and the
 environment variables that libcurl reads (client/http_curl.cpp). The worker has inherited those variables.
+libcurl obeys the variable no_proxy whichever source has named the proxy.
 """
 
 import os
@@ -22,6 +23,8 @@ def of_client(settings, project, variables):
         project: the ProjectUrl.
         variables: the environment.
     """
+    if _is_exempt(project.host, _first(variables, ["no_proxy", "NO_PROXY"])):
+        return None
     element = _element(settings)
     exempt = [entry.strip().split("://")[-1] for entry in field(element, "no_proxy").split(",")]
     if project.host in [re.split("[:/]", entry)[0] for entry in exempt]:
@@ -61,7 +64,7 @@ def _of_variables(project, variables):
     else:
         names = ["http_proxy"]  # libcurl ignores the name in capitals; the client reads that one itself
     value = _first(variables, names + ["all_proxy", "ALL_PROXY"])
-    if not value or _is_exempt(project.host, _first(variables, ["no_proxy", "NO_PROXY"])):
+    if not value:
         return None
     if "@" in value:
         raise Forbidden("the client's proxy needs a password")

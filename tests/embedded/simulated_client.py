@@ -27,6 +27,7 @@ from pymw_server.embedded.scheduling.request import (
 )
 from pymw_worker.stay import lease, messages
 from pymw_worker.stay.messages import Ask
+from pymw_worker.stay.status import LONG
 
 from tests.embedded.fake_volunteer import md5
 from tests.embedded.server_core import KEY, Given, ServerCore, given_in
@@ -82,6 +83,10 @@ class Task:
     @property
     def saved(self) -> float:
         return 0.0 if self.done < self.saves_every else self.done - self.done % self.saves_every
+
+    @property
+    def has_reported_checkpoint(self) -> bool:
+        return bool(self.saved) and self.elapsed * self.saved / self.done >= LONG
 
 
 @dataclass
@@ -175,7 +180,8 @@ class Client:
     def _in_contact(self) -> list[Job]:
         """Return the jobs whose workers run, and may use the network."""
         if self._mode is Mode.SUSPENDED:  # a job that has reported a checkpoint had to quit
-            return [job for job in self._started() if job.is_open and not (job.task and job.task.saved)]
+            staying = [job for job in self._started() if job.is_open]
+            return [job for job in staying if not (job.task and job.task.has_reported_checkpoint)]
         return self._started() if self._mode is Mode.COMPUTING else []
 
     def _compute(self, job: Job, seconds: float) -> None:
@@ -183,7 +189,7 @@ class Client:
         task.done += seconds * self.model.speed
         task.elapsed += seconds
         self.computed += max(0.0, task.done) - before
-        if task.saved:
+        if task.has_reported_checkpoint:
             job.ends = self._time
         if task.done < task.size - 1e-6:
             return
@@ -201,7 +207,7 @@ class Client:
         for job in self._started() if mode is not Mode.COMPUTING else ():
             if job.task is None and mode is Mode.OFF:
                 self._end(job, 0)
-            elif job.task and (job.task.saved or mode is Mode.OFF):  # its worker is started again
+            elif job.task and (job.task.has_reported_checkpoint or mode is Mode.OFF):  # it starts again
                 job.task.elapsed *= job.task.saved / max(job.task.done, 1e-9)
                 job.task.done = job.task.saved or -_START * self.model.speed
                 job.ends = self._time if job.is_open else job.ends

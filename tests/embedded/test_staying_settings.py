@@ -238,25 +238,41 @@ def http_proxy(port: int) -> Iterator[tuple[int, list[str]]]:
             proxy.shutdown()
 
 
-def test_a_guest_continues_from_its_checkpoint_after_a_suspension_and_restarts(
+def test_a_guest_that_has_saved_outlasts_a_suspension_and_continues_after_restarts(
     lab: Lab, client: Volunteer
 ) -> None:
     with closing(Guest(lab, True, delay_bound=3600)) as guest:
-        # A client writes this file when it hears of a checkpoint.
-        wait_for(lambda: list(client.folder.glob("slots/*/boinc_task_state.xml")), "the checkpoint", SECONDS)
         wait_for(
             lambda: min(deadlines(client)) > time.time() + 36_000, "a distant deadline", SECONDS, lab.tell
         )
         tell(client, "--set_run_mode", "never")
-        wait_for(lambda: not guest.is_alive(), "the client to end the job", SECONDS, lab.tell)
+        wait_for(lambda: not guest.computes(), "the guest to stop", SECONDS, lab.tell)
         tell(client, "--set_run_mode", "auto")
-        guest.await_restart()
+        wait_for(guest.computes, "the same process to continue", SECONDS, lab.tell)
         lab.server.kill()
         client.stop()
         lab.server.start()
         client.start()
         guest.await_restart()
-        assert guest.finish() == 3
+        assert guest.finish() == 2
+
+
+def save_and_sleep():
+    import time
+
+    from pymw_worker import checkpoint
+
+    checkpoint.save(1)
+    time.sleep(1.5)
+
+
+def test_short_calls_that_save_are_guests_of_one_stay(lab: Lab, client: Volunteer, guest: Guest) -> None:
+    calls = [submit(lab, save_and_sleep) for _ in range(4)]
+    guest.finish()
+    wait_for(lambda: not unfinished(lab), "the values", SECONDS, lab.tell)
+    # The stay may reach its usual end meanwhile.
+    assert len(delivered_by_stays(lab) & set(calls)) >= 3
+    assert not list(client.folder.glob("slots/*/boinc_task_state.xml")), "the client has heard of one"
 
 
 def test_a_stay_survives_throttling(client: Volunteer, guest: Guest) -> None:

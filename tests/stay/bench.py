@@ -35,7 +35,7 @@ def task():
 """
 # Starts the worker with other numbers of seconds, so that tests need not wait for the real ones.
 _BOOT = (
-    "import sys;sys.path[0]=sys.argv.pop(1);from pymw_worker.stay import lease,messages;%s;"
+    "import sys;sys.path[0]=sys.argv.pop(1);from pymw_worker.stay import lease,messages,status;%s;"
     "import pymw_worker.__main__ as m;m.main()"
 )
 _USUAL = {"lease.WAIT": 600, "lease.LENGTH": 3000, "messages.BEAT": 0.1}
@@ -218,6 +218,14 @@ class Carrier(Job):
         name = self.remote.offer(self.remote.job(COUNT))
         self.attend(self.counted, "the guest to count")
         return name
+
+    def checkpoints_heard(self):
+        """Return the job's processor seconds at the checkpoints that the client has heard of."""
+        return {each["checkpoint_cpu_time"] for each in self.reports} - {0}
+
+    def await_reports(self, count):
+        more = len(self.reports) + count
+        self.attend(lambda: len(self.reports) >= more, "reports")
 
     def counted(self):
         path = self.guest_slot / "count"

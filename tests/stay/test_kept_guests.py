@@ -140,7 +140,9 @@ def saving(carrier):
     call(carrier, sign=lambda data: sign(data, KEY))
     job = job_of(carrier.remote, "resumable()", data=("table", b"data"), sign=lambda data: sign(data, KEY))
     carrier.remote.offer(job)
-    carrier.attend(lambda: any(each["checkpoint_cpu_time"] for each in carrier.reports), "a checkpoint")
+    carrier.attend(
+        lambda: any(any(path.parent.glob("*.sav")) for path in task_folders(carrier)), "a checkpoint"
+    )
     (folder,) = task_folders(carrier)
     return job, folder
 

@@ -28,6 +28,7 @@ def task():
     with open("../count", "a") as out:
         out.write("%d\\n" % os.getpid())
     checkpoint.save(starts)
+    open("../saved", "w").close()
     while not os.path.exists("../enough"):
         time.sleep(0.01)
     return starts
@@ -38,10 +39,10 @@ KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))
 
 
 def saving(carrier, **options):
-    """Offer SAVING; return its job when the client has heard of its checkpoint."""
+    """Offer SAVING; return its job when it has saved a checkpoint."""
     job = carrier.remote.job(SAVING, **options)
     carrier.remote.offer(job)
-    carrier.attend(lambda: any(each["checkpoint_cpu_time"] for each in carrier.reports), "a checkpoint")
+    carrier.attend((carrier.guest_slot / "saved").exists, "a checkpoint")
     return job
 
 
@@ -90,26 +91,47 @@ def test_a_guest_uses_a_file_that_only_the_client_holds_also_after_a_restart(car
     job.inputs["pymw_data_0"] = "table"
     job.command_line += " --data=a.txt=pymw_data_0"
     project.offer(job)
-    carrier.begin().attend(
-        lambda: any(each["checkpoint_cpu_time"] for each in carrier.reports), "a checkpoint"
-    )
+    carrier.begin().attend((carrier.guest_slot / "saved").exists, "a checkpoint")
     stop(carrier, "quit")
     release(carrier)
     assert value_in(carrier.begin().hear(job.name, messages.DONE)) == (2, "1 2 3")
 
 
-def test_the_client_hears_only_of_true_checkpoints_and_then_no_guest_follows(carrier, project):
-    carrier.begin().call(RETURN)
-    carrier.attend(lambda: len(carrier.reports) > 1, "reports")
-    assert {each["checkpoint_cpu_time"] for each in carrier.reports} == {0}
+def test_checkpoints_of_short_tasks_are_not_reported_and_do_not_end_the_stay(carriers, project):
+    carrier = carriers(SAVING).begin()
+    carrier.attend((carrier.slot / "saved").exists, "a checkpoint")
+    carrier.await_reports(2)
+    (carrier.slot / "enough").touch()
     job = saving(carrier)
+    carrier.await_reports(3)
+    release(carrier)
+    assert carrier.hear(job.name, messages.DONE).left > 0
+    assert carrier.call(RETURN, 1) == (1,)
+    assert not carrier.checkpoints_heard()
+
+
+def test_a_short_own_task_continues_from_its_checkpoint_and_then_stays(carriers, project):
+    carrier = carriers(SAVING).begin()
+    carrier.attend((carrier.slot / "saved").exists, "a checkpoint")
+    stop(carrier, "quit")
+    (carrier.slot / "enough").touch()
+    assert value_in(carrier.begin().hear("own_0", messages.DONE)) == 2
+    assert carrier.call(RETURN, 1) == (1,)
+
+
+def test_the_client_hears_of_a_long_guest_s_checkpoint_and_then_no_guest_follows(carrier, project):
+    carrier.begin(seconds={"status.LONG": 0}).call(RETURN)
+    carrier.await_reports(1)
+    assert not carrier.checkpoints_heard()
+    job = saving(carrier)
+    carrier.attend(carrier.checkpoints_heard, "the report of a checkpoint")
     release(carrier)
     assert carrier.hear(job.name, messages.DONE).left == 0
 
 
-def test_a_job_whose_own_task_has_saved_a_checkpoint_takes_no_guest(carriers, project):
-    carrier = carriers(SAVING).begin()
-    carrier.attend(lambda: any(each["checkpoint_cpu_time"] for each in carrier.reports), "a checkpoint")
+def test_a_job_whose_long_own_task_has_saved_a_checkpoint_takes_no_guest(carriers, project):
+    carrier = carriers(SAVING).begin(seconds={"status.LONG": 0})
+    carrier.attend(carrier.checkpoints_heard, "the report of a checkpoint")
     (carrier.slot / "enough").touch()
     carrier.finish()
     assert [(ask.job, ask.left) for ask in project.asks] == [("own_0", 0)]

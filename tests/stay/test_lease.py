@@ -1,9 +1,16 @@
 """A worker that stays obeys the client and the volunteer's settings."""
 
+import itertools
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
-from pymw_worker.stay import lease, messages
+from pymw_worker.boinc.client import Client
+from pymw_worker.boinc.init_data import InitData
+from pymw_worker.stay import lease, messages, status
+from pymw_worker.stay.project_url import ProjectUrl
+from pymw_worker.stay.settings import Preferences
+from pymw_worker.system.clock import Clock
 
 from tests.stay.bench import RETURN, value_in
 from tests.support.waiting import wait_for
@@ -74,7 +81,7 @@ def test_a_stay_hardly_waits_if_another_project_could_use_the_processor(carriers
 
 
 @pytest.mark.slow
-def test_a_stay_waits_longer_while_a_program_is_connected(carrier, project):
+def test_a_stay_waits_longer_while_its_project_asks_for_that(carrier, project):
     project.expects_work = True
     carrier.begin(seconds={"lease.WAIT": 0.2, "messages.HOLD": 0.25})
     carrier.attend(lambda: sum(ask.wait for ask in project.asks) > 1, "a wait beyond the usual one")
@@ -90,7 +97,49 @@ def test_a_stay_takes_new_jobs_only_for_a_while(carrier, project):
     assert project.asks[-1].left == 0
 
 
-def test_all_stays_of_a_computer_end_together_and_those_of_others_do_not():
+@pytest.mark.parametrize(
+    ("version", "load", "moments"),
+    [((7, 20), 25, 32), ((7, 22), 25, 1), ((8, 2), 25, 1), ((8, 2), 0, 32)],
+)
+def test_stays_end_together_only_if_their_client_would_pause_for_each(tmp_path, version, load, moments):
+    text = f"</host_info><suspend_cpu_usage>{load:f}</suspend_cpu_usage>"
+    preferences = Preferences(text.encode(), ProjectUrl("http://lab.example/"))
+    ends = set()
+    for slot in range(32):
+        fields = f"<major_version>{version[0]}</major_version>\n<minor_version>{version[1]}</minor_version>\n"
+        data = InitData(f"{fields}<hostid>5</hostid>\n<slot>{slot}</slot>\n")
+        client, start = Client(tmp_path, data, None, Clock()), 1_800_000_000 + 7 * slot
+        ends.add((start + lease.length(start, lease.turn_of(client, preferences))) % lease.LENGTH)
+    assert len(ends) == moments
+    assert all(later - earlier >= 2 for earlier, later in itertools.pairwise(sorted(ends)))
+
+
+@pytest.mark.slow
+def test_the_progress_does_not_fall_when_the_own_task_or_a_guest_has_its_own(carriers, project):
+    source = "import os, time\nfrom pymw_worker import progress\ndef task(part):\n    progress(part)\n"
+    source += "    while not os.path.exists('../enough'):\n        time.sleep(0.01)"
+    carrier = carriers(source, 0.9).begin()
+    carrier.await_reports(2)
+    (carrier.slot / "enough").touch()
+    name = project.offer(project.job(source, 1e-6))
+    carrier.attend(lambda: any(ask.job == name and ask.progress for ask in project.asks), "its progress")
+    carrier.set_projects(own=NO_NEW_TASKS)
+    carrier.attend(lambda: project.asks[-1].left == 0, "the guest to be the last")
+    carrier.await_reports(2)
+    fractions = [each["fraction_done"] for each in carrier.reports]
+    assert fractions == sorted(fractions) and 0 < fractions[0] < fractions[-1] < 0.9
+
+
+def test_the_progress_of_a_long_task_is_its_own():
+    fractions = []
+    client = SimpleNamespace(previous_cpu=0.0, report=lambda *fields: fractions.append(fields[-1]))
+    reported = status.Status(client)
+    for seconds in range(1, 1800):
+        reported.report(seconds, seconds, status.rest_of_task(seconds, seconds / 3600))
+    assert fractions == pytest.approx([seconds / 3600 for seconds in range(1, 1800)])
+
+
+def test_stays_with_the_same_turn_end_together_and_others_do_not():
     starts = [1_800_000_000 + 7.0 * number for number in range(100)]
     lengths = [lease.length(start, 1) for start in starts]
     assert 100 <= min(lengths) <= max(lengths) <= 400

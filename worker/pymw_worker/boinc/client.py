@@ -71,6 +71,8 @@ class Client(object):
         grace: seconds that a task gets to end by itself.
         processors: how many the task may use; a part of one counts as one.
         computer: its number in the project.
+        version: its major and minor version.
+        slot: the number of the job's slot.
         result_name: the job's name in the project.
         is_suspended: whether its last request of that kind was SUSPEND.
         has_network: whether its last heartbeat has allowed the network; None before the first.
@@ -96,6 +98,8 @@ class Client(object):
         self.previous_elapsed = max(0.0, data.number("starting_elapsed_time"))
         self.processors = max(1, data.integer("ncpus", 1))
         self.computer = data.integer("hostid")
+        self.version = (data.integer("major_version"), data.integer("minor_version"))
+        self.slot = data.integer("slot")
         self.result_name = data.text("result_name")
         self.is_suspended = False
         self.has_network = None

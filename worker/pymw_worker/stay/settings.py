@@ -20,6 +20,7 @@ _STATE_PERIOD = 1.0  # seconds; the client writes its state no more often
 
 # Not network_wifi_only: only Android obeys it, and others set it whenever a web site has sent preferences.
 _LIMITS = ("max_bytes_sec_up", "max_bytes_sec_down", "daily_xfer_limit_mb")
+_LOADS = ("suspend_cpu_usage", "niu_suspend_cpu_usage")  # percent; with 0, the client never pauses
 _THROTTLES = ("cpu_usage_limit", "niu_cpu_usage_limit")  # percent; the second holds while the user is away
 
 
@@ -34,6 +35,7 @@ class Preferences(object):
         proxy: the name and port of the HTTP proxy for that project; None for none.
         transfer_hours: the TransferHours.
         throttled_for: the most seconds for which the client suspends tasks to limit their processor time.
+        yields_to_programs: whether the client pauses while other programs compute.
         shares: whether another project had tasks to run when the file was written.
     """
 
@@ -51,6 +53,7 @@ class Preferences(object):
         self.transfer_hours = TransferHours(settings)
         percents = [number(settings, tag) for tag in _THROTTLES]
         self.throttled_for = 100.0 / max(1.0, min([percent for percent in percents if percent > 0] + [100.0]))
+        self.yields_to_programs = max([number(settings, tag) for tag in _LOADS]) > 0
         self.shares = 0.0 < number(job, "resource_share_fraction") < 1.0
 
 

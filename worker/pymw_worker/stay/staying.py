@@ -1,8 +1,8 @@
 """The stay: delivers the job's own result at once, and then runs the project's next jobs, one at a time.
 
-    client <- Lease -- Stay -- Contact -> project
-                        |  +-- Delivery: a result on its way; the Spares keep it for the client
-                      Guest: an ordinary Supervisor in the GuestRoom; its task is a fork of a warm process
+    client -> Lease --- Stay -- Contact -> project
+           <- Status --+ |  +-- Delivery: a result on its way; the Spares keep it for the client
+                       Guest: an ordinary Supervisor in the GuestRoom; its task is a fork of a warm process
 
 Staying changes how a job arrives, and nothing else. So only the client, or the project's word, stops a guest.
 Any other trouble ends the stay between two guests, and the client then uploads and reports what there is.
@@ -12,7 +12,7 @@ What must never happen:
 
 * The job ends as finished, and takes a guest's checkpoint or undelivered result with it.
 * The worker signs off while it has such a guest: the project would begin that job again.
-* The client hears of a checkpoint that no task has saved: it would end the guest at each suspension.
+* A guest runs that has saved nothing, after the client has heard of a checkpoint: a suspension would end it.
 """
 
 import os
@@ -22,7 +22,7 @@ import time
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc.slot import SlotLost
 from pymw_worker.errors import FormatError
-from pymw_worker.stay import messages, warm
+from pymw_worker.stay import lease, messages, status, warm
 from pymw_worker.stay.announcement import Announcement
 from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.stay.connection import Broken
@@ -32,7 +32,7 @@ from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.lease import Lease, Over
 from pymw_worker.stay.spares import Spares
-from pymw_worker.supervisor.supervise import POLL_PERIOD
+from pymw_worker.supervisor.supervise import POLL_PERIOD, REPORT_PERIOD
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of
@@ -62,10 +62,12 @@ class Stay(object):
         self._starter = self._new_starter(self._room)
         self._keeper = keeper
         self._lease = None
+        self._status = status.Status(client)
+        self._next_report = 0.0
         self._is_open = False  # whether the project knows of the stay
         self._has_signed_off = False
         self._guest = self._guest_began = None  # until it has ended, or for a later run of the worker
-        self._checkpoints = 0  # of the guest, that the client has heard of
+        self._checkpoints = 0  # of the guest, that the Status knows of
         self._delivery = self._keep_at = None  # of a result that the project does not have yet
         self._asked_at = 0.0
         self._sent_message = None  # in the beat that is under way
@@ -76,7 +78,21 @@ class Stay(object):
         """Tell the project that the job has started. Call it ten times a second while its own task runs."""
         self._announcement.attend()
 
-    def run(self, outputs, state, checkpoint_cpu):
+    def report_own_task(self, cpu, seconds, progress, has_saved):
+        """Report to the client while the job's own task runs.
+
+        Args:
+            cpu, seconds, progress: of that task.
+            has_saved: whether it has saved a checkpoint since the last call.
+        """
+        if has_saved:
+            self._status.note_checkpoint(cpu, seconds)
+        rest = status.rest_of_task(seconds, progress)
+        if self._contact.settings is not None and not self._status.checkpoint_cpu:
+            rest += lease.LENGTH
+        self._status.report(cpu, seconds, rest)
+
+    def run(self, outputs, state):
         """Stay while that is allowed and useful, after the job's own task has ended.
 
         Returns the job's processor seconds, or None if the job must not finish, because it has a guest.
@@ -85,9 +101,8 @@ class Stay(object):
         Args:
             outputs: the paths of the job's own output files, by logical name.
             state: the JobState of its own task.
-            checkpoint_cpu: what the client has last heard of that task's checkpoints.
         """
-        self._begin(state, checkpoint_cpu)
+        self._begin(state)
         return self._stay(lambda: self._serve(self._own_result(outputs, state)))
 
     def resume(self, state):
@@ -99,7 +114,7 @@ class Stay(object):
         if job is None:
             self._close_room()
             return max(state.cpu, self._client.previous_cpu)
-        self._begin(state, self._client.previous_cpu)
+        self._begin(state)
         self._lease.take_no_more()
         self._is_open = True
         return self._stay(lambda: self._serve(self._run_guest(job, True)))
@@ -107,11 +122,13 @@ class Stay(object):
     def _new_starter(self, room):
         return warm.starter(room, self._client, lambda: self._attend_guest() is None)
 
-    def _begin(self, state, checkpoint_cpu):
+    def _begin(self, state):
         self._keeper.make_starter = self._new_starter
         self._cpu = max(state.cpu, self._client.previous_cpu) - _own_cpu()
         elapsed = max(state.elapsed, self._client.previous_elapsed)
-        self._lease = Lease(self._client, self._clock, self._contact.settings, checkpoint_cpu, elapsed)
+        self._lease = Lease(self._client, self._clock, self._contact.settings, elapsed)
+        if self._status.checkpoint_cpu:
+            self._lease.take_no_more()
 
     def _stay(self, serve):
         """Call a function that ends only by an exception, and end the stay; return what `run` does."""
@@ -232,6 +249,7 @@ class Stay(object):
         """Run a job; return the Ask that says how it has ended. Raises Over if the client has stopped it."""
         guest = self._guest = Guest(job, self._client, self._attend_guest, is_resumed)
         self._guest_began, self._asked_at = self._lease.active_seconds(), self._clock.now()
+        self._checkpoints = 0
         if not is_resumed:
             durable.postpone_sync()  # most guests end, and their results arrive, before a sync would
         try:
@@ -286,8 +304,11 @@ class Stay(object):
         guest = self._guest
         ask = self._contact.new_ask(guest.job.name, state)
         ask.cpu, ask.progress, ask.message = guest.cpu, guest.progress, guest.message
-        ask.elapsed = guest.earlier_elapsed + self._lease.active_seconds() - self._guest_began
+        ask.elapsed = self._guest_seconds()
         return ask
+
+    def _guest_seconds(self):
+        return self._guest.earlier_elapsed + self._lease.active_seconds() - self._guest_began
 
     def _attend(self):
         """Do what must be done while no guest runs. Raises Over, SlotLost, EnvironmentError."""
@@ -302,19 +323,32 @@ class Stay(object):
     def _attend_guest(self):
         """Do what must be done while a guest runs; return the request with which it must end, or None."""
         if self._guest.checkpoints() > self._checkpoints:
-            if not self._checkpoints:
-                self._room.sync(self._guest.job)
-            self._checkpoints = self._guest.checkpoints()
-            self._lease.note_checkpoint(self._total_cpu())
+            self._note_checkpoint()
         self._obey()
         self._keep_in_touch()
         return clients.ABORT if self._guest.is_cancelled else self._lease.ending
 
+    def _note_checkpoint(self):
+        if not self._checkpoints:
+            self._room.sync(self._guest.job)
+        self._checkpoints = self._guest.checkpoints()
+        self._status.note_checkpoint(self._total_cpu(), self._guest_seconds())
+        if self._status.checkpoint_cpu:
+            self._lease.take_no_more()
+            self._next_report = self._clock.now()
+
     def _obey(self):
         self._slot.check()
         self._lease.obey()
-        if self._lease.is_report_due():
-            self._lease.report(self._total_cpu(), self._guest.progress if self._guest else 0.0)
+        if self._clock.now() >= self._next_report:
+            self._report()
+
+    def _report(self):
+        self._next_report = self._clock.now() + REPORT_PERIOD
+        rest = self._lease.left()
+        if self._guest is not None:
+            rest = max(rest, status.rest_of_task(self._guest_seconds(), self._guest.progress))
+        self._status.report(self._total_cpu(), self._lease.active_seconds(), rest)
 
     def _keep_in_touch(self):
         """Take the answer to the last beat, or send the next one if it is due."""

@@ -91,7 +91,7 @@ class Supervisor(object):
         keeper: the Keeper of a worker that runs several jobs, or None.
 
     Attributes:
-        checkpoints: how many of the task's it has reported to the client.
+        checkpoints: how many of the task's it has noticed.
     """
 
     def __init__(
@@ -414,7 +414,8 @@ class Supervisor(object):
             self._keeper.make_room(self._tree.memory)
         mark = self._checkpoint_mark()
         before, self._checkpoint = self._checkpoint, mark
-        if mark not in (None, before):  # a runtime skips one if the disk is full
+        has_saved = mark not in (None, before)  # a runtime skips one if the disk is full
+        if has_saved:
             self._runner.saved()
             self.checkpoints += 1
             # The client detects a checkpoint by an increase; a waiting task may have used no CPU time.
@@ -424,7 +425,10 @@ class Supervisor(object):
         fraction = progress_file.read_progress(self._workspace.path(names.PROGRESS))
         if fraction is not None:
             self._fraction = fraction
-        self._client.report(cpu, self._checkpoint_cpu, self._fraction)
+        if self._stay is None:
+            self._client.report(cpu, self._checkpoint_cpu, self._fraction)
+        else:
+            self._stay().report_own_task(cpu, self._stopwatch.seconds(), self._fraction, has_saved)
         self._messages.tell(self._fraction, (self._stdout, self._stderr))
 
     def _remember(self, cpu):
@@ -570,4 +574,4 @@ class Supervisor(object):
         paths = {names.RESULT: self._result, names.LOG: self._log}
         if arguments.ask_for_files(self._arguments):
             paths[names.FILES] = self._files
-        return self._stay().run(paths, state, self._checkpoint_cpu)
+        return self._stay().run(paths, state)

@@ -15,6 +15,7 @@ from pymw_packager.user_path import user_path
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names
+from pymw.dispatching import displays
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.errors import FunctionError, warn
 from pymw.files.named_files import ModulesNeedValues, NamedFiles, calls_of_map
@@ -39,8 +40,6 @@ from pymw.tasks.options import Options, TaskOptions
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
-
-    from pymw.dispatching.progress_display import Display, Lines, NotebookBar
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -71,7 +70,7 @@ class Master(concurrent.futures.Executor):
         run: str | PathLike[str] | None = None,
         allow: Iterable[type | str] = (),
         trusted: bool = False,
-        progress: bool = False,
+        progress: bool | None = None,
         files_to: str | PathLike[str] | None = None,
         **options: Unpack[TaskOptions],
     ) -> None:
@@ -90,7 +89,9 @@ class Master(concurrent.futures.Executor):
                 may return: allow=[Model, "lifelines"].
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
-            progress: Show a progress bar on stderr.
+            progress: By default, a master on "boinc" or "generic" shows a progress bar while you wait, and
+                what calls have printed, if stderr is a terminal or a notebook. True shows the progress
+                everywhere, and False shows neither.
             files_to: The directory for the files that the option `outputs` brings back. The default is
                 `files` in the run's directory, or without a run `pymw_files` in the current directory.
             options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
@@ -102,6 +103,7 @@ class Master(concurrent.futures.Executor):
         """
         by_value.make_main_findable()
         import_hook.begin()  # in a worker process it has not begun yet
+        progress = None if progress is None else checks.flag("progress", progress)
         self._run = run
         self._files_to = None if files_to is None else user_path(files_to)
         self._options = Options().changed(**options)
@@ -119,7 +121,7 @@ class Master(concurrent.futures.Executor):
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
-        self._display = self._start_display() if checks.flag("progress", progress) else None
+        displays.start(self._dispatcher, self._interface.kind, progress)
 
     def _describe_workers(self) -> Workers:
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)
@@ -127,13 +129,6 @@ class Master(concurrent.futures.Executor):
         workers.gets_blobs = self._interface.completes_calls
         workers.gets_environment = not self._interface.on_volunteers
         return workers
-
-    def _start_display(self) -> Display | NotebookBar | Lines:
-        from pymw.dispatching import progress_display  # noqa: PLC0415  rich takes a while to import
-
-        self._dispatcher.leave_stages_to_progress_bar()
-        dispatcher = self._dispatcher
-        return progress_display.start(dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come)
 
     def _make_dispatcher(self, match: Match | None) -> Dispatcher:
         interface = self._interface
@@ -464,6 +459,11 @@ class Master(concurrent.futures.Executor):
         """Return why tasks have not ended, a line for each kind of reason. Future.state explains one task."""
         return self._dispatcher.why_all()
 
+    def _repr_html_(self) -> str:
+        """Return what a notebook shows: the project's computers, and a link to its page."""
+        overview = interrupts.import_module("pymw.interfaces.overview")
+        return str(overview.as_html(type(self).__name__, self._interface, self._dispatcher.is_open))
+
     def cancel(self) -> None:
         """Stop all tasks that have not ended."""
         with ExitStack() as stack:  # all of them, whatever a callback of the program raises
@@ -505,9 +505,6 @@ class Master(concurrent.futures.Executor):
     def _close(self) -> None:
         self._dispatcher.close()
         self._functions.clear()
-        if self._display is not None:
-            self._display.stop()
-            self._display = None
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, frames: TracebackType | None

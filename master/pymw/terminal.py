@@ -4,10 +4,13 @@ on the screen, set its title, or make it answer as if the user had typed.
 
 from __future__ import annotations
 
+import importlib
 import os
 import re
 import shlex
 import subprocess
+import sys
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, TextIO
 
@@ -59,6 +62,31 @@ class Raw(str):
 def guarded(value: Any) -> Any:
     """Return the value; if it is text that a terminal would obey, as Raw."""
     return Raw(value) if type(value) is str and _OBEYED.search(value) else value
+
+
+def is_terminal(stream: TextIO | None) -> bool:
+    """Return whether one of the program's standard streams, which may be anything, goes to a terminal."""
+    with suppress(AttributeError, OSError, ValueError):
+        return stream is not None and stream.isatty() is True
+    return False
+
+
+def notebook_display() -> Callable[..., Any] | None:
+    """Return IPython's `display` if the program runs in a notebook."""
+    if not hasattr(_ipython_shell(), "kernel"):  # IPython in a terminal has none
+        return None
+    display: Callable[..., Any] = importlib.import_module("IPython.display").display
+    return display
+
+
+def notebook_cell() -> int:
+    """Return a number that changes when a notebook runs another cell."""
+    return getattr(_ipython_shell(), "execution_count", 0)
+
+
+def _ipython_shell() -> object:
+    get_shell = getattr(sys.modules.get("IPython"), "get_ipython", None)
+    return get_shell and get_shell()
 
 
 def show(stream: TextIO | None, text: str) -> None:

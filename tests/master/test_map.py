@@ -237,7 +237,7 @@ def test_progress_counts_the_tasks_that_a_map_has_not_submitted_yet(monkeypatch)
     with pymw.Master(interface, progress=True) as master:
         master.map(abs, range(1000))
         assert master.status()["submitted"] < 10
-        state, _, to_come = sources
+        state, _, to_come, _ = sources
         assert state()["submitted"] + to_come() == 1000
         master.cancel()
 

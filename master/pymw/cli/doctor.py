@@ -91,7 +91,7 @@ def _this_computer() -> Iterator[Finding]:
 
     yield ok(f"PyMW {__version__}, Python {platform.python_version()}, {platform.system()}")
     try:
-        with pymw.Master("generic", max_workers=1) as master:
+        with pymw.Master("generic", max_workers=1, progress=False) as master:
             master.submit(pow, 2, 5).result(_TIMEOUT)
         yield ok("tasks run here, in the worker that volunteers have")
     except (PyMWError, TimeoutError) as error:

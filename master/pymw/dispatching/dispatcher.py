@@ -28,8 +28,7 @@ import time
 import weakref
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import ExitStack, nullcontext, suppress
-from functools import partial
+from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -47,13 +46,16 @@ from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.task_folder import TaskFolders
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
+from pymw.programs.command import Command
 from pymw.system import interrupts, program_end
 from pymw.tasks import ending
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
 
 if TYPE_CHECKING:
+    from pymw.dispatching.printed_output import PrintedOutput
     from pymw.dispatching.repairs.repairer import Repairer
+    from pymw.dispatching.waiting_display import Stoppable
 
 Settled = tuple[Task, Any, BaseException | None, Ending]
 
@@ -76,6 +78,8 @@ class Dispatcher(Owner):
         function_counts: The same for each function, by its name.
         sources: The maps, which may submit more tasks.
         keeps_running: Whether a task counts as running as soon as the interface has it.
+        display: The progress bar, which ends with the dispatcher; None if there is none.
+        printed: Shows what jobs have printed; None if that is not wanted.
     """
 
     def __init__(
@@ -110,9 +114,11 @@ class Dispatcher(Owner):
         self._closing = self._ended = False
         self.is_to_finish = False
         self.keeps_running = False
+        self.display: Stoppable | None = None
+        self.printed: PrintedOutput | None = None
         self._thread = threading.Thread(target=self._work, name="pymw dispatcher", daemon=True)
         interface.function_counts = self.function_counts
-        interface.preparation.display = partial(StageDisplay, interface.preparation.reason)
+        interface.preparation.display = self._stage_display
         interface.open(self)
         try:
             self._thread.start()
@@ -178,9 +184,11 @@ class Dispatcher(Owner):
         """Return why tasks have not ended: one line for each kind of reason."""
         return "\n".join(share.line for share in self.shares())
 
-    def leave_stages_to_progress_bar(self) -> None:
-        """Stop showing long steps separately, because the program's progress bar includes them."""
-        self._interface.preparation.display = nullcontext
+    def _stage_display(self) -> AbstractContextManager[None]:
+        """Return what shows a long step of the interface. A progress bar has it as the reason of tasks."""
+        if self.display is not None and self._open:
+            return nullcontext()
+        return StageDisplay(self._interface.preparation.reason)
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until all tasks are settled; return False if the timeout ends first."""
@@ -228,6 +236,8 @@ class Dispatcher(Owner):
             self._running.clear()
         with ExitStack() as stack:  # every step, whatever the program's callbacks raise
             stack.callback(program_end.stop_waiting_for, self)
+            if self.display is not None:
+                stack.callback(self.display.stop)
             stack.callback(self._files.close)
             for task in reversed(tasks):
                 stack.callback(task.stop)
@@ -335,6 +345,9 @@ class Dispatcher(Owner):
         if end.stderr:
             self._findings.take(task.work.name, task.work.function, end)
         report = file_report.take(end)
+        # An Executor shows the output itself, and a command's output is its value.
+        if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
+            self.printed.show(task.work.name, end)
         lacking = self._differences.lacking(task, report) if report else []
         if task.options.outputs:
             end = self._files.keep(task, end, report)

@@ -6,12 +6,12 @@ import html
 import sys
 import threading
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from rich.console import Console, RenderableType
+from rich.console import Console, Group, RenderableType
 from rich.progress import (
     BarColumn,
     MofNCompleteColumn,
@@ -26,10 +26,11 @@ from rich.text import Text
 
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
+from pymw.dispatching.footer import footer
 from pymw.dispatching.time_left import TimeLeft
 from pymw.durations import duration
 from pymw.errors import PyMWError
-from pymw.terminal import in_a_line
+from pymw.terminal import in_a_line, notebook_cell, notebook_display, show
 
 _PERIOD = 0.2  # seconds
 _NOTEBOOK_PERIOD = 0.5
@@ -37,6 +38,7 @@ _LINE_PERIOD = 5.0
 _SHARES_PERIOD = 0.5  # counting by reason looks at every task
 _MOST_WAITS = 4  # lines below the bar
 _BAR_WIDTH = 30  # characters, of a step's bar
+NOTHING_IN_NOTEBOOK = {"text/html": "", "text/plain": ""}
 
 State = Callable[[], dict[str, int]]
 Shares = Callable[[], Sequence[Share]]
@@ -92,15 +94,20 @@ class _Snapshot:
         return str(self.ended) if self.total is None else f"{self.ended} of {self.total}"
 
 
-class _Bars(Progress):
-    """A progress bar, and below it why tasks are waiting."""
+def draw_footer(display: object, console: Console, content: RenderableType) -> None:
+    """Show something below the program's output, until `footer.remove(display)`."""
+    footer.show(display, _rendered(console, content).splitlines(), console.file, console.height)
 
-    waits: Sequence[Line] = ()
 
-    def get_renderables(self) -> Iterable[RenderableType]:
-        yield from super().get_renderables()
-        for line in self.waits:
-            yield line.for_terminal()
+def _rendered(console: Console, content: RenderableType) -> str:
+    with console.capture() as capture:
+        console.print(content)
+    return capture.get()
+
+
+def can_draw(console: Console) -> bool:
+    """Return whether a console is a terminal that can move its cursor."""
+    return console.is_terminal and not (console.is_dumb_terminal or console.legacy_windows)
 
 
 class _Follower:
@@ -116,12 +123,14 @@ class _Follower:
         self._period = period
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._follow, name="pymw display", daemon=True)
-        self._thread.start()
+        with suppress(RuntimeError):  # the program is ending: its tasks matter more than the display
+            self._thread.start()
 
     def stop(self) -> None:
         """Stop drawing."""
         self._stopping.set()
-        self._thread.join()
+        if self._thread.is_alive():
+            self._thread.join()
 
     def _follow(self) -> None:
         while not self._stopping.wait(self._period):
@@ -156,10 +165,19 @@ def _is_news(share: Share) -> bool:
 
 
 class Display(_Follower):
-    """A progress bar on stderr."""
+    """A progress bar on a terminal, and below it why tasks are waiting."""
 
-    def __init__(self, state: State, console: Console, shares: Shares = list, to_come: ToCome = int) -> None:
-        self._bars = _Bars(
+    def __init__(
+        self,
+        state: State,
+        console: Console,
+        shares: Shares = list,
+        to_come: ToCome = int,
+        is_transient: bool = False,
+    ) -> None:
+        self._console = console
+        self._is_transient = is_transient
+        self._bars = Progress(
             TextColumn("tasks"),
             BarColumn(),
             TaskProgressColumn(),
@@ -170,39 +188,53 @@ class Display(_Follower):
             console=console,
         )
         self._bar = self._bars.add_task("tasks", total=None, more="", time_left="")
-        self._bars.start()
         super().__init__(state, shares, to_come, _PERIOD)
 
     def stop(self) -> None:
-        """Draw the last state, and leave it there."""
+        """Leave the last state on the screen, unless the bar is transient."""
         super().stop()
-        self._draw()
-        self._bars.stop()
+        footer.remove(self)
+        if not self._is_transient:
+            show(self._console.file, _rendered(self._console, self._content()))
 
     def _draw(self) -> None:
+        draw_footer(self, self._console, self._content())
+
+    def _content(self) -> RenderableType:
         now = self._snapshot()
-        self._bars.waits = now.waits
         if now.total is None:
             self._bars.tasks[0].total = None  # `update` cannot make it unknown again
         words: dict[str, Any] = {"more": ", ".join(now.others), "time_left": now.time_left}
         self._bars.update(self._bar, completed=now.ended, total=now.total or None, **words)
+        return Group(self._bars.get_renderable(), *map(Line.for_terminal, now.waits))
 
 
 class NotebookBar(_Follower):
     """A progress bar below a notebook's cell, drawn through IPython's `display`."""
 
     def __init__(
-        self, state: State, show: Callable[..., Any], shares: Shares = list, to_come: ToCome = int
+        self,
+        state: State,
+        display: Callable[..., Any],
+        shares: Shares = list,
+        to_come: ToCome = int,
+        is_transient: bool = False,
     ) -> None:
         self._began = time.monotonic()
-        self._last = {"text/plain": "tasks"}
-        self._handle = show(self._last, raw=True, display_id=True)
+        self._is_transient = is_transient
+        self._display = display
+        self._cell = notebook_cell()
+        self._last = NOTHING_IN_NOTEBOOK
+        self._handle = display(self._last, raw=True, display_id=True)
         super().__init__(state, shares, to_come, _NOTEBOOK_PERIOD)
 
     def stop(self) -> None:
-        """Draw the last state, and leave it there."""
+        """Leave the last state below the cell, unless the bar is transient."""
         super().stop()
-        self._draw()
+        if self._is_transient:
+            self._handle.update(NOTHING_IN_NOTEBOOK, raw=True)
+        else:
+            self._draw()
 
     def _draw(self) -> None:
         now, seconds = self._snapshot(), time.monotonic() - self._began
@@ -212,9 +244,13 @@ class NotebookBar(_Follower):
         lines = [bar + words, *map(Line.for_notebook, now.waits)]
         plain = [words, *(line.text for line in now.waits)]
         shown = {"text/html": "<br>".join(lines), "text/plain": "\n".join(plain)}
-        if shown != self._last:
-            self._last = shown
+        if self._is_transient and now.ended != now.total and self._cell != notebook_cell():
+            self._cell = notebook_cell()  # the user waits there now
+            self._handle.update(NOTHING_IN_NOTEBOOK, raw=True)
+            self._handle = self._display(shown, raw=True, display_id=True)
+        elif shown != self._last:
             self._handle.update(shown, raw=True)
+        self._last = shown
 
 
 class Lines(_Follower):
@@ -229,23 +265,20 @@ class Lines(_Follower):
         counts = ", ".join([f"tasks: {now.count} have ended", *now.others])
         line = "; ".join([counts, *(wait.text for wait in now.waits)])
         if line != self._last:
-            print(line, file=sys.stderr, flush=True)
+            show(sys.stderr, f"{line}\n")
         self._last = line
 
 
-def notebook_display(console: Console) -> Callable[..., Any] | None:
-    """Return IPython's `display` if the program runs in a notebook."""
-    if not console.is_jupyter:
-        return None
-    from IPython.display import display  # noqa: PLC0415  it is there, as this is a notebook
+def start(
+    state: State, shares: Shares = list, to_come: ToCome = int, is_transient: bool = False
+) -> Display | NotebookBar | Lines:
+    """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr.
 
-    show: Callable[..., Any] = display
-    return show
-
-
-def start(state: State, shares: Shares = list, to_come: ToCome = int) -> Display | NotebookBar | Lines:
-    """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr."""
+    A transient bar disappears when it is stopped.
+    """
+    if display := notebook_display():
+        return NotebookBar(state, display, shares, to_come, is_transient)
     console = Console(file=sys.stderr)
-    if show := notebook_display(console):
-        return NotebookBar(state, show, shares, to_come)
-    return Display(state, console, shares, to_come) if console.is_terminal else Lines(state, shares, to_come)
+    if can_draw(console):
+        return Display(state, console, shares, to_come, is_transient)
+    return Lines(state, shares, to_come)

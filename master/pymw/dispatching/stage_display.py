@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 import threading
 from collections.abc import Callable, Iterator
@@ -12,7 +13,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.terminal import in_a_line, show
+from pymw.dispatching.footer import footer
+from pymw.terminal import in_a_line, notebook_display, show
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -49,40 +51,43 @@ class StageDisplay:
             return
         from rich.console import Console
 
-        from pymw.dispatching.progress_display import notebook_display
+        from pymw.dispatching.progress_display import can_draw
 
         console = Console(file=sys.stderr)
-        if display := notebook_display(console):
+        if display := notebook_display():
             self._in_notebook(display)
-        elif console.is_terminal:
+        elif can_draw(console):
             self._in_terminal(console)
         else:
             for line in self._changes(_LINE_PERIOD):
                 show(sys.stderr, f"{line.text}\n")
 
     def _in_terminal(self, console: Console) -> None:
-        from rich.live import Live
+        from pymw.dispatching.progress_display import draw_footer
 
-        # The program's stdout stays its own: it may be a file, and other threads print to it.
-        with Live(console=console, auto_refresh=False, transient=True, redirect_stdout=False) as live:
-            for line in self._changes(_BAR_PERIOD):
-                live.update(line.for_terminal(), refresh=True)
+        try:
+            for line in self._lines(_BAR_PERIOD):
+                draw_footer(self, console, line.for_terminal())
+        finally:
+            footer.remove(self)
 
     def _in_notebook(self, display: Callable[..., Any]) -> None:
-        empty = {"text/html": "", "text/plain": ""}
-        handle = display(empty, raw=True, display_id=True)
+        from pymw.dispatching.progress_display import NOTHING_IN_NOTEBOOK
+
+        handle = display(NOTHING_IN_NOTEBOOK, raw=True, display_id=True)
         for line in self._changes(_BAR_PERIOD):
             handle.update({"text/html": line.for_notebook(), "text/plain": line.text}, raw=True)
-        handle.update(empty, raw=True)
+        handle.update(NOTHING_IN_NOTEBOOK, raw=True)
 
     def _changes(self, period: float) -> Iterator[Line]:
         """Yield the stage whenever it has changed, until it ends."""
+        return (line for line, _ in itertools.groupby(self._lines(period)))
+
+    def _lines(self, period: float) -> Iterator[Line]:
+        """Yield the stage once in each period, until it ends."""
         from pymw.dispatching.progress_display import Line
 
-        last = None
         while not self._ended.is_set():
-            stage = self._stage()
-            if stage is not None and stage != last:
+            if stage := self._stage():
                 yield Line(f"pymw: {in_a_line(stage.text)}", stage.fraction)
-            last = stage
             self._ended.wait(period)

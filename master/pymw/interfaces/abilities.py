@@ -31,6 +31,8 @@ from pymw.tasks.options import Options
 if TYPE_CHECKING:
     from pymw_packager.layers.plan import Plan
 
+    from pymw.boinc.protocol.abilities import Overview
+
 Task = Future[Any]
 
 
@@ -290,6 +292,10 @@ class ShowsProgress:
     def output(self, task: Task) -> tuple[str, str]:
         """Return the end of a running task's stdout and stderr, if its options ask for it."""
         return "", ""
+
+    def overview(self) -> Overview | None:
+        """Return its project's page and computers, for a notebook; None without a project."""
+        return None
 
     def get_status(self) -> dict[str, Any]:
         """Return facts about the interface, by name."""

@@ -24,6 +24,7 @@ from pymw_worker.formats.arguments import Live
 
 from pymw import results
 from pymw.boinc import servers
+from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import (
     Backend,
     FinishedJob,
@@ -578,6 +579,9 @@ class BOINCInterface(Interface):
         """Cancel the jobs of earlier programs, and remove their batches from the project."""
         for batch in {batch_of(name) for name in left}:
             self._backend.forget(batch)
+
+    def overview(self) -> Overview | None:
+        return self._backend.overview()
 
     def get_status(self) -> dict[str, Any]:
         """Return how many jobs are open, and the project's own status."""

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.abilities import Comparison, Computer, Overview
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -34,6 +34,7 @@ from pymw_server.embedded.records import input_files
 
 log = logging.getLogger("pymw.server")
 _LOOK_SECONDS = 60.0  # between checks for lost jobs
+_LISTED_COMPUTERS = 20
 
 
 class EmbeddedBackend(Backend):
@@ -97,6 +98,15 @@ class EmbeddedBackend(Backend):
 
     def processors(self) -> int:
         return self._project.processors()
+
+    def overview(self) -> Overview:
+        project = self._project
+        computers = [
+            Computer(host.id, host.domain_name, host.platform, host.ncpus, host.last_rpc)
+            for host in project.hosts(_LISTED_COMPUTERS)
+        ]
+        unlisted = project.counts().hosts - len(computers)
+        return Overview(project.settings.url, self.processors(), computers, unlisted, project.delay())
 
     def is_full(self) -> bool:
         """Return whether the project's disk is full, and log when that changes."""

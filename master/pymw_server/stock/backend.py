@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import project_facts, project_status, templates, waiting_reasons
+from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.layer_list import LAYERS_APP
@@ -200,6 +201,9 @@ class ServerBackend(DescribedBackend):
         existing = self._table.existing(interrupted)
         self._staging.created(batch, [name for name in interrupted if name not in existing])
         self._staging.remove(batch)
+
+    def overview(self) -> Overview:
+        return Overview(self._home.master_url, self.processors())
 
     def status(self) -> dict[str, Any]:
         """Return the counts of this program's jobs, the application's versions, and which daemons run."""

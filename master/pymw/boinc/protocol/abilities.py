@@ -39,6 +39,36 @@ class Comparison:
     earlier: dict[str, Path]
 
 
+@dataclass(frozen=True)
+class Computer:
+    """A volunteer's computer, as it describes itself; `seen` is the unix time of its last request."""
+
+    number: int
+    name: str
+    platform: str
+    processors: int
+    seen: float
+
+
+@dataclass(frozen=True)
+class Overview:
+    """A project at a glance.
+
+    Attributes:
+        url: of its public page.
+        processors: that its active computers lend; 0 if it does not say.
+        computers: the most recently seen; empty if it does not name them.
+        unlisted: how many more computers it has.
+        obstacle: why a new job would go to no computer; "" if it would, or if that is unknown.
+    """
+
+    url: str
+    processors: int = 0
+    computers: Sequence[Computer] = ()
+    unlisted: int = 0
+    obstacle: str = ""
+
+
 class StatesOffers:
     """Says what its app versions and computers offer, so that a task is refused early or fits them."""
 
@@ -81,6 +111,10 @@ class StatesOffers:
     def processors(self) -> int:
         """Return how many processors its active computers lend; 0 if it does not say."""
         return 0
+
+    def overview(self) -> Overview | None:
+        """Return its page and its computers; None if it has no page."""
+        return None
 
     def idle_computers(self) -> int:
         """Return how many of its computers have asked lately, and have no job; 0 if it does not say."""

@@ -24,7 +24,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.abilities import Comparison
+from pymw.boinc.protocol.abilities import Comparison, Overview
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     FinishedJob,
@@ -270,6 +270,9 @@ class RemoteBackend(DescribedBackend):
 
     def processors(self) -> int:
         return self._news.processors() if self.is_embedded else super().processors()
+
+    def overview(self) -> Overview:
+        return Overview(self._http.url, self.processors())
 
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP

@@ -1,0 +1,66 @@
+"""Shows the user what calls have printed on other computers, which may be hostile or print without end."""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+
+from pymw import terminal
+from pymw.tasks.ending import Ending
+
+_LINES_OF_STREAM = 40  # of one job; the last ones, as they tell how it ended
+_LONGEST_LINE = 500  # characters
+_LINES_PER_PERIOD = 400  # of all jobs
+_PERIOD = 60.0  # seconds
+_TOO_MUCH = (
+    "pymw: calls print a lot, so some of their output is left out here; future.stdout and future.stderr have "
+    "it, and progress=False shows none\n"
+)
+
+
+class PrintedOutput:
+    """Writes the output of one master's jobs to stderr. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._room = 0  # lines, until the period ends
+        self._period_end = 0.0
+        self._has_left_out = False
+        self._last: Ending | None = None
+
+    def show(self, function: str, end: Ending) -> None:
+        """Show what a job has printed, with the name of its function before each line."""
+        if not (end.stdout or end.stderr):
+            return
+        with self._lock:
+            if end is self._last:  # all calls of a job that has failed have the same ending
+                return
+            self._last = end
+            if time.monotonic() >= self._period_end:
+                self._room, self._period_end = _LINES_PER_PERIOD, time.monotonic() + _PERIOD
+            if self._room > 0:
+                lines = [*_last_lines(end.stdout), *_last_lines(end.printed_stderr)]
+                self._room -= len(lines)
+                name = terminal.in_a_line(function)
+                text = "".join(f"[{name}] {line}\n" for line in lines)
+            else:
+                text = "" if self._has_left_out else _TOO_MUCH
+                self._has_left_out = True
+        terminal.show(sys.stderr, text)
+
+
+def _last_lines(printed: str) -> list[str]:
+    """Return the end of a stream's output, in lines that are safe for a terminal."""
+    lines = printed.removesuffix("\n").split("\n") if printed else []
+    shown = [_safe(line) for line in lines[-_LINES_OF_STREAM:]]
+    if left_out := len(lines) - len(shown):
+        shown.insert(0, f"... ({left_out:,} earlier lines are left out)")
+    return shown
+
+
+def _safe(line: str) -> str:
+    # Progress bars return to the start of their line, and a terminal would show only their last state.
+    line = line.rstrip("\r").rpartition("\r")[2]
+    cut = "..." if len(line) > _LONGEST_LINE else ""
+    return terminal.visible(line[:_LONGEST_LINE]) + cut

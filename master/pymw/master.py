@@ -89,9 +89,8 @@ class Master(concurrent.futures.Executor):
                 may return: allow=[Model, "lifelines"].
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
-            progress: By default, a master on "boinc" or "generic" shows a progress bar while you wait, and
-                what calls have printed, if stderr is a terminal or a notebook. True shows the progress
-                everywhere, and False shows neither.
+            progress: In a terminal or a notebook, "boinc" and "generic" show a progress bar and what calls
+                have printed, on stderr. True shows the progress everywhere, and False shows neither.
             files_to: The directory for the files that the option `outputs` brings back. The default is
                 `files` in the run's directory, or without a run `pymw_files` in the current directory.
             options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
@@ -107,9 +106,8 @@ class Master(concurrent.futures.Executor):
         self._run = run
         self._files_to = None if files_to is None else user_path(files_to)
         self._options = Options().changed(**options)
-        cores = self._options.cores
         self._interface = registry.interface(
-            interface, *arguments, project=project, max_workers=max_workers, cores=cores
+            interface, *arguments, project=project, max_workers=max_workers, cores=self._options.cores
         )
         self._interface.allow += tuple(allow)
         self._interface.trusted = checks.flag("trusted", trusted)

@@ -14,6 +14,7 @@ from pymw_server.embedded.http import upload_handler
 from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, upload_request
+from tests.embedded.fake_worker import start_workers
 
 UPLOAD = "/pymw/file_upload_handler"
 LARGE = random.Random(1).randbytes(1_000_000)
@@ -58,6 +59,22 @@ def test_a_file_is_uploaded_whole(
     assert uploaded(project, name) == data
     assert size(http, name).value("file_size") == str(len(data))
     assert not list(project.folder.glob("upload/*/*.part"))
+
+
+def test_a_client_skips_the_output_of_a_job_that_was_removed(
+    project: Project,
+    http: httpx.Client,
+    new_client: Callable[..., FakeVolunteer],
+    submit: Callable[..., Workunit],
+) -> None:
+    """A job that stays has delivered it long before its client uploads it."""
+    submit(batch="ended")
+    (worker,) = start_workers(new_client())
+    worker.finish(b"value")
+    name, (_, max_nbytes) = next(iter(worker.client.tasks[worker.name].outputs.items()))
+    assert size(http, name).value("file_size") == "5"
+    project.forget("ended")
+    assert int(size(http, name).value("file_size")) >= max_nbytes
 
 
 def test_an_upload_resumes(project: Project, http: httpx.Client, ticket: tuple[str, str, int]) -> None:

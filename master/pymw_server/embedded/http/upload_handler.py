@@ -34,6 +34,7 @@ log = logging.getLogger("pymw.server")
 _DATA = b"<data>\n"
 _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
+_LARGER_THAN_ANY = 2**53  # bytes
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
 
 
@@ -65,7 +66,9 @@ class UploadHandler:
         head, rest, has_data = await _head(body)
         name = uploads.size_query(head)
         if name is not None:
-            return uploads.reply(OK, size=self._files.size(name))
+            # A client skips a file that seems to be here. That of a removed job would only be dropped.
+            is_wanted = removal.is_output(self._reader, name)
+            return uploads.reply(OK, size=self._files.size(name) if is_wanted else _LARGER_THAN_ANY)
         upload = self._files.begin(self._announced(head, has_data))
         try:
             # The outputs of a removed job are dropped. A refusal would count as an error of the client's

@@ -38,7 +38,7 @@ def walk(name, steps, saves):
         time.sleep(0.1)
         os.write(record, b".")
         state = {"step": state["step"] + 1, "sum": state["sum"] + state["step"]}
-        if saves and state["step"] % 10 == 0:
+        if saves and state["step"] % 10 == 3:
             checkpoint.save(state)
     os.close(record)
     return name, state["sum"], os.urandom(8).hex()
@@ -48,14 +48,15 @@ def calls(kind: str, seconds: float, seed: int) -> list[tuple[str, int, bool]]:
     """Return the arguments of a program's calls, which together sleep for about this long.
 
     One program has only short calls. The other has long ones with checkpoints among them, of the same
-    function, so that the project expects them to be short.
+    function, so that the project expects them to be short. Every other short call saves checkpoints, too.
     """
     chance = random.Random(f"{kind} {seed}")
     arguments, left = [], seconds / STEP
     while left > 0:
         is_long = kind == "submitting" and len(arguments) > 5 and chance.random() < 0.15
         steps = chance.randint(200, 600) if is_long else chance.randint(5, 30)
-        arguments.append((f"{kind}{len(arguments)}", steps, is_long))
+        saves = is_long or len(arguments) % 2 == 1
+        arguments.append((f"{kind}{len(arguments)}", steps, saves))
         left -= steps
     return arguments
 

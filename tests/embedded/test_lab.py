@@ -19,6 +19,7 @@ from pymw_server.embedded.settings import Settings
 
 from tests.embedded import lab_programs
 from tests.embedded.conftest import Lab, opened
+from tests.embedded.control import kept_from_work
 from tests.embedded.lab_faults import Faults, Program
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
@@ -75,19 +76,24 @@ def run_under_faults(lab: Lab, programs: list[Program], faults: Faults) -> list[
     return memory
 
 
-def check_values(program: Program) -> None:
-    """Each value is right, comes once in each start of the program, and is always from the same execution."""
+def check_values(program: Program) -> float:
+    """Each value is right, comes once in each start of the program, and is always from the same execution.
+
+    Returns the Unix time at which the program first had all of them.
+    """
     expected = {name: sum(range(steps)) for name, steps, _ in lab_programs.calls(program.kind, WORK, SEED)}
-    executions, complete = defaultdict(set), 0
+    executions, complete = defaultdict(set), []
     for path in program.folder.glob("values_*"):
         values = [json.loads(line) for line in path.read_text().splitlines()]
         assert len({name for name, _, _ in values}) == len(values)
-        complete += len(values) == len(expected)
+        if len(values) == len(expected):
+            complete.append(path.stat().st_mtime)
         for name, value, execution in values:
             assert value == expected[name]
             executions[name].add(execution)
     assert complete
     assert [name for name, marks in executions.items() if len(marks) > 1] == []
+    return min(complete)
 
 
 def part_in_vain(links: Path) -> float:
@@ -129,6 +135,7 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         programs = [
             Program(kind, lab.project.folder, tmp_path / kind, WORK, SEED) for kind in lab_programs.KINDS
         ]
+        began = time.time()
         for program in programs:
             stack.callback(program.kill)
             program.start()
@@ -142,9 +149,11 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         print(
             f"in vain: {in_vain:.1%}; the server's memory: {before / 1e6:.1f} MB, then {after / 1e6:.1f} MB"
         )
-        for program in programs:
-            check_values(program)
-        wait_for(lambda: not leftovers(lab), "nothing to be left", 180, lambda: leftovers(lab))
+        last_value = max(check_values(program) for program in programs) - began
+        without_faults = WORK * len(programs) / (CLIENTS * PROCESSORS)
+        print(f"the last value came after {last_value:.0f} s; the calls alone take {without_faults:.0f} s")
+        with kept_from_work(*lab.clients):  # or their workers would stay for the next program
+            wait_for(lambda: not leftovers(lab), "nothing to be left", 180, lambda: leftovers(lab))
     assert in_vain <= MOST_IN_VAIN
     assert after <= MOST_GROWTH * before
     held("faults in a lab of real clients", faults.counts.total())

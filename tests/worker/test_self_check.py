@@ -1,5 +1,6 @@
 """The sandbox checks itself: the log says what was really stopped, and a volunteer can demand all of it."""
 
+import os
 import platform
 from pathlib import Path
 
@@ -7,6 +8,8 @@ import pytest
 from pymw_worker.formats import outcome
 from pymw_worker.posix import landlock
 
+from tests.support.require import require
+from tests.support.soak import more
 from tests.worker.job import BOOT, Job, Jobs
 from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, SUCCESS, WITHOUT_LANDLOCK
 
@@ -100,6 +103,53 @@ def test_without_a_decoy_nothing_is_claimed_about_files(jobs: Jobs, diary: str) 
     (job.project / "pymw_decoy").mkdir()
     assert job.run() == 0, job.stderr()
     assert job.log().facts["sandbox-stopped"] == "network"
+
+
+# Tries the variables of the test's own process, itself and in a program that it starts.
+AS_ROOT = """
+import subprocess, sys
+ATTEMPT = '''
+try:
+    can_read = bool(open("/proc/%d/environ").close() or True)
+except PermissionError:
+    can_read = False
+held = [int(line.split()[1], 16) for line in open("/proc/self/status") if line.startswith("CapPrm")]
+'''
+def task(pid):
+    own = {}
+    exec(ATTEMPT % pid, own)
+    started = subprocess.check_output([sys.executable, "-c", ATTEMPT % pid + "print((can_read, held))"])
+    assert eval(started) == (own["can_read"], own["held"])
+    return own["can_read"], own["held"][0]
+"""
+
+
+@pytest.mark.forks_too
+def test_a_task_of_root_has_no_capabilities(jobs: Jobs) -> None:
+    require(os.geteuid() == 0, "root")
+    job = jobs(AS_ROOT, os.getpid())
+    assert job.run() == 0, job.stderr()
+    assert job.value() == (False, 0)
+    assert job.log().facts["sandbox-stopped"] == "reading, writing, network"
+
+
+def test_reading_is_not_stopped_where_root_cannot_give_up_its_capabilities(jobs: Jobs) -> None:
+    require(os.geteuid() == 0, "root")
+    job = jobs(AS_ROOT, os.getpid())
+    assert run(job, FILTER % (126, 126, SUCCESS)) == 0, job.stderr()  # capset only pretends
+    assert job.log().facts["sandbox-stopped"] == "writing, network"
+
+
+@pytest.mark.parametrize("place", ["above", *more("slot")])
+def test_root_s_task_runs_in_another_user_s_directory_and_the_log_admits_it(jobs: Jobs, place: str) -> None:
+    require(os.geteuid() == 0, "root")
+    job = jobs(AS_ROOT, os.getpid())
+    folder = job.slot if place == "slot" else job.slot.parent.parent
+    os.chown(folder, 54321, 54321)
+    folder.chmod(0o755 if place == "slot" else 0o700)
+    assert job.run() == 0, job.stderr()
+    assert job.value() == (False, 2), "only CAP_DAC_OVERRIDE"
+    assert job.log().facts["sandbox-stopped"] == "writing, network"
 
 
 def test_without_a_client_nothing_is_checked(jobs: Jobs, diary: str) -> None:

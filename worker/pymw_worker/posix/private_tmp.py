@@ -7,9 +7,9 @@ All this happens in namespaces that only the task has (mount_namespaces(7), user
 """
 
 import os
-import struct
 
 from pymw_worker import text
+from pymw_worker.posix import capabilities
 from pymw_worker.system import durable
 
 TMP, SHARED_MEMORY = "/tmp", "/dev/shm"
@@ -17,7 +17,6 @@ TMP, SHARED_MEMORY = "/tmp", "/dev/shm"
 _NEW_MOUNTS, _NEW_IPC, _NEW_USERS = 0x20000, 0x8000000, 0x10000000  # linux/sched.h
 _BIND, _ALL_SLAVES = 0x1000, 0x4000 | 0x80000  # linux/mount.h
 _NO_SETUID_OR_DEVICES = 0x2 | 0x4
-_CAPABILITIES_3 = 0x20080522  # linux/capability.h
 
 
 def hides(paths, folder=TMP):
@@ -62,8 +61,7 @@ def enter(scratch, needed):
     if not hides(needed, SHARED_MEMORY) and mount("pymw", SHARED_MEMORY, "tmpfs", _NO_SETUID_OR_DEVICES):
         replaced.append(SHARED_MEMORY)
     # A new namespace gives its creator all capabilities in it.
-    nothing = struct.pack("6I", 0, 0, 0, 0, 0, 0)
-    if user and libc.capset(struct.pack("Ii", _CAPABILITIES_3, 0), nothing) != 0:
+    if user and not capabilities.drop_all():
         return []
     return replaced
 

@@ -51,7 +51,7 @@ def _libraries_in(folder):
 
 
 def _enter_linux(slot, readable, network, gpu):
-    from pymw_worker.posix import call_filter, landlock, private_tmp, short_path
+    from pymw_worker.posix import call_filter, capabilities, landlock, private_tmp, short_path
 
     def attempt(enter, *values):
         # A service may run under a filter that kills it for unknown calls (SystemCallFilter in systemd.exec).
@@ -68,6 +68,8 @@ def _enter_linux(slot, readable, network, gpu):
     short_path.mend_variables()
     writable = [scratch] + own_folders + _current_folder_in(slot)
     landlock_version = attempt(landlock.enter, slot, readable, network, writable, gpu)
+    if capabilities.held():
+        attempt(capabilities.drop, slot, readable)
     has_seccomp = attempt(call_filter.enter, network, gpu)
     return _description(landlock_version, has_seccomp, network, gpu)
 

@@ -2,7 +2,8 @@
 
 The decoys are a file outside the slot and a port on the loopback. The file is empty, and stays in the
 project's folder, where all slots share it and the client deletes it with the project. The port is only
-reserved: nothing listens there, and so no other program can be reached by mistake.
+reserved: nothing listens there, and so no other program can be reached by mistake. On Linux this
+process is a decoy, too: a task must not read its environment variables.
 """
 
 import os
@@ -39,7 +40,7 @@ class Decoys(object):
 
     def variables(self, is_demanded=False):
         """Return the environment variables that lead a task's process to the decoys."""
-        return {names.DECOYS_VARIABLE: "%d %d %s" % (is_demanded, self.port, self.path)}
+        return {names.DECOYS_VARIABLE: "%d %d %d %s" % (is_demanded, os.getpid(), self.port, self.path)}
 
     def close(self):
         """Free the port."""

@@ -32,8 +32,8 @@ def run(slot):
     decoys = os.environ.pop(names.DECOYS_VARIABLE, None)
     if decoys is None:
         return None
-    is_demanded, port, path = decoys.split(" ", 2)
-    stopped = what_is_stopped(path, int(port))
+    is_demanded, pid, port, path = decoys.split(" ", 3)
+    stopped = what_is_stopped(path, int(port), int(pid))
     try:
         durable.write_in_place(os.path.join(slot, names.STOPPED), in_words(stopped).encode("ascii"))
     except EnvironmentError:
@@ -46,10 +46,10 @@ def run(slot):
     )
 
 
-def what_is_stopped(path, port):
+def what_is_stopped(path, port, pid):
     """Return the members of EVERYTHING that are refused to this process."""
     stopped = []
-    if path and _is_file_refused(path, os.O_RDONLY):
+    if path and _is_file_refused(path, os.O_RDONLY) and not _can_read_processes(pid):
         stopped.append(READING)
     if path and _is_file_refused(path, os.O_WRONLY):
         stopped.append(WRITING)
@@ -80,6 +80,16 @@ def _is_file_refused(path, flags):
     except EnvironmentError:
         return sys.exc_info()[1].errno in _FILE_REFUSALS
     return False
+
+
+def _can_read_processes(pid):
+    """Return whether another process's variables can be read, or this one has any of root's capabilities."""
+    variables = "/proc/%d/environ" % pid
+    if not sys.platform.startswith("linux") or not os.path.exists(variables):
+        return False
+    from pymw_worker.posix import capabilities
+
+    return bool(capabilities.held()) or not _is_file_refused(variables, os.O_RDONLY)
 
 
 def _is_network_refused(port):

@@ -16,6 +16,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
 from pymw_server.embedded.records import app_versions
+from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, transitions
@@ -60,6 +61,18 @@ SELECT workunit FROM (
 WHERE (SELECT max(fault = {Fault.UNFIT:d}) > max(outcome = {Outcome.SUCCESS:d})
     FROM result WHERE workunit = waiting.workunit)
 ORDER BY random() LIMIT {_PER_TRANSACTION}"""
+# The same for workunits that have crashed in all attempts, on computers that compute other calls of their
+# function well. So the call is at fault, and a further computer is not worth waiting for.
+_CRASHED = f"""
+SELECT workunit.id AS workunit FROM (
+    SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND retry = 1 LIMIT 10000) AS waiting
+JOIN workunit ON workunit.id = waiting.workunit
+WHERE workunit.function != '' AND (
+    SELECT min(exit_status IS {exit_codes.CHILD_FAILED} AND EXISTS (
+        SELECT 1 FROM run_time WHERE run_time.program = {program_of("workunit")}
+            AND run_time.function = workunit.function AND run_time.host = result.host))
+    FROM result WHERE result.workunit = workunit.id AND host IS NOT NULL AND {COUNT})
+ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 # Replicas of workunits that were sent: as old as these are, they are at the head of the queue.
 _REPLICAS = f"""
 SELECT DISTINCT workunit FROM (
@@ -99,7 +112,7 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
     """
     # Just after the start, no computer has had the time to show that it is active.
     active = pauses.silence(settings.next_rpc_delay)
-    for row in db.execute(_UNFIT).fetchall():
+    for row in [*db.execute(_UNFIT), *db.execute(_CRASHED, {"now": now})]:
         _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, active if uptime > active else _DAY)
     if uptime < settings.deadline_grace:
         return False

@@ -53,7 +53,8 @@ def test_silent_computers_and_those_without_an_app_version_are_reported(
 ) -> None:
     submit()
     assert why(project).startswith("no computer has attached to the project yet")
-    assert "`boinccmd --project http://127.0.0.1:8080/pymw/ update`" in why(project)
+    assert "add --compute to" in why(project)
+    assert "`boinccmd --project_attach http://127.0.0.1:8080/pymw/ KEY`" in why(project)
     new_client(platforms=("windows_x86_64",)).ask()
     assert "no app version for any known computer (windows_x86_64)" in why(project)
     new_client(platforms=("windows_arm64", "windows_x86_64")).ask()
@@ -61,7 +62,8 @@ def test_silent_computers_and_those_without_an_app_version_are_reported(
     new_client(platforms=("i686-pc-linux-gnu", "x86_64-pc-linux-gnu")).ask(0)
     assert why(project) == "a computer gets it when it has room for it"
     change(project, "UPDATE host SET last_rpc = ?", time.time() - 720)
-    assert why(project).startswith("no computer has asked for 12 minutes; ")
+    assert why(project).startswith("no computer has asked for 12 minutes; switch one on")
+    assert "`boinccmd --project http://127.0.0.1:8080/pymw/ update`" in why(project)
 
 
 def test_the_reason_names_the_computer_its_deadline_and_its_silence(
@@ -125,7 +127,8 @@ def test_a_suspended_task_is_reported(
     client = new_client()
     client.ask()
     client.ask(0, message("wu_0", TaskMessages(0.5, suspended=600)))
-    assert why(project).startswith("suspended by the volunteer of computer 1 since ")
+    assert why(project).startswith("suspended on computer 1 since ")
+    assert "while a computer is busy or in use" in why(project)
     client.ask(0, message("wu_0", TaskMessages(0.6)))
     assert why(project).startswith("computer 1 is computing it, 60 % done; ")
 

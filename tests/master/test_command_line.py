@@ -82,7 +82,7 @@ def test_an_unknown_interface_ends_the_program_with_a_list_of_names(
         (["-i", "boinc"], "the BOINC interface needs a project: give its directory or URL, as -p DIR or as"),
         (
             ["-i", "boinc", "-p", "/nowhere"],
-            f"the directory {NOWHERE} does not exist: `pymw project create {NOWHERE}` creates",
+            f"the directory {NOWHERE} does not exist: check the path. If you have no project yet, `pymw ",
         ),
     ],
 )

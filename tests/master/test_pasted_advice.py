@@ -187,3 +187,34 @@ def test_the_announcement_has_the_function_s_name_and_the_files_of_all_calls(mas
         "could read count with" in announcement
         and "0.csv, tables/1.csv, tables/2.csv, tables/3.csv" in announcement
     )
+
+
+@pytest.mark.parametrize(
+    ("written", "pattern"),
+    [
+        ("trace-0-f689eec4", "trace-*"),
+        ("trace-abcdef12-done", "trace-*-done"),
+        ("job_3f2504e0-4f89-11d3-9a0c-0305e82c3301", "job_*"),
+        ("state-2031-01-02T03", "state-*"),
+        ("run12", "run*"),
+        ("rate-0.5", "rate-*"),
+        ("core.1234", "core.*"),
+        ("trace.f689eec4", "trace.*"),
+        ("model-f689eec4.h5", "*.h5"),
+        ("all.7z", "*.7z"),
+        ("run-0-f689eec4/out.txt", "run-*/"),
+        ("test.zarr/1", "test.zarr/"),
+    ],
+)
+def test_the_pattern_for_an_output_fits_those_of_other_calls(written, pattern):
+    assert pasted("set " + file_hints.outputs_line([written], Options(), False))["outputs"] == [pattern]
+
+
+def test_the_advice_for_a_name_with_a_hash_comes_once_and_brings_back_all(master, study, caplog):
+    body = "import hashlib; d = Path(f'run-{n}'); d.mkdir(); (d / 'x').touch(); "
+    task = function_of(body + "Path(f'trace-{n}-{hashlib.md5(bytes(n)).hexdigest()[:8]}').touch()", study)
+    for n in range(2):
+        master.submit(task, n).result(SOON)
+    (advice,) = caplog.messages
+    master.options(**pasted(advice)).submit(task, 77).result(SOON)
+    assert len([*Path().glob("trace-77-*"), *Path().glob("run-77/x")]) == 2

@@ -319,7 +319,7 @@ def test_reasons_for_waiting_come_from_the_database(project: StockProject, backe
         return backend.reasons([name])[name].text
 
     backend.submit([job(backend)], BATCH)
-    assert why().startswith("no computer has attached to the project yet; ")
+    assert why().startswith("no computer has attached to the project yet: install BOINC on one")
     now = int(time.time())
     host = project.insert("host", rpc_time=now - 7200)
     assert why().startswith("no computer has asked for 2 hours; ")

@@ -16,7 +16,7 @@ from pymw_packager.errors import MissingToolError, PackagerError
 from pymw_packager.user_path import user_path
 from pymw_packager.version import __version__
 
-from pymw.boinc import servers
+from pymw.boinc import missing_project, servers
 from pymw.cli.findings import Finding, fault, ok
 from pymw.errors import ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
@@ -77,9 +77,7 @@ def _findings(what: str | None) -> Iterator[Finding]:
     if any((each / "config.xml").exists() for each in (folder, folder.absolute().parent)):
         return _project("stock", folder)
     if not folder.is_dir():
-        raise ProjectError(
-            f"the directory {folder} does not exist: `pymw project create {typed(folder)}` makes a project"
-        )
+        raise ProjectError(missing_project.message(folder))
     return _app_versions(folder)
 
 

@@ -9,10 +9,9 @@ from pathlib import Path
 
 from pymw_packager.user_path import user_path
 
-from pymw.boinc import servers
+from pymw.boinc import missing_project, servers
 from pymw.boinc.protocol.backend import Backend
 from pymw.errors import InterfaceError
-from pymw.terminal import typed
 
 
 def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Path | None = None) -> Backend:
@@ -37,9 +36,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
         return RemoteBackend(str(home), user_path(account) if account else None)
     folder = user_path(home)
     if not folder.is_dir():
-        raise InterfaceError(
-            f"the directory {folder} does not exist: `pymw project create {typed(folder)}` creates a project"
-        )
+        raise InterfaceError(missing_project.message(folder))
     backend: Backend = servers.find("directories:open_backend")(folder, app_dir)
     return backend
 

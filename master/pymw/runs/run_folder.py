@@ -26,6 +26,10 @@ APPLICATION = int.from_bytes(b"PyMW", "big")  # SQLite's application_id, at byte
 SCHEMA = 1  # SQLite's user_version, at byte 60
 
 _LOCK_TIMEOUT = 0.5  # seconds for which another program's check of the lock may delay us
+_CLOSING = (
+    "close it with its `shutdown()`, which waits for its tasks, or with its `detach()`, which doesn't; the "
+    "run keeps all finished tasks"
+)
 
 
 def parent() -> Path:
@@ -181,7 +185,16 @@ def in_use(folder: Path) -> bool:
 
 
 def _described(facts: dict[str, Any]) -> str:
+    """Return who uses a run, and how to free it."""
     if not {"pid", "host", "since"} <= facts.keys():
         return "another program"
     since = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(facts["since"]))
-    return f"process {facts['pid']} on {facts['host']} since {since}: wait for it, or end it"
+    if (facts["pid"], facts["host"]) == (os.getpid(), socket.gethostname()):
+        return (
+            f"an earlier master of this program since {since}, as when a notebook's cell runs again: keep "
+            f"using that master, or {_CLOSING}"
+        )
+    process = f"process {facts['pid']} on {facts['host']} since {since}"
+    if "ipykernel" in str(facts.get("program")):  # it doesn't end by itself, and holds the user's variables
+        return f"{process}, which is a notebook's kernel: go to that notebook's master, and {_CLOSING}"
+    return f"{process}: wait for it, or end it"

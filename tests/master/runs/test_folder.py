@@ -67,11 +67,17 @@ def test_invalid_names_are_refused(name: str) -> None:
 
 def test_two_masters_cannot_work_on_one_run(master: MakeMaster, run: Path) -> None:
     first = master()
-    with pytest.raises(RunError, match=f"in use by process {os.getpid()} on .* since"):
+    with pytest.raises(RunError, match=r"in use by an earlier master of this program .* `detach") as refusal:
         master()
+    assert "end it" not in str(refusal.value), "that would be the user's own kernel"
     assert first.submit(square, 2).result() == 4
     first.shutdown()
     assert master().submit(square, 2).result() == 4
+
+
+def test_nobody_is_told_to_wait_for_a_notebooks_kernel() -> None:
+    kernel = {"pid": 0, "host": "here", "since": 1e9, "program": "/env/ipykernel_launcher.py"}
+    assert "a notebook's kernel: go to that notebook's master" in run_folder._described(kernel)
 
 
 def test_the_lock_dies_with_its_process(master: MakeMaster, run: Path) -> None:

@@ -30,7 +30,7 @@ _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
 )
-_WHY_SUSPENDED = "BOINC pauses on request, and by default while the computer is busy or in use"
+_WHY_SUSPENDED = "by default BOINC pauses while a computer is busy or in use, and its user can pause it"
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
@@ -186,15 +186,22 @@ class JobFacts:
 
 
 def no_computer(url: str) -> str:
-    """Return the message that no computer has attached to the project at `url`, which may be ""."""
-    return f"no computer has attached to the project yet; one that has tried without a server {_waits(url)}"
+    """Return how a project gets its first computer. `url` is "" for a stock server."""
+    remedy = "install BOINC on one, and choose Add project in its BOINC Manager"
+    if url:
+        remedy = (
+            "add --compute to the command `serve`, so that the server's computer is a volunteer, or attach "
+            f"another with `boinccmd --project_attach {url} KEY`, as `serve` prints it"
+        )
+    return f"no computer has attached to the project yet: {remedy}"
 
 
-def _waits(url: str) -> str:
-    """Return how to wake up a client, which waits for a day after it has found no server three times."""
+def _for_silence(url: str) -> str:
+    """Return how to get computers back. A client that has found no server three times waits for a day."""
+    own = ", or add --compute to the command `serve`" if url else ""
     return (
-        f"waits for up to a day, or until `boinccmd --project {url or 'URL'} update` there (in the BOINC "
-        "Manager: Projects, Update)"
+        f"switch one on and start BOINC there{own}. One that has missed the server waits for up to a day, or "
+        f"until `boinccmd --project {url or 'URL'} update` there (in the BOINC Manager: Projects, Update)"
     )
 
 
@@ -229,8 +236,7 @@ def _obstacles_of_computers(project: Situation, last_request: float, now: float)
         yield _of_builds(builds) or _no_version(project)
     if not project.stopped and now - last_request > project.silence:
         silence = duration(now - last_request)
-        text = f"no computer has asked for {silence}; one that has missed the server {_waits(project.url)}"
-        yield Reason("silence", text, True)
+        yield Reason("silence", f"no computer has asked for {silence}; {_for_silence(project.url)}", True)
     if project.suspended is not None:
         since = moment(project.suspended, now)
         yield Reason("suspended", f"every computer is suspended since {since}: {_WHY_SUSPENDED}", True)
@@ -336,10 +342,12 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
         return Reason("pausing", _PAUSING.format(name=name), True, is_running=is_running)
     if holder.suspended is not None:
         since = moment(holder.suspended, now)
-        return Reason("suspended", f"suspended by the volunteer of {name} since {since}; {deadline}", True)
+        # A task learns that it is suspended, but not why.
+        return Reason("suspended", f"suspended on {name} since {since}: {_WHY_SUSPENDED}; {deadline}", True)
     if holder.paused is not None:
         since = moment(holder.paused, now)
-        return Reason("suspended", f"{name} is suspended since {since}; an idle computer may take it", True)
+        text = f"{name} is suspended since {since}: {_WHY_SUSPENDED}; an idle computer may take it"
+        return Reason("suspended", text, True)
     if holder.postponed:
         cause = in_a_line(holder.postponed).rstrip(".")  # task_messages has limited its length
         return Reason("postponed", f"postponed on {name}: {cause}; an idle computer may take it", True)

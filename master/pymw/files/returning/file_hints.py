@@ -24,6 +24,7 @@ from pymw import terminal
 from pymw.errors import CommandFailed, LoadError
 from pymw.files.file_names import as_typed, is_outside, last_link, name_in_home, name_outside, relative_name
 from pymw.files.returning import wanted_files
+from pymw.files.returning.naming import wildcarded
 from pymw.files.returning.wanted_files import Named
 from pymw.files.task_folder import is_hidden
 from pymw.tasks.options import Options
@@ -40,6 +41,8 @@ _WRITES = re.compile(
     r""", in (save\w*|to_\w+|write\w*|mkdir|touch)$|(open|File)\((.*[ ,=])?["'][wax][bt+]*["'][,)]""",
     re.MULTILINE,
 )
+# As in rate-0.5, core.1234 or trace.f689eec4, but not in a.h5 or a.7z.
+_NUMBER_AS_SUFFIX = re.compile(r"^\.\d+(?![a-z])|\d{3}|^\.[0-9a-f]{6,}$")
 _MAX_NAMES = 20
 _MAX_OUTPUTS = 200
 _MAX_HIDDEN = 3
@@ -185,14 +188,18 @@ def _pattern_for(name: str) -> str:
     if typed.startswith("../"):  # its own folder, because those above may hold anything
         folder = typed.rpartition("/")[0]
         return _pattern_for_kind(typed) if _holds_much_else(Path(folder).resolve()) else f"{folder}/"
-    return name.partition("/")[0] + "/" if "/" in name else _pattern_for_kind(name)
+    if "/" not in name:
+        return _pattern_for_kind(name)
+    folder = name.partition("/")[0]
+    # A folder of the program must be spelt out, so that tasks get it. Others may differ from call to call.
+    return f"{folder if os.path.isdir(folder) else wildcarded(folder)}/"  # noqa: PTH112  it may be too long
 
 
 def _pattern_for_kind(name: str) -> str:
     """Return a pattern for the files with the same suffix in the same folder, whatever its numbers are."""
     path = PurePosixPath(name)
-    if not path.suffix:
-        return re.sub(r"\d+", "*", name)
+    if not path.suffix or _NUMBER_AS_SUFFIX.search(path.suffix):
+        return str(path.with_name(wildcarded(path.name))) if path.name else name
     is_compressed = path.suffix in (".gz", ".bz2", ".xz", ".zst")
     files = "*" + "".join(path.suffixes[-2:] if is_compressed else [path.suffix])
     if len(path.parts) > 2 and not name.startswith("../") and not is_outside(name):  # a folder for each call

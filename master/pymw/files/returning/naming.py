@@ -14,6 +14,10 @@ log = logging.getLogger("pymw")
 
 _MAX_WARNINGS = 5  # of one topic
 _MAX_SHOWN = 10  # names in a warning
+_WORD = re.compile(r"[^\W_]+")
+_VARIES = re.compile(r"\d|^[a-fA-F]{8,}$")  # a hash may happen to have no digit
+_HASH = re.compile(r"[0-9a-fA-F]{4,}")
+_NUMBERED = re.compile(r"(?P<stem>\D+)\d+")
 
 
 @dataclass
@@ -54,4 +58,18 @@ class Naming:
 
 
 def _form(name: str) -> str:
-    return re.sub(r"\d+", "0", name)
+    return "/".join(map(wildcarded, name.split("/")))
+
+
+def wildcarded(name: str) -> str:
+    """Return a file's name with * for what varies from call to call: numbers, dates, hashes and UUIDs.
+
+    >>> [wildcarded(name) for name in ("trace-0-f689eec4", "run12_done", "notes")]
+    ['trace-*', 'run*_done', 'notes']
+    """
+    varying = [word for word in _WORD.finditer(name) if _VARIES.search(word[0])]
+    if not varying:
+        return name
+    first, last = varying[0], varying[-1]
+    numbered = None if _HASH.fullmatch(first[0]) else _NUMBERED.fullmatch(first[0])
+    return f"{name[: first.start()]}{numbered['stem'] if numbered else ''}*{name[last.end() :]}"

@@ -25,6 +25,10 @@ pytest_plugins = [
     "pytester",
 ]
 
+# Containers often set it: each of the many processes would compile every module anew.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+sys.dont_write_bytecode = False
+
 # An example takes as long as the machine lets it; limits.py ends a test that hangs.
 hypothesis.settings.register_profile("pymw", deadline=None)
 hypothesis.settings.load_profile("pymw")

@@ -7,6 +7,7 @@
     keys.lock              held by it too, unless it is from before keys could be replaced under it
     backup.lock            held while a backup is written, or a key is replaced
     server.bell            the port on loopback at which the server and programs wake each other
+    open/                  an empty file for each connection to the database, which names its computer
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
                            account keys owner_key and volunteer_key; later also upload_secrets_replaced
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
@@ -93,6 +94,11 @@ class Layout:
     def bell(self) -> Path:
         """Names the port at which the server and programs wake each other."""
         return self.folder / "server.bell"
+
+    @property
+    def claims(self) -> Path:
+        """Says which computer has the database open: see claims.py."""
+        return self.folder / "open"
 
     @property
     def apps(self) -> Path:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 import time
+import weakref
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, contextmanager
 from pathlib import Path
@@ -17,6 +18,7 @@ from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.system.files import PRIVATE
 
+from pymw_server.embedded.claims import Claim
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import accounts, schema
 from pymw_server.embedded.records.schema import APPLICATION, OLDEST, SCHEMA
@@ -26,6 +28,16 @@ _PAGE_BYTES = 4096
 # From this size on the log is copied into the database. Its file keeps its size, or is cut to this one by the
 # first write after that.
 LOG_BYTES = 4000 * _PAGE_BYTES
+
+
+class _Connection(sqlite3.Connection):
+    """A connection that keeps other computers from the database while it is open."""
+
+    claim: Claim
+
+    def close(self) -> None:
+        super().close()
+        self.claim.release()
 
 
 def create(path: Path) -> None:
@@ -39,7 +51,10 @@ def create(path: Path) -> None:
 
 
 def connect(path: Path) -> sqlite3.Connection:
-    """Open the database. Any thread may use it, one at a time. Raises ProjectError."""
+    """Open the database. Any thread may use it, one at a time.
+
+    Raises ProjectError, also if another computer has it open.
+    """
     if not path.is_file():
         raise ProjectError(f"{path.parent} is not a PyMW project: it has no {path.name}")
     with error_context("opened", path):
@@ -74,9 +89,17 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def _open(path: Path) -> sqlite3.Connection:
-    connection = sqlite3.connect(
-        path, timeout=BUSY_SECONDS, isolation_level=None, check_same_thread=False, cached_statements=256
-    )
+    claim = Claim(Layout(path.parent.absolute()))
+    try:
+        connection = _Connection(
+            path, timeout=BUSY_SECONDS, isolation_level=None, check_same_thread=False, cached_statements=256
+        )
+    except BaseException:
+        claim.release()
+        raise
+    connection.claim = claim
+    # For a connection that is dropped unclosed. Not at exit, when other exit handlers may still write.
+    weakref.finalize(connection, claim.release).atexit = False
     try:
         connection.row_factory = sqlite3.Row
         connection.execute("PRAGMA journal_mode = WAL")

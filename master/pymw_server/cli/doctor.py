@@ -18,13 +18,19 @@ from pymw_server.embedded.project import Project, app_versions_in
 from pymw_server.embedded.records.job_queries import HostSummary
 from pymw_server.stock.setup import check, preflight
 
-_NAMED = 5  # computers in one finding
+_NAMED = 5  # computers in one finding, and damaged files
 _MISSING = re.compile(r"No module named '(\w+)")
 
 
 def check_embedded(folder: Path) -> Iterator[Finding]:
     """Check the embedded project in this directory."""
     with Project.open(folder) as project:
+        damage = project.damage()
+        yield from (fault(each.text, each.remedy) for each in damage[:_NAMED])
+        if len(damage) > _NAMED:
+            yield fault(f"{len(damage) - _NAMED} more files are damaged or missing", "")
+        if any(each.is_vital for each in damage):  # the other checks need the database and the keys
+            return
         layout, url = Layout(project.folder), project.settings.url
         computers = project.hosts()
         remedies = {

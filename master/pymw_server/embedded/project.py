@@ -34,7 +34,7 @@ from pymw.terminal import typed
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
-from pymw_server.embedded import settings, signing_key, task_key_files, upload_secrets
+from pymw_server.embedded import integrity, settings, signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.bell import ProgramBell
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout, held
@@ -220,6 +220,11 @@ class Project:
         except ProjectError as error:
             sentences.insert(0, f"Volunteers have to keep their results: {error}.")
         return sentences
+
+    def damage(self) -> list[integrity.Damage]:
+        """Return what is damaged or missing. It reads the whole project, which takes time."""
+        with self._reading() as db:
+            return integrity.find(db, self._layout)
 
     def weaknesses(self) -> list[str]:
         """Return the ways in which this project is less secure than a new one, each with its remedy."""

@@ -30,6 +30,7 @@ CARD = "pymw_card"
 CALL_TIME = "pymw_call_time"
 CALL_NUMBER = "pymw_call_number"
 LACKS = "pymw_lacks"
+DISK_FULL = "pymw_disk_full"
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"

@@ -8,6 +8,7 @@ KIND = "arguments"
 
 _YES = "yes"
 _TIMEOUT = "timeout"
+_DISK = "disk"
 _KEEP = "keep"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
@@ -69,7 +70,7 @@ def pack(
 
     Args:
         outputs: patterns of the output files to return.
-        most: the limit on their size in bytes; None for no limit.
+        most: the bytes of files that the task may write, and so of its output files; None for no limit.
         timeout: seconds that the task may run; None for no limit.
         gpu: as the function `gpu` returns it.
         keep: likewise.
@@ -83,6 +84,8 @@ def pack(
         facts[outcome.AGREEMENT] = agreement
     if timeout is not None:
         facts[_TIMEOUT] = repr(float(timeout))
+    if most:
+        facts[_DISK] = "%d" % most
     if keep:
         facts[_KEEP] = keep
     if live:
@@ -150,6 +153,14 @@ def timeout(path):
     if seconds > 0:
         return seconds
     return None
+
+
+def disk(path):
+    """Return the bytes of files that the task may write, from an arguments file; 0 if it does not say."""
+    try:
+        return max(0, int(container.read(path, KIND).facts.get(_DISK, "")))
+    except ValueError:  # includes FormatError, which the task's process reports
+        return 0
 
 
 def ask_for_network(path):

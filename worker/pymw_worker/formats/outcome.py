@@ -24,6 +24,7 @@ _FILES = "files"
 # Types of UNRETURNABLE:
 TOO_LARGE = "size"  # the result is larger than allowed
 TOO_LATE = "time"  # the task ran longer than allowed
+TOO_MUCH_DISK = "disk"  # the task wrote more than allowed, and the disk ran out
 BAD_FILES = "files"  # output files too large, unreadable, or with names that some computers cannot have
 
 MAX_MESSAGE = 10000  # characters

@@ -27,6 +27,7 @@ _FILES = (
     names.CALL_TIME,
     names.CALL_NUMBER,
     names.LACKS,
+    names.DISK_FULL,
     names.CHECKPOINT,
     names.STATE,
 )
@@ -273,6 +274,7 @@ class Workspace(object):
             names.CARD,
             names.CALL_TIME,
             names.CALL_NUMBER,
+            names.DISK_FULL,
         ):
             remove(self._own(name))
         for path in (self.task_folder, self.scratch):

@@ -1,8 +1,8 @@
 """Distinguishes errors that the computer causes from exceptions of the program itself.
 
 An exception that the program would raise everywhere is a result. A damaged or too old installed package, a
-library that does not load, a broken disk and a refusal of the sandbox are not results: another Python or
-computer may succeed.
+library that does not load, a broken or full disk and a refusal of the sandbox are not results: another Python
+or computer may succeed. The supervisor checks the task's layers itself.
 """
 
 import errno
@@ -15,6 +15,7 @@ from pymw_worker import names, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import NoCard, Unloadable
 from pymw_worker.system import durable
+from pymw_worker.task_process import disk_use
 
 # The disk is broken, full or read-only; too many open files on the whole computer.
 _BROKEN = [
@@ -61,15 +62,27 @@ def of_computer(error, frames, slot, folder):
     """
     if not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
-    for _ in range(_MOST_CAUSES):
-        if not issubclass(type(error), Exception):  # isinstance would call the exception's own code
-            break
-        fault = _fault(error, frames, slot, folder)
+    chain = _chain(error, frames)
+    is_disk_full = disk_use.note_if_full([cause for cause, _ in chain])
+    for cause, its_frames in chain:
+        fault = _fault(cause, its_frames, slot, folder)
         if fault:
             return fault
+    if is_disk_full:
+        reason = "this computer's disk was full when the task raised %s: %s"
+        return Unloadable(reason % (type(error).__name__, text.message_of(error)))
+    return None
+
+
+def _chain(error, frames):
+    """Return an exception and those that it rewords, each with its traceback."""
+    chain = []
+    # isinstance would call the exception's own code.
+    while issubclass(type(error), Exception) and len(chain) < _MOST_CAUSES:
+        chain.append((error, frames))
         error = _cause(error, frames)
         frames = _field(error, "__traceback__")
-    return None
+    return chain
 
 
 def _cause(error, frames):

@@ -15,7 +15,7 @@ from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
-from pymw_worker.task_process import confinement, leaving, self_check
+from pymw_worker.task_process import confinement, disk_use, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 
@@ -109,6 +109,7 @@ def _write_outcome(slot, produce, *values):
     try:
         outcome.write(os.path.join(slot, names.OUTCOME), **produce(*values))
     except EnvironmentError:
+        disk_use.note_if_full([sys.exc_info()[1]])
         why = text.reason(sys.exc_info()[1])
         sys.stderr.write("pymw worker: the task's files cannot be written: %s\n" % why)
         return outcome.UNWRITABLE
@@ -139,6 +140,7 @@ def _run(load, bundle_path, arguments_path, slot, folder):
 
     try:
         # First, because a function that is loaded counts each file outside its slot as one that it lacks.
+        disk_use.begin_job(arguments_path, slot, folder)
         agreement, live = arguments.agreement(arguments_path), arguments.live(arguments_path)
         patterns, most = arguments.outputs(arguments_path)
         called, args, kwargs = load(bundle_path, arguments_path, folder)
@@ -149,6 +151,7 @@ def _run(load, bundle_path, arguments_path, slot, folder):
         return dict(status=outcome.UNLOADABLE, message=text.message_of(sys.exc_info()[1]))
     except Unloadable:
         error = sys.exc_info()[1]
+        disk_use.note_if_full([getattr(error, "__cause__", None)])
         _keep_traceback(slot)
         return _unloadable(error)
     if not patterns:

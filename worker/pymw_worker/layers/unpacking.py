@@ -119,16 +119,25 @@ def _prepare_unless_locked(folder, python):
 def _make(folder, python):
     work, copy = _temporary(folder), _temporary(folder)
     _copy_verified(folder, copy)
-    _extract(copy, work)
+    files = _extract(copy, work)
     relocation.apply(paths.whole(work), folder.path)
     if _has_python(folder, python):
         python = os.path.join(work, os.path.basename(python))
     _compile(work, python)
     description = folders.describe(work)
+    _check_present(files, work)  # afterwards, or the note could vouch for a folder that lacks one
     if os.path.lexists(folder.path):
         durable.replace(folder.path, _temporary(folder))
     durable.replace(work, folder.path)  # it waits for virus scanners, which open the new files
     folder.write_note(description)
+
+
+def _check_present(files, work):
+    """Raise Unloadable if one of the files that were unpacked into the folder `work` is gone."""
+    for path in files:
+        if not os.path.lexists(path):
+            name = os.path.relpath(path, paths.whole(work))  # novm
+            raise Unloadable("%s vanished from a layer; a virus scanner may have removed it" % name)
 
 
 def _temporary(folder):
@@ -157,6 +166,7 @@ def _copy_verified(folder, copy):
 
 
 def _extract(path, target):
+    """Unpack an archive into a new folder; return the paths of its files. Raises Unloadable."""
     try:
         import lzma  # novm
     except ImportError:
@@ -165,7 +175,7 @@ def _extract(path, target):
     import tarfile
 
     os.mkdir(target)
-    links = []
+    files, links = [], []
     stream = lzma.open(path)  # novm
     try:
         archive = tarfile.open(fileobj=stream, mode="r|")
@@ -179,6 +189,7 @@ def _extract(path, target):
             if member.issym():
                 links.append((member.linkname, file))
                 continue
+            files.append(file)
             flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | getattr(os, "O_BINARY", 0)
             written = os.fdopen(os.open(file, flags, member.mode & 493), "wb")  # at most 0755
             try:
@@ -189,6 +200,7 @@ def _extract(path, target):
         stream.close()
     for link in links:  # last, so that no file is written through one
         os.symlink(*link)
+    return files
 
 
 def _compile(path, python):

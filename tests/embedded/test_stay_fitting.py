@@ -1,11 +1,9 @@
-"""Nothing that a computer can afford ends a stay, and a worker waits while a program is connected."""
+"""Nothing that a computer can afford ends a stay, and a worker waits for the next program."""
 
 import re
-import time
 
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
-from pymw_server.embedded.records import programs
 from pymw_server.embedded.scheduling import volunteer_disk
 from pymw_server.embedded.stays import client_files, client_queue
 from pymw_worker import names
@@ -141,12 +139,10 @@ def test_all_stays_end_whose_own_jobs_keep_a_damaged_file_on_their_computer(proj
     assert [worker.ask().next for worker in (*workers, elsewhere)] == [LEAVE, LEAVE, JOB]
 
 
-def test_a_worker_is_told_to_wait_while_a_program_runs_and_no_other_project_has_work(project, staying):
-    (worker,) = staying(batch="notebook", function="f")
-    assert not worker.ask().expects_work
-    with project._writing() as db:
-        (name,) = db.execute("SELECT name FROM program").fetchone()
-        programs.renew_lease(db, name, time.time() + 600)
+def test_a_worker_is_told_to_wait_for_the_next_program_unless_another_project_has_work(project, staying):
+    (worker,) = staying(batch="ended", function="f")
+    project.forget("ended")
+    assert worker.ask().expects_work
     worker.client.ask(extra=SHARED + "<rrs_fraction>1.000000</rrs_fraction>")
     assert worker.ask().expects_work
     worker.client.ask(extra=SHARED + "<rrs_fraction>0.500000</rrs_fraction>")

@@ -150,7 +150,6 @@ def test_a_volunteer_who_demands_a_full_sandbox_gives_other_tasks_back(
         confined.answer("--project", confined.url, "allowmorework")
         assert not Path(future.result(SECONDS)).exists()
         assert future.log["sandbox-stopped"] == "reading, writing, network"
-    # A job that stays is reported at its end, and its worker waits for as long as the program is connected.
     wait_for(lambda: all(host.sandbox for host in lab.project.hosts()), "both reports", SECONDS, lab.tell)
     assert "Found app_config.xml" in confined.log() and " in app_config.xml" not in confined.log()
     assert commands.main(["doctor", str(lab.project.folder)]) == 1

@@ -10,7 +10,6 @@ import pytest
 from pymw.boinc.protocol.jobs import Input
 from pymw_packager.client_process import dies_with_us
 from pymw_server.embedded.project import Success
-from pymw_server.embedded.records import programs
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_worker.stay import lease, messages
 
@@ -68,8 +67,6 @@ def stay_of(lab, workunit):
 
 def run(lab, workunit):
     lab.project.submit([workunit])
-    with lab.project._writing() as db:  # as the heartbeat of a program that runs for the whole test
-        programs.renew_lease(db, "notebook", 4e9)
     return stay_of(lab, workunit)
 
 

@@ -8,6 +8,7 @@ import pytest
 from pymw_worker import names
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.stay import messages
+from pymw_worker.task_process import self_check
 
 from tests.stay.bench import RETURN, SECRET, log_in, value_in
 from tests.worker.job import alive
@@ -23,6 +24,7 @@ def test_a_job_delivers_its_own_result_and_then_runs_others(carriers, project):
     first = project.asks[0]
     assert (first.job, first.secret, value_in(first)) == ("own_0", SECRET, ("own",))
     assert first.outputs[names.RESULT] == carrier.path(names.RESULT).read_bytes()
+    assert f"{self_check.LINE}{carrier.log().facts['sandbox-stopped']}\n" in first.stderr
     assert set(project.paths) == {"/lab/stay"}
     assert len(project.heard("first_3_0", messages.DONE).has) == 1  # the bundle, but no arguments
 

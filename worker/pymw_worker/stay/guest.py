@@ -9,7 +9,6 @@ from pymw_worker.supervisor import supervise
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.text import message_of
 
-_MOST_STDERR = 63 << 10  # characters; as much as a client sends
 _NO_MESSAGE = "".encode("ascii")
 
 
@@ -82,7 +81,7 @@ class Guest(object):
             elif self.status == exit_codes.OK and slot.finish_code() is None:
                 self._stop("the client has ended the job")
             else:
-                self.state, self.stderr = messages.DONE, sys.stderr.getvalue()[-_MOST_STDERR:]
+                self.state, self.stderr = messages.DONE, sys.stderr.getvalue()[-messages.MOST_STDERR :]
         finally:
             sys.stderr = stderr
 

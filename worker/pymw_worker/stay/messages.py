@@ -19,6 +19,7 @@ MOST_BYTES = 8 << 20  # of a message
 MOST_FILES = 7 << 20  # bytes of the input files in an answer
 MOST_INLINE = 1 << 20  # bytes of the output files in an ask
 MOST_KEPT = 32 << 20  # bytes of input files that a worker keeps
+MOST_STDERR = 63 << 10  # characters at the end of a job's stderr; as much as a client sends
 MOST_NAMES = 200  # in each list
 
 # The states of the job that an ask names.
@@ -162,7 +163,7 @@ class Answer(object):
         outputs: after STARTED, an Output for each logical name of the job that has started.
 
     Attributes:
-        expects_work: whether it has no job now, but a program is connected that may soon have one.
+        expects_work: whether the worker should wait long for a job, because no other project has one.
     """
 
     def __init__(self, next, job=None, outputs=None):

@@ -20,7 +20,7 @@ import sys
 import time
 
 from pymw_worker.boinc import client as clients
-from pymw_worker.boinc.slot import SlotLost
+from pymw_worker.boinc.slot import STDERR_FILE, SlotLost
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import lease, messages, status, warm
 from pymw_worker.stay.announcement import Announcement
@@ -35,7 +35,7 @@ from pymw_worker.stay.spares import Spares
 from pymw_worker.supervisor.supervise import POLL_PERIOD, REPORT_PERIOD
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say
-from pymw_worker.text import message_of
+from pymw_worker.text import message_of, to_text
 
 _KEEP_AFTER = 1.0  # seconds by which the answer to a result may be late, before the result goes to the disk
 
@@ -179,6 +179,7 @@ class Stay(object):
         self._contact.await_heartbeat(self._attend)
         ask = self._contact.new_ask(self._client.result_name, messages.DONE)
         ask.cpu, ask.elapsed = state.cpu, state.elapsed
+        ask.stderr = _own_stderr(self._slot)  # it names the sandbox, and the client's report is minutes away
         delivery = Delivery(ask, files)
         outputs = self._announcement.outputs(self._attend) if delivery.is_large() else {}
         delivery.prepare(outputs, self._contact, 0.0, self._attend)
@@ -383,6 +384,19 @@ class Stay(object):
             self._room.close()
         except EnvironmentError:
             pass  # the client empties the slot
+
+
+def _own_stderr(slot):
+    """Return the end of what the worker has written about the job; "" if that cannot be read."""
+    try:
+        stream = durable.open_plain(slot.path(STDERR_FILE))
+        try:
+            stream.seek(max(0, os.fstat(stream.fileno()).st_size - messages.MOST_STDERR))
+            return to_text(stream.read(messages.MOST_STDERR))
+        finally:
+            stream.close()
+    except EnvironmentError:
+        return ""
 
 
 def _own_cpu():

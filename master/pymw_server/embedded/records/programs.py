@@ -37,8 +37,7 @@ SELECT program FROM result INDEXED BY result_deadline WHERE state = {State.IN_PR
 LIMIT {_MOST_RESULTS}"""
 _HIGHER = f"SELECT 1 {_UNSENT} AND program = :program AND retry IN (0, 1) AND priority > :priority LIMIT 1"
 _BEGIN_LEASE = "UPDATE program SET lease = ? WHERE name = (SELECT program FROM result WHERE workunit = ?)"
-_RENEW_LEASE = """
-UPDATE program SET heard = :now, lease = CASE WHEN lease IS NOT NULL THEN :end END WHERE name = :program"""
+_RENEW_LEASE = "UPDATE program SET lease = ? WHERE name = ? AND lease IS NOT NULL"
 
 
 class Program(NamedTuple):
@@ -108,10 +107,4 @@ def begin_lease(db: sqlite3.Connection, workunit: int, now: float) -> None:
 
 def renew_lease(db: sqlite3.Connection, program: str, now: float) -> None:
     """Record that a program is still running."""
-    db.execute(_RENEW_LEASE, {"now": now, "end": now + LEASE_SECONDS, "program": program})
-
-
-def is_any_running(db: sqlite3.Connection, now: float) -> bool:
-    """Return whether a program that has had tasks here is still running, with or without a run."""
-    heard = db.execute("SELECT 1 FROM program WHERE heard >= ? LIMIT 1", (now - LEASE_SECONDS,))
-    return heard.fetchone() is not None
+    db.execute(_RENEW_LEASE, (now + LEASE_SECONDS, program))

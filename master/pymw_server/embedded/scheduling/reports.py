@@ -82,7 +82,7 @@ def take(
         processor_time.advance(db, host, request, now)
     successes = 0
     for report in reports:
-        # Also from a repeated report: of a job that has stayed, only that one has the stderr.
+        # Also from a repeated report: if an older worker has stayed, only that one has the stderr.
         sandboxes.note(db, host, report.stderr)
         row = rows.pop(report.name, None)
         if row is None:

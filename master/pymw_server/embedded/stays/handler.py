@@ -24,7 +24,7 @@ from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.uploads import Digest, UploadRefused
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import last_requests, programs, stays
+from pymw_server.embedded.records import last_requests, stays
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
@@ -146,11 +146,8 @@ class StayHandler:
 
     def _expects_work(self, carrier: Carrier) -> bool:
         """Return whether a worker without a job should wait long: its computer has nothing better to do."""
-        db = self._files.reader
-        request = last_requests.find(db, carrier.host)
-        if request is None or request.others_have_work:
-            return False
-        return programs.is_any_running(db, time.time())
+        request = last_requests.find(self._files.reader, carrier.host)
+        return request is not None and not request.others_have_work
 
     def _files_to_send(self, carrier: Carrier, guest: HeldJob, kept: Collection[str]) -> set[str]:
         """Return the inputs of a guest that neither its worker has kept nor its client holds."""

@@ -244,7 +244,7 @@ class JobMaker:
         # files' names in the project.
         self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
         self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
-        self._parcels: dict[str, str] = {}  # the same for large shared parcels
+        self._parcels: dict[str, str] = {}  # the same for shared parcels
 
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
@@ -440,10 +440,11 @@ class JobMaker:
         file = parcel.file
         if not parcel.is_shared:
             return self._stage_through_file(file, batch, is_shared=False)
-        if file.nbytes <= parcels.MAX_IN_ARGUMENTS:
-            return self._backend.stage(b"".join(file.pieces()), batch)
-        if file.digest not in self._parcels:
-            self._parcels[file.digest] = self._stage_through_file(file, batch)
+        if file.digest not in self._parcels:  # a changed file has another digest
+            if file.nbytes <= parcels.MAX_IN_ARGUMENTS:
+                self._parcels[file.digest] = self._backend.stage(b"".join(file.pieces()), batch)
+            else:
+                self._parcels[file.digest] = self._stage_through_file(file, batch)
         return self._parcels[file.digest]
 
     def _stage_through_file(self, streamed: StreamedContainer, batch: str, is_shared: bool = True) -> str:

@@ -50,6 +50,14 @@ class Layers(object):
         """Return whether all layers were unpacked, and no check of their bytes is due."""
         return not [folder for folder in self._all if not folder.was_verified()]
 
+    def versions(self):
+        """Return a value for `are_unchanged`."""
+        return [folder.version() for folder in self._all]
+
+    def are_unchanged(self, versions):
+        """Return whether all layers are whole, and none was unpacked again since `versions` was called."""
+        return all([folder.is_unchanged(version) for folder, version in zip(self._all, versions)])
+
     def paths(self):
         """Return the folders that the task must be able to read."""
         return [folder.path for folder in self._all]

@@ -54,6 +54,16 @@ class Folder(object):
         running = time.monotonic() - float(note[4])  # novm
         return 0 <= running < _FRESH and abs(time.time() - float(note[3]) - running) < _SAME_CLOCKS
 
+    def version(self):
+        """Return a value that changes when the layer is unpacked again; None if it is not unpacked."""
+        note = self._note()
+        return note and note[1]
+
+    def is_unchanged(self, version):
+        """Return whether the folder still has the very files of this `version`."""
+        note = self._valid_note()
+        return note is not None and note[1] == version
+
     def path_for_imports(self):
         """Return the path under which a task finds all files. Call `is_ready` first.
 

@@ -21,6 +21,7 @@ class JobLayers(object):
         self._has_client = slot.has_client
         self.chosen = None
         self.is_unpacking = False
+        self._versions = None
 
     def refusal(self, bundle):
         """Find the layers of a trusted bundle; return an Unloadable if they don't fit here, else None.
@@ -56,9 +57,19 @@ class JobLayers(object):
 
         Args:
             is_kept: whether the task goes to a kept process. The layers' files, which may be ten thousand,
-                were compared when that began. They are not compared between the calls of one job either.
+                were compared when that began, and `were_damaged` compares them after a failure.
         """
         if self.chosen:
+            self._versions = self.chosen.versions()
             # Also after unpacking, because `are_ready` finds the longest paths.
             are_ready = self.chosen.were_verified() if is_kept else self.chosen.are_ready()
             self.is_unpacking = not self.is_unpacking and not are_ready
+
+    def were_damaged(self):
+        """Return whether the task that has ended may have missed a file of its layers, or read a changed one.
+
+        Another job's worker may have repaired the layer meanwhile, so that counts too.
+        """
+        if not (self._has_client and self.chosen) or self.is_unpacking:
+            return False
+        return not self.chosen.are_unchanged(self._versions)

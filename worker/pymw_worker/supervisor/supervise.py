@@ -10,7 +10,8 @@ outcome, progress and checkpoints there (docs/worker.md), and the supervisor tru
 <suspend/> and <resume/> suspend and resume the task; one with a graphics card is ended, and started again.
 <quit/>, <abort/>, a dead client or a signal to this process end it without a result: the tree of its
 processes is killed. When the task's process ends by itself, or has run for as long as it may, its outcome is
-delivered: result, log, last report and finish file, in this order.
+delivered: result, log, last report and finish file, in this order. But a failure is not the task's result
+until the computer has passed a check: its disk has not run out, and its Python and the layers are whole.
 
 What must never happen:
 
@@ -29,6 +30,7 @@ import time
 from pymw_worker import names, outputs
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
+from pymw_worker.errors import Unloadable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
@@ -43,9 +45,11 @@ from pymw_worker.supervisor import (
     trust,
     workspace,
 )
+from pymw_worker.supervisor.disk_watch import DiskWatch
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.postponing import AT_ONCE, LATER, SOON, Postponed
 from pymw_worker.supervisor.workspace import can_be_sealed
+from pymw_worker.system import disk_space
 from pymw_worker.system.clock import Stopwatch
 from pymw_worker.system.stderr import say, say_unloadable, write
 from pymw_worker.task_api import progress_file
@@ -75,6 +79,7 @@ CARD_TIMEOUT = 3.0  # seconds of suspension
 
 # Why watching the task ended, besides the client's requests.
 ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
+NO_ROOM = "no room on the disk"
 # After these the task may be started again.
 _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
 
@@ -119,7 +124,11 @@ class Supervisor(object):
         )
         self._layers = job_layers.JobLayers(slot, options, self._is_sealed)
         self._runner = self._make_runner(start, program)
+        self._disk = DiskWatch(slot, self._workspace, options, self._arguments)
         self._tree = None
+        self._is_paused = False  # whether the task's process waits for a later job
+        self._has_repaired_layers = False
+        self._has_delivered = False
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = self._workspace.scratch
         self._all_kills = 0
@@ -152,7 +161,7 @@ class Supervisor(object):
         try:
             postponing.note_start(self._slot, self._client)
             while code is None:
-                code = self._run_once()
+                code = self._run_with_room()
         except (Postponed, EnvironmentError):
             error = sys.exc_info()[1]
             refusal = self._slot.has_client and self._refusal_after(error)
@@ -184,6 +193,18 @@ class Supervisor(object):
             message=message_of(refusal),
         )
         return self._finish(deliver.RunFacts("was not started", self._workspace.state))
+
+    def _run_with_room(self):
+        """Do what `_run_once` does, but go on if the disk was full only for a moment."""
+        try:
+            return self._run_once()
+        except EnvironmentError:
+            error = sys.exc_info()[1]
+            if self._has_delivered or not disk_space.is_refusal(error):
+                raise
+            if not self._disk.await_room(self._disk.peak()):
+                raise error
+        return None
 
     def _run_once(self):
         """Run one process of the job; return the exit code, or None if another process must follow."""
@@ -223,11 +244,14 @@ class Supervisor(object):
         is_lost = self._slot.is_lost()
         # The task's shared memory is removed after each job, and a kept process might still need it.
         may_keep = end == ENDED and not is_lost and not self._leftovers.exist()
-        if not (may_keep and self._runner.pause()):
+        self._is_paused = may_keep and self._runner.pause()
+        if not self._is_paused:
             self._runner.kill(self._tree, 0 if is_lost else self._runner.grace)
 
     def _act_on(self, end):
         """Do what follows from the way in which a process has ended; return what `_run_once` does."""
+        if end == NO_ROOM or (end == ENDED and self._disk.has_run_out(self._tree.status)):
+            return self._act_on_full_disk()
         if end == FREE_CARD:
             self._say("ending: %s" % end)
             end = self._await_resume()
@@ -246,13 +270,32 @@ class Supervisor(object):
                 return None
             return self._conclude()
         if end == LATE:
-            return self._conclude_late()
+            message = "the task ran for more than its limit of %g s, and was stopped" % self._limit
+            return self._conclude_stopped(outcome.TOO_LATE, message, "was stopped after its time limit")
         self._say("ending: %s" % end)
         if end == INTERRUPTED:
             raise Interrupted()
         if end == clients.ABORT:
             return exit_codes.ABORTED_BY_CLIENT
         return exit_codes.OK
+
+    def _act_on_full_disk(self):
+        """Fail a task that has filled the disk, or start it again if room comes, as disk_watch.py says."""
+        is_at_fault, peak = self._disk.is_task_at_fault(), self._disk.peak()
+        if is_at_fault or not os.path.exists(self._workspace.checkpoint):
+            self._disk.remove_task_s_files()
+        if is_at_fault:
+            message = "the task wrote more than its limit of %g MB to files, and the computer's disk ran out"
+            message %= self._disk.allowance() / 1e6
+            return self._conclude_stopped(outcome.TOO_MUCH_DISK, message, "was stopped for its disk use")
+        has_room = self._disk.await_room(peak)
+        if not has_room and self._tree.status == 0:
+            return self._conclude()  # its outcome says that this computer is unfit
+        workspace.remove(self._workspace.path(names.OUTCOME))
+        if not has_room:
+            raise Postponed(LATER, "The task failed, and the disk is full.")
+        self._say("starting the task again: the disk was full for a moment")
+        return None
 
     def _may_retry_after_kill(self):
         """Return whether the process that has ended was killed, but not too often; count the kill."""
@@ -353,6 +396,8 @@ class Supervisor(object):
                     return request
             if self._interruption.signal is not None:
                 return INTERRUPTED
+            if self._disk.must_stop():
+                return NO_ROOM
             if self._tree.poll() is not None:
                 return ENDED
             if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
@@ -460,15 +505,19 @@ class Supervisor(object):
         process.wait([self._stdout, self._stderr], seconds, self._client.alarm)
 
     def _conclude(self):
-        """Deliver the outcome of a task whose process has ended; return the exit code."""
+        """Deliver the outcome of a task whose process has ended; return what `_run_once` does."""
         self._stopwatch.stop()
         status = self._tree.status
         stdout = self._stdout.finish(OUTPUT_TIMEOUT)
         stderr = self._stderr.finish(OUTPUT_TIMEOUT)
         if self._slot.has_client:
             self._postpone(status)
-        if self._settle(self._runner.settle(status, stderr[0])) != outcome.VALUE:
+        has_value = self._settle(self._runner.settle(status, stderr[0])) == outcome.VALUE
+        # The value of a job with several calls holds their exceptions, too.
+        if not has_value or os.path.exists(self._workspace.path(names.TRACEBACK)):
             self._suspect_python()
+            if self._layers.were_damaged():
+                return self._repeat_in_whole_layers()
         self._remember(self._cpu())
         facts = deliver.RunFacts(process.describe(status), self._workspace.state, stdout, stderr)
         data = [name for name, _ in self._options.data]
@@ -492,19 +541,18 @@ class Supervisor(object):
         layers = self._layers.chosen
         return status == 0 and bool(layers) and bool(self._python or layers.command())
 
-    def _conclude_late(self):
-        """Deliver the outcome of a timeout, which is the same on all computers; return the exit code."""
+    def _conclude_stopped(self, limit, message, how):
+        """Deliver the outcome of a task that has exceeded one of its limits; return the exit code.
+
+        Args:
+            limit, message: the outcome's type and message, which are the same on all computers.
+            how: its process has ended, for the log.
+        """
         self._stopwatch.stop()
-        outcome.write(
-            self._workspace.path(names.OUTCOME),
-            outcome.UNRETURNABLE,
-            type=outcome.TOO_LATE,
-            message="the task ran for more than its limit of %g s, and was stopped" % self._limit,
-        )
+        outcome.write(self._workspace.path(names.OUTCOME), outcome.UNRETURNABLE, type=limit, message=message)
         stdout = self._stdout.finish(OUTPUT_TIMEOUT)
         stderr = self._stderr.finish(OUTPUT_TIMEOUT)
         self._remember(self._cpu())
-        how = "was stopped after its time limit"
         return self._finish(deliver.RunFacts(how, self._workspace.state, stdout, stderr))
 
     def _postpone(self, status):
@@ -522,6 +570,21 @@ class Supervisor(object):
             os.remove(self._workspace.path(names.OUTCOME))
             raise Postponed(SOON, "The task failed, and the Python that ran it is damaged.")
 
+    def _repeat_in_whole_layers(self):
+        """Discard all that a task has done in a damaged layer; return what `_run_once` does.
+
+        The next start unpacks the layer again. If that does not last, another computer must run the task.
+        """
+        if self._is_paused:
+            self._runner.kill(self._tree, 0)
+        if self._has_repaired_layers:
+            reason = "the files of the task's packages keep changing here; a virus scanner may remove some"
+            return self._refuse(Unloadable(reason))
+        self._has_repaired_layers = True
+        self._say("starting from the beginning: the task failed, and one of its layers was damaged")
+        self._workspace.clear()
+        return None
+
     def _settle(self, status):
         """Ensure that a complete outcome exists, and return its status."""
         description = process.describe(status)
@@ -537,6 +600,7 @@ class Supervisor(object):
         facts.packages = (self._layers.chosen.packages or []) if self._layers.chosen else []
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
+        self._has_delivered = True
         code = self._runner.exit_code(delivered)
         if self._client.reads_stderr:
             deliver.explain(self._workspace, delivered, facts)

@@ -1,11 +1,11 @@
 """`make demo`: a whole BOINC project on this machine, from nothing to a result.
 
-Creates a project, packages PyMW for this machine, starts the project's server and two unmodified BOINC
-clients, and lets two programs run their tasks on them: examples/monte_pi.py submits all at once, and
-examples/genetic_algorithm.py works in rounds. Then it stops all that it started. Everything stays on
+Creates a project, and serves it with `--compute`: the server packages PyMW for this machine, and starts an
+unmodified BOINC client. Two programs run their tasks there: examples/monte_pi.py submits all at once, and
+examples/genetic_algorithm.py works in rounds. Then the demo stops all that it started. The project stays on
 loopback.
 
-`make demo ARGS=--browser`: a browser runs the tasks instead of the clients, and yours may help it.
+`make demo ARGS=--browser`: a browser runs the tasks instead of the client, and yours may help it.
 """
 
 import argparse
@@ -23,18 +23,18 @@ from pathlib import Path
 from typing import IO, Any, NoReturn
 
 import pymw_platforms
+from pymw.boinc.protocol.waiting_reasons import BUILDING
 from pymw.errors import PyMWError
 from pymw_packager import app_version, progress, report, task_keys
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import answers, dies_with_us, free_port
-from pymw_packager.errors import MissingToolError, PackagerError, UsageError
+from pymw_packager.errors import MissingToolError, PackagerError
 from pymw_packager.names import WASI
 from pymw_platforms import BROWSER
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.volunteer import Volunteer
 from rich.console import Console
 
-VOLUNTEERS = 2
+PROCESSORS = 2
 TASKS = 8
 DARTS = 8_000_000
 SECONDS = 120  # without any progress
@@ -77,42 +77,26 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
     runtime = f" --runtime {WASI}" if in_browser else ""
 
     console.rule("1. Create a project: pymw project create lab")
-    with Project.create(lab, name="PyMW demo", url=url, next_rpc_delay=2) as project:
-        key = project.volunteer_key()
+    Project.create(lab, name="PyMW demo", url=url).close()
     console.print(f"{lab}: a project whose clients reach it at {url}")
 
-    platform = pymw_platforms.load(BROWSER) if in_browser else pymw_platforms.this_host()
-    if platform is None:
-        raise UsageError("this machine is none of the platforms that pymw-package --list shows.")
-    console.rule(f"2. Package PyMW: pymw-package{runtime} --platform {platform.name} --key lab/keys/task.pub")
-    public = task_keys.read_public(lab / "keys" / "task.pub")
-    recipe = Recipe(
-        platform=platform,
-        version="1.00",
-        interpreter="none",
-        trust=(public,),
-        runtime=WASI if in_browser else "",
-    )
-    report.print_built(app_version.build(recipe, lab / "apps", progress.for_stderr()), console)
-
-    console.rule("3. Serve it, and let volunteers attach: pymw project serve lab")
-    running.enter_context(_server(lab, port, folder / "server.log"))
     if in_browser:
+        console.rule("2. Package PyMW for browsers, and serve the project: pymw project serve lab --browser")
+        _package_for_browsers(lab, console)
+        running.enter_context(_server(lab, port, ["--browser"]))
         running.enter_context(_chromium(page, folder / "chromium"))
-        console.print(f"Volunteer 0: Chromium, without a window, at {page}")
-    for number in range(0 if in_browser else VOLUNTEERS):
-        volunteer = Volunteer(folder / f"volunteer{number}", url, key)
-        volunteer.start()
-        running.callback(volunteer.stop, 10)
-        console.print(f"Volunteer {number}: {volunteer.version()}, process {volunteer.pid}.")
+        console.print(f"The volunteer is Chromium, without a window, at {page}")
+    else:
+        console.rule(f"2. Serve it, with a volunteer: pymw project serve lab --compute {PROCESSORS}")
+        running.enter_context(_server(lab, port, ["--compute", str(PROCESSORS)]))
 
-    console.rule(f"4. Run a program: python examples/monte_pi.py -i boinc -p lab{runtime}")
+    console.rule(f"3. Run a program: python examples/monte_pi.py -i boinc -p lab{runtime}")
     command = _example("monte_pi.py", lab)
-    tasks = TASKS // VOLUNTEERS if in_browser else TASKS  # there is only one browser
+    tasks = TASKS // PROCESSORS if in_browser else TASKS  # there is only one browser
     command += ["--num_tests", str(DARTS), "--tasks", str(tasks), *runtime.split()]
     status = _run(command, lab)
     if status == 0 and not in_browser:
-        console.rule("5. Run a program with rounds: python examples/genetic_algorithm.py -i boinc -p lab")
+        console.rule("4. Run a program with rounds: python examples/genetic_algorithm.py -i boinc -p lab")
         status = _run(_example("genetic_algorithm.py", lab), lab)
     if in_browser and sys.stdin.isatty():
         console.print(
@@ -127,18 +111,31 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
     return status
 
 
+def _package_for_browsers(lab: Path, console: Console) -> None:
+    """Build an app version for browsers that is smaller than the server's own, because it has no numpy."""
+    recipe = Recipe(
+        platform=pymw_platforms.load(BROWSER),
+        version="1.00",
+        interpreter="none",
+        trust=(task_keys.read_public(lab / "keys" / "task.pub"),),
+        runtime=WASI,
+    )
+    report.print_built(app_version.build(recipe, lab / "apps", progress.for_stderr()), console)
+
+
 def _example(name: str, lab: Path) -> list[str]:
     """Return the command that runs an example on the project."""
     return [sys.executable, str(Path(__file__).with_name(name)), "-i", "boinc", "-p", str(lab)]
 
 
 def _run(command: Sequence[str], lab: Path) -> int:
-    """Run the program for as long as its tasks keep finishing; return its exit status."""
+    """Run the program for as long as the server builds or tasks keep finishing; return its exit status."""
     with Project.open(lab) as project, subprocess.Popen([*dies_with_us(), *command]) as program:
         finished, since = 0, time.monotonic()
         try:
             while program.poll() is None:
-                if (succeeded := project.counts().succeeded) > finished:
+                is_building = any(obstacle.kind == BUILDING for obstacle in project.obstacles())
+                if (succeeded := project.counts().succeeded) > finished or is_building:
                     finished, since = succeeded, time.monotonic()
                 elif time.monotonic() - since > SECONDS:
                     raise PackagerError(f"no task has finished for {SECONDS} s. {project.delay()}")
@@ -189,24 +186,20 @@ def _ask(
 
 
 @contextmanager
-def _server(lab: Path, port: int, log: Path) -> Iterator[None]:
-    """Run the project's server in another process."""
-    command = [sys.executable, "-m", "pymw.cli.main", "project", "serve", str(lab), "--host", "127.0.0.1"]
-    with (
-        log.open("wb") as output,
-        subprocess.Popen([*dies_with_us(), *command], stdout=output, stderr=output) as server,
-    ):
+def _server(lab: Path, port: int, options: Sequence[str]) -> Iterator[None]:
+    """Run the project's server in another process, which prints into this terminal."""
+    command = [sys.executable, "-m", "pymw.cli.main", "project", "serve", str(lab), *options]
+    with subprocess.Popen([*dies_with_us(), *command]) as server:
         try:
             deadline = time.monotonic() + SECONDS
             while not answers(port):
                 if server.poll() is not None or time.monotonic() > deadline:
-                    said = log.read_text(encoding="utf-8")
-                    raise PackagerError(f"The server does not answer. It said:\n{said[-2000:]}")
+                    raise PackagerError("the server does not answer; its last lines above may say why.")
                 time.sleep(0.05)
             yield
         finally:
             server.terminate()
-            server.wait(20)
+            server.wait(SECONDS)
 
 
 if __name__ == "__main__":

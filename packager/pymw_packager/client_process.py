@@ -10,7 +10,7 @@ import signal
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import cache
 from pathlib import Path
@@ -24,6 +24,7 @@ START_SECONDS = 30.0
 STOP_SECONDS = 70.0
 POLL_SECONDS = 0.1
 LOG_FILE = "client.log"
+_PORT_FILE = "client.port"  # exists while a client may be running
 
 
 class ClientError(PackagerError):
@@ -39,32 +40,38 @@ class ClientProcess:
         prefix: a command that runs the client elsewhere, such as in a chroot. It must start the client in
             `folder`, and must end it when its standard input is closed.
         gpus: whether it looks for graphics cards, and uses them.
+        environment: its environment variables, whose PATH finds it; None: ours.
 
     Raises:
         MissingToolError: `boinc` or `boinccmd` is not installed.
     """
 
     def __init__(
-        self, folder: Path, options: Sequence[str] = (), prefix: Sequence[str] = (), gpus: bool = False
+        self,
+        folder: Path,
+        options: Sequence[str] = (),
+        prefix: Sequence[str] = (),
+        gpus: bool = False,
+        environment: Mapping[str, str] | None = None,
     ) -> None:
+        self._environment = environment
         self.folder = folder.absolute()
         self._options = (*OPTIONS, *options, *([] if gpus else ["--no_gpus"]))
         self._prefix = tuple(prefix) or dies_with_us()
         self._process: subprocess.Popen[bytes] | None = None
         self._port = 0
-        tools = ["boinccmd"]
-        if not prefix:  # otherwise the prefix finds the client, as in a chroot
-            tools.append("boinc")
-        for tool in tools:
-            if shutil.which(tool) is None:
-                raise MissingToolError(
-                    f"{tool} is not installed: install the BOINC client (Debian and Ubuntu: boinc-client)."
-                )
+        self._boinccmd = _find("boinccmd", environment)
+        self._boinc = "boinc" if prefix else _find("boinc", environment)  # a prefix finds it, as in a chroot
 
     @property
     def pid(self) -> int | None:
         """Process id of the client (or of the command that runs it elsewhere); None if it does not run."""
         return None if self._process is None else self._process.pid
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the client was started, and has not ended."""
+        return self._process is not None and self._process.poll() is None
 
     def version(self) -> str:
         """Return the client's name and version, such as ``BOINC client 7.20.5``."""
@@ -80,11 +87,13 @@ class ClientProcess:
         if self._process is not None and self._process.stdin is not None:
             self._process.stdin.close()
         self._port = free_port()
-        command = [*self._prefix, "boinc", "--gui_rpc_port", str(self._port), *self._options]
+        (self.folder / _PORT_FILE).write_text(str(self._port), encoding="ascii")
+        command = [*self._prefix, self._boinc, "--gui_rpc_port", str(self._port), *self._options]
         with (self.folder / LOG_FILE).open("ab") as log:
             self._process = subprocess.Popen(
                 command,
                 cwd=self.folder,
+                env=self._environment,
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=subprocess.STDOUT,
@@ -109,6 +118,24 @@ class ClientProcess:
         finally:
             self.kill()
 
+    def stop_leftover(self, seconds: float) -> None:
+        """Stop the client that a killed process has left in this folder, on a system without `dies_with_us`.
+
+        Raises:
+            ClientError: it still runs after ``seconds``.
+        """
+        try:
+            self._port = int((self.folder / _PORT_FILE).read_text(encoding="ascii"))
+        except (OSError, ValueError):
+            return
+        if not answers(self._port) or self.answer("--quit") is None:  # only ours takes this folder's password
+            return
+        deadline = time.monotonic() + seconds
+        while answers(self._port):
+            if time.monotonic() > deadline:
+                raise ClientError(f"An earlier BOINC client still runs in {self.folder}.")
+            time.sleep(POLL_SECONDS)
+
     def kill(self) -> None:
         """Kill the client and everything it started; do nothing if it is not running."""
         process, self._process = self._process, None
@@ -123,16 +150,23 @@ class ClientProcess:
             else:
                 process.kill()  # its tasks end when its heartbeats stop
         process.wait()
+        with suppress(OSError):
+            (self.folder / _PORT_FILE).unlink()
 
     def answer(self, *request: str) -> str | None:
         """Return what boinccmd prints; None if the client does not answer or refuses.
 
         boinccmd finds the password in its current folder.
         """
-        command = ["boinccmd", "--host", f"127.0.0.1:{self._port}", *request]
+        command = [self._boinccmd, "--host", f"127.0.0.1:{self._port}", *request]
         with suppress(ClientError):
             return subprocesses.run(
-                command, ClientError, "no answer", folder=self.folder, seconds=START_SECONDS
+                command,
+                ClientError,
+                "no answer",
+                environment=self._environment,
+                folder=self.folder,
+                seconds=START_SECONDS,
             )
         return None
 
@@ -144,7 +178,7 @@ class ClientProcess:
         """
         deadline = time.monotonic() + seconds
         while not condition():
-            if self._process is None or self._process.poll() is not None:
+            if not self.is_running:
                 raise ClientError(f"The BOINC client ended before it could {what}. {self.last_words()}")
             if time.monotonic() > deadline:
                 raise ClientError(
@@ -159,6 +193,16 @@ class ClientProcess:
     def last_words(self) -> str:
         """Return the end of the log, for messages."""
         return f"The end of {self.folder / LOG_FILE}:\n" + "\n".join(self.log().splitlines()[-15:])
+
+
+def _find(program: str, environment: Mapping[str, str] | None) -> str:
+    """Return the path of one of BOINC's programs. Raises MissingToolError."""
+    path = shutil.which(program, path=environment.get("PATH") if environment else None)
+    if path is None:
+        raise MissingToolError(
+            f"{program} is not installed: install the BOINC client (Debian and Ubuntu: boinc-client)."
+        )
+    return str(Path(path).absolute())
 
 
 @cache

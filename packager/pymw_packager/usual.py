@@ -1,20 +1,23 @@
-"""Builds the usual app versions in the background: for a project that has none, and again after an upgrade.
+"""Builds the usual app versions in the background: when a project needs them, and again after an upgrade.
 
-Each is built by its own `pymw-package`, one after the other, so that the first volunteers can start early and
-a build that fails or takes all memory does not take the server with it.
+Each is built by its own `pymw-package`, one after the other, so that a build that fails or takes all memory
+does not take the server with it.
 """
 
 import json
 import logging
+import os
 import subprocess
 import sys
 import threading
-from collections.abc import Callable, Iterator, Sequence
+import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_platforms import BROWSER
+from pymw_platforms import BROWSER, this_host
 
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.errors import PackagerError
@@ -35,6 +38,8 @@ BUILDS = {
         "arm64-apple-darwin",
         "x86_64-apple-darwin",
         "aarch64-unknown-linux-gnu",
+        "windows_intelx86",
+        "i686-pc-linux-gnu",
     )
 }
 _FOR_BROWSERS = folder_name(BROWSER, WASI)
@@ -43,6 +48,9 @@ _OPTIONS = {**BUILDS, _FOR_BROWSERS: ("--platform", BROWSER, "--runtime", WASI, 
 COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()")
 # Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
 QUICK_LEVEL = 12
+# BOINC's client pauses for the load of other programs, unless they have exactly the lowest priority.
+_LOWEST_PRIORITY = 19
+_IDLE_PRIORITY_CLASS = 0x40  # the same on Windows
 _SECONDS_TO_END = 10.0
 # Seconds until failed builds are tried again; each round doubles them. The network or the disk may be back.
 FIRST_DELAY, LONGEST_DELAY = 30.0, 600.0
@@ -54,18 +62,26 @@ OnEnd = Callable[[str, str], object]
 log = logging.getLogger(__name__)
 
 
-def missing(output: Path, *, has_versions: bool) -> list[str]:
-    """Return the app versions that are still to be built; none once the owner has built any.
+def own_platform() -> str:
+    """Return the usual platform that suits this computer best; the most common one if none does."""
+    host = this_host()
+    runnable = (host.name, *host.also_runs) if host else ()
+    return next((name for name in runnable if name in BUILDS), next(iter(BUILDS)))
 
-    Args:
-        output: the project's folder of app versions.
-        has_versions: whether the project serves any, which may be from another folder.
-    """
-    built = [folder for folder in output.glob(f"{APP}/[!.]*/[!.]*") if folder.is_dir()]
-    are_usual = all(is_usual(output, folder.parent.name, folder.name) for folder in built)
-    if not are_usual or (has_versions and not built):
-        return []
-    return [name for name in BUILDS if name not in {folder.name for folder in built}]
+
+def missing(output: Path) -> list[str]:
+    """Return the usual app versions that a project's folder of them lacks; none if it has others."""
+    built = {folder.name for folder in _built(output)}
+    return [] if has_others(output) else [name for name in BUILDS if name not in built]
+
+
+def has_others(output: Path) -> bool:
+    """Return whether a project's folder of app versions has any that its owner has built."""
+    return not all(is_usual(output, folder.parent.name, folder.name) for folder in _built(output))
+
+
+def _built(output: Path) -> list[Path]:
+    return [folder for folder in output.glob(f"{APP}/[!.]*/[!.]*") if folder.is_dir()]
 
 
 def is_usual(output: Path, version: str, name: str) -> bool:
@@ -74,11 +90,19 @@ def is_usual(output: Path, version: str, name: str) -> bool:
     return is_ours and name in _OPTIONS and (output / APP / version / name).is_dir()
 
 
+def current_version(output: Path) -> str:
+    """Return the version for builds that join the usual ones."""
+    return version_text(_last_number(output) or version_num(VERSION))
+
+
 def next_version(output: Path) -> str:
     """Return the version for builds that replace the usual ones; "" if no number below 1.00 is left."""
-    numbers = [version_num(folder.name) for folder in output.glob(f"{APP}/0.[0-9][0-9]")]
-    last = max(numbers, default=0)
+    last = _last_number(output)
     return version_text(last + 1) if last < _LAST_NUMBER else ""
+
+
+def _last_number(output: Path) -> int:
+    return max((version_num(folder.name) for folder in output.glob(f"{APP}/0.[0-9][0-9]")), default=0)
 
 
 def _renewed(output: Path) -> list[str]:
@@ -92,66 +116,107 @@ def build_for_browsers(output: Path, key: Path | None) -> bool:
     """Build an app version for browsers that trusts the key, if there is none; return whether one exists."""
     pattern = f"{APP}/[!.]*/{_FOR_BROWSERS}"
     if not any(output.glob(pattern)):
-        _Builder(output, key).build(_FOR_BROWSERS)
+        Builder(output, key).build(_FOR_BROWSERS)
     return any(output.glob(pattern))
 
 
-@contextmanager
-def building(
-    names: Sequence[str],
-    output: Path,
-    key: Path | None,
-    on_end: OnEnd = lambda name, problem: None,
-    version: str = VERSION,
-) -> Iterator[None]:
-    """Build app versions that trust the key while the block runs; log the progress.
+@dataclass
+class _Order:
+    """An app version that is to be built: when (monotonic), and how long to wait after its next failure."""
+
+    due: float
+    delay: float
+
+
+class Builder:
+    """Builds app versions that trust a key, each once, and logs the progress. Any thread may order them.
 
     A build that lacks the network, the disk or memory is repeated. Any other error is logged once.
 
-    Args:
-        on_end: is called after each attempt, with the app version's name and the cause of its failure or "".
+    Attributes:
+        problems: for each app version that was ordered, why its last attempt has failed, or "".
+        given_up: the app versions that get no further attempt.
     """
-    builder = _Builder(output, key, version)
-    thread = threading.Thread(target=builder.build_all, args=(names, on_end), name="builder")
-    thread.start()
-    try:
-        yield
-    finally:
-        builder.stop()
-        thread.join()
 
-
-class _Builder:
     def __init__(self, output: Path, key: Path | None, version: str = VERSION) -> None:
         self._version = version
         self._options = ["--app-version", version, "--output", str(output), "--json"]
         if key:
             self._options += ["--key", str(key)]
         self._output = output
-        self._given_up: set[str] = set()  # app versions whose build would fail in the same way again
-        self._lock = threading.Lock()
+        self.problems: dict[str, str] = {}
+        self.given_up: set[str] = set()
+        self._orders: dict[str, _Order] = {}
+        self._lock = threading.Condition()
         self._stopped = threading.Event()
         self._process: subprocess.Popen[str] | None = None
 
-    def build_all(self, names: Sequence[str], on_end: OnEnd) -> None:
-        """Build until all exist or have failed for good, the owner has built others, or `stop` is called."""
-        delay = FIRST_DELAY
-        while names:
-            for number, name in enumerate(names, 1):
-                problem = self.build(name, f" ({number} of {len(names)})")
-                if not self._stopped.is_set():
-                    on_end(name, problem)
-            if self._stopped.is_set() or not (names := self._missing(names)):
-                return
-            log.warning("no app version yet for %s; trying again in %g s", ", ".join(names), delay)
-            self._stopped.wait(delay)
-            names, delay = self._missing(names), min(2 * delay, LONGEST_DELAY)
+    @property
+    def is_idle(self) -> bool:
+        """Whether all orders are built or given up."""
+        return not self._orders
 
-    def _missing(self, names: Sequence[str]) -> list[str]:
-        absent = missing(self._output, has_versions=False)
-        return [
-            name for name in names if name not in self._given_up and (name in absent or self._is_due(name))
-        ]
+    def order(self, name: str, *, is_awaited: bool = False) -> None:
+        """Have an app version built, unless it was ordered before. Those that computers await come first."""
+        with self._lock:
+            if name not in self.problems:
+                self.problems[name] = ""
+                self._orders[name] = _Order(time.monotonic(), FIRST_DELAY)
+                self._lock.notify()
+            if is_awaited and name in self._orders and not self.problems[name]:
+                self._orders[name].due = 0.0
+
+    @contextmanager
+    def running(self, on_end: OnEnd = lambda name, problem: None) -> Iterator[None]:
+        """Build in a thread while the block runs.
+
+        Args:
+            on_end: is called after each attempt, with the app version's name and why it has failed, or "".
+        """
+        thread = threading.Thread(target=self._run, args=(on_end,), name="builder")
+        thread.start()
+        try:
+            yield
+        finally:
+            self._stop()
+            thread.join()
+
+    def _run(self, on_end: OnEnd) -> None:
+        while name := self._next():
+            if self.problems[name] and not (name in missing(self._output) or self._is_due(name)):
+                self.given_up.add(name)  # the owner has built others in the meantime
+            else:
+                problem = self.build(name)
+                if self._stopped.is_set():
+                    return
+                self.problems[name] = problem
+                on_end(name, problem)
+            self._settle(name)
+
+    def _next(self) -> str:
+        """Wait until an order is due, and return its name; "" when the builder is stopped."""
+        with self._lock:
+            while not self._stopped.is_set():
+                name = min(self._orders, key=lambda each: self._orders[each].due, default="")
+                seconds = self._orders[name].due - time.monotonic() if name else LONGEST_DELAY
+                if seconds <= 0:
+                    return name
+                self._lock.wait(seconds)
+        return ""
+
+    def _settle(self, name: str) -> None:
+        """Close an order after an attempt, or set the time of the next one."""
+        with self._lock:
+            if self.problems[name] and name not in self.given_up:
+                delay = self._orders[name].delay
+                log.warning("no app version yet for %s; trying again in %g s", name, delay)
+                self._orders[name] = _Order(time.monotonic() + delay, min(2 * delay, LONGEST_DELAY))
+                return
+            del self._orders[name]
+            if self._orders:
+                log.info("still to be built: %s", ", ".join(self._orders))
+            elif self.problems.keys() >= BUILDS.keys() and not self.given_up:
+                log.info("the app versions for all platforms are built")
 
     def _is_due(self, name: str) -> bool:
         """Return whether there are app versions of this name, and all are below the one to build."""
@@ -167,12 +232,12 @@ class _Builder:
             with error_context(path, "written"):
                 new.replace(path)
 
-    def build(self, name: str, position: str = "") -> str:
+    def build(self, name: str) -> str:
         """Build one app version, and log its steps and errors; return why it has failed, or ""."""
         with self._lock:
             if self._stopped.is_set():
                 return ""
-            log.info("building the app version for %s%s", name, position)
+            log.info("building the app version for %s", name)
             try:
                 self._claim(name)
                 self._process = process = subprocess.Popen(
@@ -202,14 +267,15 @@ class _Builder:
         cause = cause or f"the build ended with the exit status {process.returncode}"
         if not _has_lasting_error(report.result()):
             return f"{cause}; {_AGAIN}"
-        self._given_up.add(name)
+        self.given_up.add(name)
         log.warning("%s gets no app version: remove the cause above, then start the server again", name)
         return f"{cause}; remove the cause, then start the server again"
 
-    def stop(self) -> None:
+    def _stop(self) -> None:
         """End the running build, which removes what it has begun."""
         with self._lock:
             self._stopped.set()
+            self._lock.notify()
         if self._process is not None:
             self._process.terminate()
             try:
@@ -228,9 +294,25 @@ def _has_lasting_error(report: str) -> bool:
 
 
 def main() -> None:
-    """Run `pymw-package`, with quick compression for the first platform."""
+    """Run `pymw-package`: in a hurry for this computer's platform, and at low priority for the others."""
+    platform = sys.argv[sys.argv.index("--platform") + 1]
+    is_own = platform == own_platform()
+    if platform in BUILDS and not is_own:
+        _lower_priority()
     from pymw_packager import cli, payload  # noqa: PLC0415  the server does without them
 
-    if next(iter(BUILDS)) in sys.argv:
+    if is_own:
         payload.LEVEL = QUICK_LEVEL
     sys.exit(cli.main())
+
+
+def _lower_priority() -> None:
+    """Let this process and its children compute only while no other program wants the processor."""
+    if sys.platform == "win32":
+        import ctypes  # noqa: PLC0415
+
+        this_process = ctypes.c_void_p(-1)
+        ctypes.windll.kernel32.SetPriorityClass(this_process, _IDLE_PRIORITY_CLASS)
+    else:
+        with suppress(OSError):  # systemd's filter of system calls may forbid it
+            os.nice(_LOWEST_PRIORITY)

@@ -75,7 +75,7 @@ INSTEAD = [
     ),
     (
         "pymw project serve",
-        "the same with --host and --port",
+        "the same with --host and --port, and without its other options",
         "it ends with the page; its app versions have no Python; one volunteer is a fake",
     ),
 ]

@@ -29,6 +29,7 @@ class Server:
 
     def __init__(self, folder: Path, port: int, *options: str, builds: bool = False) -> None:
         self.options = options if builds else (*options, "--no-build")
+        self._builds = builds
         self.folder = folder
         self.port = port
         self.log = folder.with_name(folder.name + ".log")
@@ -44,7 +45,10 @@ class Server:
         command = [*dies_with_us(), sys.executable, "-m", "pymw.project", "serve", str(self.folder)]
         command += ["--host", "127.0.0.1", "--port", str(self.port), *self.options]
         with self.log.open("ab") as log:
-            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            # In its own session a test can find its builds, which have the lowest priority.
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=self._builds
+            )
         wait_for(self._answers, "the server to answer", 240, self._log)
 
     def kill(self) -> None:

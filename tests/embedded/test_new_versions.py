@@ -10,7 +10,7 @@ from pymw.cli import main as commands
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_packager import names
-from pymw_server.embedded.http import new_versions
+from pymw_server.embedded.http import new_versions, serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
@@ -61,10 +61,12 @@ def test_the_doctor_says_what_is_missing_and_what_to_type(
     assert status == 1
     for command in (
         f"pymw project serve {project.folder}",
-        f"pymw-package --platform x86_64-pc-linux-gnu --platform windows_intelx86 --output {project.folder}",
         f"boinccmd --project_attach {project.settings.url} {project.volunteer_key()}",
     ):
         assert f"  type: {command}" in said
+    with serve.only_server(Layout(project.folder)):  # one that builds nothing
+        platforms = "--platform x86_64-pc-linux-gnu --platform windows_intelx86"
+        assert f"  type: pymw-package {platforms} --output {project.folder}" in doctor(project.folder)[1]
     built = packages.get("x86_64-pc-linux-gnu", "none")
     status, said = doctor(built)
     assert status == 0 and f"  ok       the app version {built.parent.name} for {built.name} is whole" in said

@@ -2,7 +2,6 @@
 
 import re
 import shlex
-import threading
 from pathlib import Path
 from unittest import mock
 
@@ -31,11 +30,17 @@ def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     monkeypatch.setattr(usual, "COMMAND", (*usual.COMMAND, "--interpreter", "none"))
     monkeypatch.setattr(usual, "BUILDS", {LINUX: usual.BUILDS[LINUX]})
+    builders = []
+    running = usual.Builder.running
+
+    def noted(builder, on_end):
+        builders.append(builder)
+        return running(builder, on_end)
+
+    monkeypatch.setattr(usual.Builder, "running", noted)
     monkeypatch.setattr(
         "pymw_server.embedded.http.serve.serve",
-        lambda *_: wait_for(
-            lambda: "builder" not in {each.name for each in threading.enumerate()}, "builds", 240
-        ),
+        lambda *_: wait_for(lambda: all(builder.is_idle for builder in builders), "builds", 240),
     )
     with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/") as project:
         yield project

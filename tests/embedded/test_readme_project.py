@@ -55,18 +55,14 @@ def readme(boinc_client: None, port: int, tmp_path_factory: pytest.TempPathFacto
 
 @pytest.fixture(scope="module")
 def built(readme: Lab) -> Lab:
-    """The same project when it has app versions for several platforms. The others are not built."""
-    wait_for(lambda: readme.project.counts().app_versions > 1, "two app versions", SOON, readme.tell)
-    assert readme.server.stop() == 0
-    readme.server.options = ("--no-build",)
-    readme.server.start()
-    readme.clients[0].update()
+    """The same project when it has its app version."""
+    wait_for(lambda: readme.project.counts().app_versions, "an app version", SOON, readme.tell)
     return readme
 
 
 @pytest.fixture(scope="module")
 def programs(readme: Lab) -> Iterator[list[subprocess.Popen[str]]]:
-    """The README's program, started at once, and again when only the first app version is built."""
+    """The README's program, started at once, and again when the app version is built."""
     (text,) = [block.text for block in blocks_of(ROOT / "README.md") if 'project="lab"' in block.text]
     folder = readme.project.folder.parent
     (folder / "program.py").write_text(text, encoding="utf-8")
@@ -102,9 +98,9 @@ def test_volunteers_are_taken_as_soon_as_the_first_app_version_is_built(readme: 
     apps, log = Layout(readme.project.folder).apps, readme.server.log.read_text()
     config = launcher_config.of_app_version(apps / "pymw" / usual.VERSION / LINUX)
     assert config.trust and config.payload
-    assert f"building the app version for {LINUX} (1 of" in log
+    assert f"building the app version for {LINUX}" in log
     assert "compiling the library" in log
-    assert LINUX not in usual.missing(apps, has_versions=True)
+    assert usual.missing(apps) == [name for name in usual.BUILDS if name != LINUX]
 
 
 def test_the_readme_s_program_succeeds_whenever_it_is_started(

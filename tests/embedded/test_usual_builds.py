@@ -3,7 +3,8 @@
 import re
 import shutil
 import sys
-import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -62,25 +63,33 @@ def test_serving_a_missing_folder_says_how_to_create_it(
 
 
 def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(tmp_path: Path) -> None:
-    first, *others = usual.missing(tmp_path, has_versions=False)
-    assert usual.missing(tmp_path, has_versions=True) == [], "they were added from another folder"
+    first, *others = usual.missing(tmp_path)
     (tmp_path / "pymw" / usual.VERSION / first).mkdir(parents=True)
-    assert usual.missing(tmp_path, has_versions=True) == others
+    assert usual.missing(tmp_path) == others
     (tmp_path / "pymw" / "1.00" / first).mkdir(parents=True)
-    assert usual.missing(tmp_path, has_versions=True) == []
+    assert usual.missing(tmp_path) == []
+
+
+@contextmanager
+def building(apps: Path, *names: str) -> Iterator[usual.Builder]:
+    builder = usual.Builder(apps, None)
+    for name in names:
+        builder.order(name)
+    with builder.running():
+        yield builder
 
 
 def test_failed_builds_are_repeated_until_the_network_is_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", OFFLINE_AT_FIRST))
-    monkeypatch.setattr(usual, "FIRST_DELAY", 0.01)
+    monkeypatch.setattr(usual, "FIRST_DELAY", 0.001)
     apps, (first, second, *others) = tmp_path / "apps", usual.BUILDS
-    with usual.building([first, second], apps, None):
-        wait_for(lambda: usual.missing(apps, has_versions=False) == others, "both", 100, lambda: caplog.text)
+    with building(apps, first, second):
+        wait_for(lambda: usual.missing(apps) == others, "both", 100, lambda: caplog.text)
     assert (tmp_path / "attempts").read_text().split() == [first, second, first, second, first]
     assert [record.levelname for record in caplog.records if "no network" in record.message] == ["ERROR"] * 3
-    assert f"no app version yet for {first}; trying again in 0.02 s" in caplog.text
+    assert f"no app version yet for {first}; trying again in 0.002 s" in caplog.text
 
 
 def test_a_lasting_error_is_reported_once(
@@ -88,10 +97,8 @@ def test_a_lasting_error_is_reported_once(
 ) -> None:
     monkeypatch.setattr(usual, "COMMAND", (*usual.COMMAND, "--python-version", "3.99"))
     monkeypatch.setattr(usual, "FIRST_DELAY", 0.01)
-    with usual.building([LINUX], tmp_path / "apps", None):
-        (builder,) = [thread for thread in threading.enumerate() if thread.name == "builder"]
-        builder.join(100)
-        assert not builder.is_alive(), caplog.text
+    with building(tmp_path / "apps", LINUX) as builder:
+        wait_for(lambda: builder.is_idle, "the end of the build", 100, lambda: caplog.text)
     assert caplog.text.count("not 3.99") == 1
     assert f"{LINUX} gets no app version" in caplog.text
     assert "trying again" not in caplog.text
@@ -102,7 +109,7 @@ def test_waiting_for_the_next_attempt_does_not_delay_the_end(
 ) -> None:
     monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", OFFLINE_AT_FIRST))
     monkeypatch.setattr(usual, "FIRST_DELAY", 1e6)
-    with usual.building([LINUX], tmp_path / "apps", None):
+    with building(tmp_path / "apps", LINUX):
         wait_for(lambda: "trying again" in caplog.text, "the first build", 100, lambda: caplog.text)
     assert (tmp_path / "attempts").read_text().split() == [LINUX]
 

@@ -1,6 +1,5 @@
 """A stranger's first hour: the steps of README.md, as they are typed, in a fresh Debian."""
 
-import re
 import shutil
 import subprocess
 from collections.abc import Callable, Iterator
@@ -21,8 +20,6 @@ pytestmark = [*only_soaking("installs and packages everything from nothing"), py
 
 SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar")
 PACKAGES = (*SYSTEM, "git", "python3-venv", "boinc-client")
-# By factory settings a client pauses while other programs, such as other tests, keep the processors busy.
-ALSO_WHEN_BUSY = "<global_preferences>\n<suspend_cpu_usage>0</suspend_cpu_usage>\n</global_preferences>\n"
 ENTER = "set -eo pipefail; . pymw-env/bin/activate; "
 
 Type = Callable[[str], str]
@@ -75,26 +72,11 @@ def test_every_step_of_readme_works_in_a_fresh_system(system: Chroot) -> None:
 
         create, serve = PROJECT.strip().splitlines()
         port = free_port()
-        told = typed(f"{ENTER}{create} --url http://127.0.0.1:{port}/pymw/")
-        attach = next(line for line in told.splitlines() if "volunteers attach with" in line)
-        with running(f"{ENTER}{serve} --host 127.0.0.1 --port {port}"):
+        typed(f"{ENTER}{create} --url http://127.0.0.1:{port}/pymw/")
+        with running(f"{ENTER}{serve}"):
             wait_for(lambda: answers(port), "the server", 60, (home / "running.log").read_text)
-            wait_for(
-                lambda: "added" in (home / "running.log").read_text(),
-                "an app version",
-                900,
-                (home / "running.log").read_text,
-            )
-            gui = free_port()
-            (home / "client").mkdir()
-            (home / "client" / "global_prefs_override.xml").write_text(ALSO_WHEN_BUSY, encoding="utf-8")
-            with running(f"cd client && boinc --gui_rpc_port {gui}"):
-                wait_for((home / "client" / "gui_rpc_auth.cfg").exists, "the client", 60, str)
-                wait_for(lambda: answers(gui), "the client", 60, str)
-                command = re.sub(r".*?boinccmd", f"boinccmd --host 127.0.0.1:{gui}", attach, count=1)
-                typed(f"cd client && {command}")
-                (home / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")
-                assert float(typed(ENTER + "python program.py")) == value
+            (home / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")
+            assert float(typed(ENTER + "python program.py")) == value
 
 
 def test_the_steps_are_those_of_a_reader() -> None:

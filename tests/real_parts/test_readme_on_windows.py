@@ -24,7 +24,8 @@ TERMINALS = """
 import os, subprocess, sys, time
 os.environ["SSL_CERT_FILE"] = os.environ["PIP_CERT"] = sys.argv[1]
 with open("serve.log", "wb") as log:
-    server = subprocess.Popen([r"C:\\python\\Scripts\\pymw.exe", "project", "serve", "lab"], stderr=log)
+    serve = [r"C:\\python\\Scripts\\pymw.exe", "project", "serve", "lab"]
+    server = subprocess.Popen(serve, stdout=log, stderr=log)
     while not os.path.exists("attached"):
         assert server.poll() is None
         time.sleep(0.5)

@@ -124,8 +124,9 @@ def boinc(folder: str, url: str) -> None:
     """
     os.environ["PYMW_ACCOUNT_KEY"] = Path(folder, "keys", "owner_key").read_text(encoding="ascii")
     os.environ["CONDA_CHANNEL_ALIAS"] = Path("mirror").absolute().as_uri()
+    os.environ["PIP_NO_INDEX"] = "1"
     command = [sys.executable, "-m", "pymw.project", "serve", folder]
-    with Path("server.log").open("wb") as log, subprocess.Popen(command, stderr=log) as server:
+    with Path("server.log").open("wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as server:
         try:
             wait_for("built")
             by_url = BOINCInterface(url, key=Path(folder, "keys", "task.pem"))

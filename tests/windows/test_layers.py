@@ -17,15 +17,13 @@ from pymw_worker import names
 from tests.embedded.conftest import opened
 from tests.layers import two_programs
 from tests.layers.index import as_only_index, layers_of
-from tests.reach.roots import Foreign
 from tests.support.packages import Packages, value_in
 from tests.support.soak import only_soaking
 from tests.support.wine import Wine
+from tests.windows.debian_client import prefix_with_wine
 from tests.windows.layer_jobs import PLATFORM, job_with
 from tests.windows.volunteer import Windows
 
-# Under Wine, Python does not start if a standard stream is a file that Linux has opened, as the client's are.
-WITH_PIPES = '#!/bin/bash\nexec wine "$@" < <(:) > >(cat >&2) 2>&1\n'
 COMMAND = {
     "fitter/tool.py": "import fitter\ndef main(): print(fitter.VERSION)\n",
     "fitter-1.0.dist-info/entry_points.txt": "[console_scripts]\nfit = fitter.tool:main\n",
@@ -45,11 +43,7 @@ def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(
 ) -> None:
     """BOINC's client for Windows is in no package index, so Debian's asks for Windows programs."""
     folder = wine.c / "BOINC"
-    # For the client's processes only, the kernel hands programs that begin with MZ to Wine.
-    system = Foreign(wine.chroot.path, f":windows:M::MZ::{wine.chroot.inside(wine.prefix / 'run')}:")
-    (wine.prefix / "run").write_text(WITH_PIPES)
-    (wine.prefix / "run").chmod(0o755)
-    prefix = [*system.prefix(folder, wine.environment()), "setarch", "i686"]
+    prefix = prefix_with_wine(wine, folder)
     with opened(tmp_path, packages, signed=True) as lab, lab.explaining():
         two_programs.add_python(lab, packages, PLATFORM.name)
         client = Volunteer(folder, lab.project.settings.url, lab.project.volunteer_key(), 2, prefix)

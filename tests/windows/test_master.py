@@ -9,6 +9,7 @@ import struct
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from pathlib import Path, PureWindowsPath
 
 import httpx
@@ -74,21 +75,22 @@ def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     )
     assert project.name in computer.run("pymw", "project", "create", project.name, "--url", url)
     key = (project / "keys" / "owner_key").read_text("ascii").strip()
-    mirror(computer.folder / "mirror", LINUX)  # the builds for other platforms fail at once
+    mirror(computer.folder / "mirror", LINUX)  # the build for Windows itself fails at once
     with ThreadPoolExecutor() as threads:
         serving = threads.submit(
             computer.run, "python", "programs.py", "boinc", project.name, url, timeout=1500
         )
-        try:
-            with httpx.Client(trust_env=False, timeout=120) as http:
-                wait_for(lambda: answers(http, url), serving)
-                reset_connections(port)
-                wait_for(lambda: b"(2 of " in log.read_bytes(), serving)
-                assert answers(http, url)
-        finally:
-            (computer.folder / "built").touch()
-        assert (project / "apps/pymw" / usual.VERSION / LINUX).is_dir(), log.read_text(errors="replace")
-        with volunteers(url, key, 1, tmp_path):
+        with ExitStack() as attached:
+            try:
+                with httpx.Client(trust_env=False, timeout=120) as http:
+                    wait_for(lambda: answers(http, url), serving)
+                    reset_connections(port)
+                    attached.enter_context(volunteers(url, key, 1, tmp_path))
+                    wait_for(lambda: b" added " in log.read_bytes(), serving)
+                    assert answers(http, url)
+            finally:
+                (computer.folder / "built").touch()
+            assert (project / "apps/pymw" / usual.VERSION / LINUX).is_dir(), log.read_text(errors="replace")
             wait_for((computer.folder / "done").exists, serving)
         (computer.folder / "gone").touch()
         assert serving.result().splitlines()[-2:] == ["[0, 2, 4]"] * 2

@@ -31,6 +31,24 @@ def finding(where: str, stopped: str) -> Finding:
 
 def of_this_computer() -> Finding:
     """Run a task as under a BOINC client, and report what its sandbox has stopped."""
+    stopped = _stopped_here()
+    if stopped is None:
+        return fault("a task that does nothing fails here in the sandbox", "")
+    return finding("on this computer", stopped)
+
+
+def hides(folder: Path) -> bool:
+    """Return whether the sandbox is known to keep this user's tasks from reading a folder."""
+    if sys.platform == "linux":
+        from pymw_worker.posix import landlock  # noqa: PLC0415
+
+        if any(folder.resolve().is_relative_to(software) for software in landlock.READABLE):
+            return False
+    return self_check.READING in self_check.from_words(_stopped_here() or self_check.NOTHING)
+
+
+def _stopped_here() -> str | None:
+    """Run a task as under a BOINC client; return its log's words for what was stopped; None if it fails."""
     with tempfile.TemporaryDirectory(prefix="pymw-doctor-", ignore_cleanup_errors=True) as folder:
         slot = _prepare_slot(Path(folder))
         command = [sys.executable, "-c", names.START % "__main__", environment.archive()]
@@ -38,8 +56,8 @@ def of_this_computer() -> Finding:
             subprocess.run(command, cwd=slot, capture_output=True, timeout=_TIMEOUT, check=True)
             facts = log.read(os.fspath(slot / names.LOG)).facts
         except (OSError, subprocess.SubprocessError, FormatError):
-            return fault("a task that does nothing fails here in the sandbox", "")
-    return finding("on this computer", facts.get(self_check.FACT, self_check.NOTHING))
+            return None
+    return str(facts.get(self_check.FACT, self_check.NOTHING))
 
 
 def _prepare_slot(client: Path) -> Path:

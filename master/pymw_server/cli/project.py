@@ -17,8 +17,8 @@ EXAMPLES = """\
 examples:
   pymw project create lab --url http://192.0.2.7:8080/pymw/
       Create a project in the directory lab. Clients will reach this computer at that URL.
-  pymw project serve lab
-      Serve the project until Ctrl-C. The first start builds the files that clients download.
+  pymw project serve lab --compute
+      Serve the project until Ctrl-C, and let this computer run its tasks too.
   boinccmd --project_attach http://192.0.2.7:8080/pymw/ KEY
       On another computer: join the project, with the volunteers' key that `create` has printed.
   pymw project status lab
@@ -30,9 +30,9 @@ _DESCRIPTIONS = {
 Creates a project with its settings and keys in a new directory, and prints how volunteers attach to it.
 If you pipe the output, the first key in it is the owner's. Don't give that one to volunteers.""",
     "serve": """\
-Runs the project's server until Ctrl-C or SIGTERM. If the project has no app versions (the files that clients
-download to run tasks), it builds them in the background for 64-bit Linux, Windows and macOS.
-After an upgrade of PyMW, it builds those again.""",
+Runs the project's server until Ctrl-C or SIGTERM. It builds the app versions (the files that clients download
+to run tasks) in the background: for this computer's platform at once, and for another when the first computer
+needs it. After an upgrade of PyMW, it builds them again. It adds none once you have built one yourself.""",
     "backup": """\
 Writes the project into one file, even while the server is running.
 The file contains all of the project's keys, so keep it private.""",
@@ -58,6 +58,8 @@ Deletes an account or a computer. A removed computer returns as a new one if its
 it out, use `pymw project ban`.""",
     "systemd": "Prints a systemd unit that starts the project's server with these options at boot.",
 }
+
+_ALL_PROCESSORS = "all"
 
 # The modules of the commands that are not in project_commands.py.
 _MODULES = {
@@ -152,6 +154,15 @@ def _add_create(actions: Any) -> None:
 
 def _add_serve(actions: Any) -> None:
     server = _command(actions, "serve", "run the server until Ctrl-C", "serve")
+    server.add_argument(
+        "--compute",
+        metavar="N",
+        nargs="?",
+        type=_processors,
+        const=_ALL_PROCESSORS,
+        help="let this computer run tasks, on N processors (default: all); this starts a private BOINC "
+        "client, which needs no root",
+    )
     _add_listening(server)
     server.add_argument(
         "--log",
@@ -172,12 +183,31 @@ def _add_serve(actions: Any) -> None:
         action="store_false",
         help="don't let web browsers run tasks",
     )
-    server.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
+    builds = server.add_mutually_exclusive_group()
+    builds.add_argument("--no-build", dest="build", action="store_false", help="don't build app versions")
+    builds.add_argument(
+        "--build-all",
+        action="store_true",
+        help="build the app versions for all usual platforms now, as for a project that will be offline",
+    )
     server.add_argument(
         "--files",
         action="store_true",
         help="serve only downloads and uploads, to relieve the main server (see the setting files_url)",
     )
+
+
+def _processors(text: str) -> int:
+    """Read the N of --compute."""
+    if text == _ALL_PROCESSORS:
+        from pymw.interfaces import cores  # noqa: PLC0415  the other commands start faster without it
+
+        return cores.usable()
+    if not text.isdecimal() or int(text) < 1:
+        raise argparse.ArgumentTypeError(
+            f"{text!r} is not a number of processors; put the directory first, as in `serve lab --compute 4`"
+        )
+    return int(text)
 
 
 def _add_accounts(actions: Any) -> None:

@@ -7,6 +7,7 @@ import dataclasses
 import json
 import socket
 import sys
+from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw.terminal import typed
@@ -28,16 +29,34 @@ def create(options: argparse.Namespace) -> int:
     settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
     settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
-        print(f"{project.folder}: the project {project.settings.name}")
-        print(f"serve it with: pymw project serve {typed(project.folder)}")
-        print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
-        attach = f"boinccmd --project_attach {project.settings.url}"
-        if not sys.stdout.isatty():
-            # Scripts written for earlier versions read their key from the first line of this form.
-            print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
-        print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
-        print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
+        if sys.stdout.isatty():
+            _say_next_step(project, options.folder)
+        else:
+            _print_for_scripts(project)
     return OK
+
+
+def _say_next_step(project: Project, folder: Path) -> None:
+    """Tell a person what to do with a new project."""
+    print(f"Start the server of the new project {project.settings.name}, with this computer as a volunteer:")
+    print(f"\n    pymw project serve {typed(folder)} --compute\n")
+    print("While the server runs, other computers that have BOINC attach with:")
+    print(f"\n    boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n")
+
+
+def _print_for_scripts(project: Project) -> None:
+    """Print all commands for a new project. Scripts read them by the words before the colon."""
+    print(f"{project.folder}: the project {project.settings.name}")
+    print(f"serve it with: pymw project serve {typed(project.folder)}")
+    print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
+    print(
+        "  (you rarely need that: serve builds for each platform itself, but no longer after your own build)"
+    )
+    attach = f"boinccmd --project_attach {project.settings.url}"
+    # Scripts written for earlier versions read their key from the first line of this form.
+    print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")
+    print(f"start the server first; then volunteers attach with: {attach} {project.volunteer_key()}")
+    print(f"your programs on other computers need your own key: pymw project key {typed(project.folder)}")
 
 
 def backup(options: argparse.Namespace) -> int:

@@ -4,36 +4,43 @@ from __future__ import annotations
 
 import argparse
 import io
+import json
 import logging
 import os
 import sys
 import time
-from collections.abc import Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from itertools import product
 from logging.handlers import TimedRotatingFileHandler
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import segno
+from pymw.cli import sandbox_check
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import in_a_line, typed, visible
-from pymw_packager import usual
+from pymw_packager import client_programs, usual
 from pymw_packager.command import OK
+from pymw_packager.errors import PackagerError
 from pymw_packager.names import BROWSER_PAGE
 
 from pymw_server.cli.project_commands import own_address
-from pymw_server.embedded import systemd_unit
+from pymw_server.embedded import on_demand, own_client, systemd_unit
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import serve as server
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.on_demand import Awaited, Platforms
 from pymw_server.embedded.project import Project, app_versions_in
-from pymw_server.embedded.settings import normal_url
+from pymw_server.embedded.settings import is_loopback, normal_url
 
 _LOG_DAYS = 30
 _REPETITION_SECONDS = 60.0
 _WARNINGS = 1000  # distinct ones that the filter remembers
+
+log = logging.getLogger("pymw.server")
 
 
 class OneLineFormatter(logging.Formatter):
@@ -69,6 +76,7 @@ def serve(options: argparse.Namespace) -> int:
     """Serve a project until a signal arrives."""
     _start_log(options.log)
     _check_tls(options)
+    _check_combination(options)
     if not os.path.lexists(options.folder):
         raise ProjectError(
             f"{options.folder} does not exist: run `pymw project create {typed(options.folder)}`"
@@ -76,28 +84,99 @@ def serve(options: argparse.Namespace) -> int:
     Layout(options.folder.absolute()).require_access()
     if options.files:
         return _serve_files(options)
+    if options.compute:
+        _require_boinc()
     with Administration.open(options.folder) as project:
         layout, settings = Layout(project.folder), project.settings
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
         if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
             raise ProjectError("the app version for browsers could not be built: the log says why")
         _add_versions(project, layout)
-        has_versions, outdated = project.counts().app_versions > 0, project.renewable()
         for sentence in project.problems_at_start():
-            logging.getLogger("pymw.server").warning("%s", sentence)
-    missing = usual.missing(layout.apps, has_versions=has_versions) if options.build else []
+            log.warning("%s", sentence)
+        if outdated := project.renewable():
+            _warn_of_outdated(outdated, options.build)
+        if options.build_all and project.has_owners_versions():
+            log.warning("--build-all builds nothing, because you have built app versions yourself")
+        # Otherwise this server is about to be refused, and the builds belong to the running one.
+        is_only_server = not layout.is_served()
+        if is_only_server:
+            project.note_builds({})
     listening = _listening(settings.url, options)
-    if options.browser:
-        missing = []
-        _invite(settings.url)
+    if options.browser or options.compute:
         _check_address(settings.url, listening.port, layout)
-    if outdated:
-        _warn_of_outdated(outdated, options.build)
-    renewed = outdated if options.build else []
-    version = usual.next_version(layout.apps) if renewed else usual.VERSION
-    with _building([*renewed, *missing], layout, key, version):
-        server.serve(layout, listening, options.browsers)
+    building: AbstractContextManager[Awaited] = nullcontext(on_demand.nothing_awaited)
+    if options.build and is_only_server:
+        building = on_demand.building(layout, key, _platforms(options))
+    with building as awaited:
+        ready = _ready(layout, settings.url, options)
+        server.serve(layout, listening, options.browsers, awaited, ready)
     return OK
+
+
+def _check_combination(options: argparse.Namespace) -> None:
+    """Raise ProjectError if one option would take away what another asks for."""
+    given = {
+        "--compute": options.compute,
+        "--build-all": options.build_all,
+        "--browser": options.browser,
+        "--files": options.files,
+    }
+    for wish, obstacle in product(("--compute", "--build-all"), ("--browser", "--files")):
+        if given[wish] and given[obstacle]:
+            raise ProjectError(f"{wish} does not work with {obstacle}: leave one of them out")
+
+
+def _require_boinc() -> None:
+    try:
+        client_programs.require()
+    except PackagerError as error:
+        raise ProjectError(f"--compute needs BOINC. {str(error).rstrip('.')}") from error
+
+
+def _platforms(options: argparse.Namespace) -> Platforms:
+    if options.browser:
+        return Platforms.NONE
+    return Platforms.ALL if options.build_all else Platforms.NEEDED
+
+
+@contextmanager
+def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[None]:
+    """Say how to use a server that has begun to listen; with --compute, run its client during the block."""
+    print(f"ready: {url} is served until you press Ctrl-C", flush=True)
+    if options.browser:
+        _invite(url)
+    else:
+        print(f'programs use it with: pymw.Master("boinc", project={json.dumps(str(options.folder))})')
+        _say_how_to_attach(layout, url, options.compute)
+    if not options.compute:
+        yield
+        return
+    with own_client.computing(layout, url, options.compute):
+        _check_sandbox(layout)
+        yield
+
+
+def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
+    with suppress(ProjectError):  # a project of PyMW 1.0 may have no key for volunteers
+        command = f"boinccmd --project_attach {url} {layout.read_key('volunteer_key')}"
+        if is_loopback(url):
+            print(f"a BOINC client on this computer attaches with: {command}")
+        else:
+            print(f"other computers install BOINC, and attach with: {command}")
+    if not computes and not (layout.folder / own_client.FOLDER).exists():
+        print("to let this computer run tasks without that, start the server with --compute")
+    sys.stdout.flush()
+
+
+def _check_sandbox(layout: Layout) -> None:
+    """Warn if the tasks of --compute could read the project's keys: they run as the user who owns them."""
+    if not sandbox_check.hides(layout.folder / "keys"):
+        log.warning(
+            "tasks on this computer can read the keys in %s, because the sandbox does not stop that here: "
+            "use --compute only if you trust everyone who submits tasks, and the packages that they use",
+            layout.folder / "keys",
+        )
 
 
 def _add_versions(project: Administration, layout: Layout) -> None:
@@ -107,36 +186,13 @@ def _add_versions(project: Administration, layout: Layout) -> None:
             if project.add_version(folder):
                 print(f"added {folder}", flush=True)
         except ProjectError as error:  # the server tries new ones again, but not those that it has
-            logging.getLogger("pymw.server").warning("%s", error)
+            log.warning("%s", error)
 
 
 def _warn_of_outdated(platforms: Sequence[str], builds: bool) -> None:
     action = "building new ones" if builds else "serve builds new ones unless you give --no-build"
     text = "the app versions for %s are from another release of PyMW: %s"
-    logging.getLogger("pymw.server").warning(text, ", ".join(platforms), action)
-
-
-def _building(
-    platforms: Sequence[str], layout: Layout, key: Path | None, version: str
-) -> AbstractContextManager[None]:
-    """Build app versions while the block runs, and keep their state in the project for programs to read."""
-    if layout.is_served():  # this server is about to be refused: the builds belong to the running one
-        return nullcontext()
-    problems = dict.fromkeys(platforms, "")
-
-    def record() -> None:
-        try:
-            with Project.open(layout.folder) as project:
-                project.note_builds(problems)
-        except ProjectError as error:
-            logging.getLogger("pymw.server").warning("programs cannot be told about the builds: %s", error)
-
-    def on_end(platform: str, problem: str) -> None:
-        problems[platform] = problem
-        record()
-
-    record()
-    return usual.building(platforms, layout.apps, key, on_end, version)
+    log.warning(text, ", ".join(platforms), action)
 
 
 def _invite(url: str) -> None:
@@ -204,6 +260,7 @@ def _start_log(path: Path | None) -> None:
     handler.setFormatter(OneLineFormatter("%(asctime)s %(levelname)s %(message)s"))
     handler.addFilter(RepetitionFilter())
     logging.basicConfig(level=logging.INFO, handlers=[handler])
+    logging.getLogger("uvicorn.error").setLevel(logging.WARNING)  # it reports each step of its start and end
 
 
 def _check_tls(options: argparse.Namespace) -> None:

@@ -85,6 +85,11 @@ class Administration(Project):
             self._layout, versions, task_keys.read_public(self._layout.task_key).public
         )
 
+    def has_owners_versions(self) -> bool:
+        """Return whether the owner has built an app version, after which the server builds no new ones."""
+        with self._reading() as db:
+            return packaging.has_owners_versions(db, self._layout)
+
     def renewable(self) -> list[str]:
         """Return the outdated app versions that the server has built itself, by their folders' names."""
         with self._reading() as db:

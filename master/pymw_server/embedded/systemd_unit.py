@@ -35,6 +35,8 @@ RestrictSUIDSGID=true
 SystemCallArchitectures=native
 SystemCallFilter=@system-service
 SystemCallFilter=~@privileged @resources
+# Builds lower their own priority.
+SystemCallFilter=setpriority
 SystemCallErrorNumber=EPERM"""
 
 

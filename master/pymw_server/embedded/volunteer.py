@@ -1,7 +1,7 @@
 """A volunteer on this computer: a separate, unmodified BOINC client, attached to a project.
 
-For a demo, for trying a project out, and for PyMW's own tests. Volunteers attach the client that runs on
-their computer anyway.
+The class is for tests and benchmarks: its client has hardly any limits, and logs each step. The client of
+`pymw project serve --compute` is in own_client.py.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pymw_packager import client_folder
 from pymw_packager.client_process import ClientProcess
 
 # How long a client waits after an error: seconds here, up to hours otherwise.
-_RETRY_DELAYS = (
+RETRY_DELAYS = (
     *("--sched_retry_delay_min", "1", "--sched_retry_delay_max", "3"),
     *("--pers_retry_delay_min", "1", "--pers_retry_delay_max", "3"),
 )
@@ -40,20 +40,16 @@ class Volunteer(ClientProcess):
             ncpus: Tasks at once.
             prefix, gpus: As in ClientProcess.
         """
-        super().__init__(folder, _RETRY_DELAYS, prefix, gpus)
+        super().__init__(folder, RETRY_DELAYS, prefix, gpus)
         self.url = url
         folder.mkdir(parents=True)
         password = folder / client_folder.PASSWORD_FILE
         password.touch(mode=0o600)
         password.write_text(secrets.token_hex(16))
         (folder / "global_prefs_override.xml").write_text(client_folder.preferences(1))
-        (folder / "cc_config.xml").write_text(
-            f"<cc_config><log_flags>{_FLAGS}</log_flags><options><ncpus>{ncpus}</ncpus>"
-            f"<dont_contact_ref_site>1</dont_contact_ref_site>{_PRIORITY}{_TRANSFERS}</options></cc_config>\n"
-        )
+        (folder / "cc_config.xml").write_text(configuration(ncpus, _FLAGS, _PRIORITY))
         if key:
-            account = f"<master_url>{url}</master_url><authenticator>{key}</authenticator>"
-            (folder / f"account_{_escaped(url)}.xml").write_text(f"<account>{account}</account>\n")
+            (folder / account_name(url)).write_text(account(url, key))
 
     def update(self) -> None:
         """Ask it to contact the project now."""
@@ -64,6 +60,20 @@ class Volunteer(ClientProcess):
         return self.answer("--get_tasks") or ""
 
 
-def _escaped(url: str) -> str:
-    """Return a URL as part of a file's name, as the client does it (client: lib/url.cpp)."""
-    return re.sub(r"[^A-Za-z0-9._-]", "_", url.partition("://")[2].rstrip("/"))
+def configuration(processors: int, log_flags: str, options: str = "") -> str:
+    """Return the cc_config.xml of a client whose project is nearby, with further elements."""
+    return (
+        f"<cc_config><log_flags>{log_flags}</log_flags><options><ncpus>{processors}</ncpus>"
+        f"<dont_contact_ref_site>1</dont_contact_ref_site>{options}{_TRANSFERS}</options></cc_config>\n"
+    )
+
+
+def account(url: str, key: str) -> str:
+    """Return the text of the file that attaches a client to a project."""
+    return f"<account><master_url>{url}</master_url><authenticator>{key}</authenticator></account>\n"
+
+
+def account_name(url: str) -> str:
+    """Return the name of that file, with the URL escaped as the client does it (client: lib/url.cpp)."""
+    escaped = re.sub(r"[^A-Za-z0-9._-]", "_", url.partition("://")[2].rstrip("/"))
+    return f"account_{escaped}.xml"

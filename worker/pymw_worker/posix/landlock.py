@@ -32,7 +32,7 @@ FORBIDS_TCP, FORBIDS_UDP = 4, 10  # from these versions on
 _OUTSIDE_SOCKETS_AND_SIGNALS = 3  # since version 6: abstract sockets, signals
 
 # Installed software, and the system's caches for it.
-_READABLE = (
+READABLE = (
     "/usr /bin /sbin /lib /lib32 /lib64 /libx32 /opt /snap /nix/store /gnu/store /proc /sys "
     "/var/lib/ca-certificates /var/cache/fontconfig /var/lib/texmf /var/lib/ghostscript /run/systemd/resolve "
     "/etc/httpd/mime.types /etc/httpd/conf/mime.types /etc/apache/mime.types /etc/apache2/mime.types"
@@ -90,7 +90,7 @@ def enter(slot, readable, network, writable, gpu=False):
     if rules < 0:
         return 0
     try:
-        for path in _READABLE + list(readable):
+        for path in READABLE + list(readable):
             _allow(rules, path, _READ)
         _allow_public(rules, _settings())
         for path in _DEVICES:

@@ -31,9 +31,11 @@ from pymw_server.embedded.http.rounds import SystemClock, regularly
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.on_demand import Awaited, nothing_awaited
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
+    builds,
     damaged_inputs,
     database,
     problems,
@@ -58,6 +60,7 @@ log = logging.getLogger("pymw.server")
 TIDY_SECONDS = 2.0
 PRUNE_SECONDS = 3600.0
 VERSIONS_SECONDS = 3.0  # between checks for new app versions
+_BUILDING_SECONDS = 0.2  # the same while the server builds one, because computers wait for it
 STAYS_SECONDS = 10.0  # between checks for computers that don't stay
 _ACCOUNT = 10  # making or looking up an account counts as this many requests of an address
 _GUESS = 10  # a wrong password counts as this many of those
@@ -71,8 +74,10 @@ _REPORTS = 20  # per transaction, because other clients have to wait for it
 class Application:
     """Serves a project's clients."""
 
-    def __init__(self, layout: Layout, settings: Settings, browsers: bool = True) -> None:
-        """Open the project; without `browsers`, they get no tasks. Raises ProjectError."""
+    def __init__(
+        self, layout: Layout, settings: Settings, browsers: bool = True, awaited: Awaited = nothing_awaited
+    ) -> None:
+        """Open the project. `browsers` and `awaited` are as for Scheduler. Raises ProjectError."""
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
@@ -82,7 +87,7 @@ class Application:
         public = signing_key.public(self._files.reader, layout).text()
         can_tidy = partial(app_versions.can_tidy, layout)
         self._scheduler = Scheduler(
-            settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy
+            settings, public, self._files.secret, self._uploads.forget, browsers, can_tidy, awaited
         )
         self._bell = ServerBell(layout, self._look_for_news)
         news = News(self._bell.ring)
@@ -96,6 +101,7 @@ class Application:
         self._stay_problems = ProblemLog(time.time())
         self._new_versions = NewVersions(layout)
         self._version_problem: str | None = None  # None: what an earlier server has noted
+        self._is_building = True
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
         self._large_request = asyncio.Lock()
         last_sign = self._files.reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
@@ -121,7 +127,7 @@ class Application:
         await self.note(key_delivery.NOTICE, "")  # the owner may have put the right key back
         loops = (
             regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
-            regularly("cannot add new app versions", lambda: VERSIONS_SECONDS, self._add_versions),
+            regularly("cannot add new app versions", self._versions_pause, self._add_versions),
             regularly("cannot remove expired batches", lambda: TIDY_SECONDS, self._remove_expired),
             regularly("cannot remove old batches", lambda: PRUNE_SECONDS, self._remove_batches),
             regularly("cannot remove inactive computers", lambda: PRUNE_SECONDS, self._remove_computers),
@@ -173,7 +179,11 @@ class Application:
         while await self._writer.run(work):
             pass
 
+    def _versions_pause(self) -> float:
+        return min(VERSIONS_SECONDS, _BUILDING_SECONDS) if self._is_building else VERSIONS_SECONDS
+
     async def _add_versions(self) -> None:
+        self._is_building = any(not build.problem for build in await self._pages.read(builds.unfinished))
         folders = await self._pages.read(self._new_versions.find)
         problem = await asyncio.to_thread(self._new_versions.add, folders) if folders else ""
         if problem != self._version_problem:

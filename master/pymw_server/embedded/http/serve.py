@@ -13,6 +13,7 @@ import socket
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -36,6 +37,7 @@ from pymw_server.embedded.http.request_limits import Broken, TooLarge
 from pymw_server.embedded.http.rounds import regularly
 from pymw_server.embedded.http.tls import Certificate, SecureListener
 from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.on_demand import Awaited, nothing_awaited
 from pymw_server.embedded.settings import Settings, is_loopback
 
 if sys.platform != "win32":
@@ -74,6 +76,7 @@ class Server(uvicorn.Server):
     certificate: Certificate | None = None
     admission: Admission
     note: Callable[[str, str], Awaitable[None]] | None = None  # see Application.note
+    beside: contextlib.ExitStack  # what must end while the server still answers
 
     async def serve(self, sockets: list[socket.socket] | None = None) -> None:
         """Serve until it is told to stop."""
@@ -105,6 +108,11 @@ class Server(uvicorn.Server):
         self.servers: list[Any] = [
             SecureListener(listener, self.config.ssl, make, self.admission) for listener in sockets or ()
         ]
+
+    async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
+        """Stop accepting connections, and let running requests end."""
+        await asyncio.to_thread(self.beside.close)
+        await super().shutdown(sockets)
 
     def _hang_up(self, had_terminal: bool) -> None:
         if had_terminal and not _has_terminal():  # its window was closed
@@ -142,16 +150,30 @@ class Server(uvicorn.Server):
                 signal.signal(number, handler)
 
 
-def serve(layout: Layout, listening: Listening, browsers: bool = True) -> None:
-    """Serve a project until SIGTERM or Ctrl-C. Raises ProjectError."""
+def serve(
+    layout: Layout,
+    listening: Listening,
+    browsers: bool = True,
+    awaited: Awaited = nothing_awaited,
+    beside: AbstractContextManager[object] | None = None,
+) -> None:
+    """Serve a project until SIGTERM or Ctrl-C. Raises ProjectError.
+
+    Args:
+        browsers, awaited: As for Scheduler.
+        beside: Is entered when the server is ready, and left while it still answers.
+    """
     settings = settings_file.read(layout.settings)
     with only_server(layout), _all_bound(listening) as listeners:
         # A request switches threads about ten times, and each switch could wait the default 5 ms.
         sys.setswitchinterval(_SWITCH_SECONDS)
-        server = make(layout, settings, listening, browsers)
+        server = make(layout, settings, listening, browsers, awaited)
         _collect_less_garbage()
         log.info("serving %s at %s port %d", settings.url, *listeners[0].getsockname()[:2])
-        server.run(listeners)
+        with server.beside:
+            if beside is not None:
+                server.beside.enter_context(beside)
+            server.run(listeners)
 
 
 def serve_files(layout: Layout, listening: Listening) -> None:
@@ -174,9 +196,15 @@ def redirect(old: str, new: str, listening: Listening) -> None:
         _server(Redirect(old, new), Settings(name="redirect", url=old), listening).run(listeners)
 
 
-def make(layout: Layout, settings: Settings, listening: Listening, browsers: bool = True) -> Server:
+def make(
+    layout: Layout,
+    settings: Settings,
+    listening: Listening,
+    browsers: bool = True,
+    awaited: Awaited = nothing_awaited,
+) -> Server:
     """Return the server of a project, which does not run yet. Raises ProjectError."""
-    application = Application(layout, settings, browsers)
+    application = Application(layout, settings, browsers, awaited)
     server = _server(application.asgi(), settings, listening)
     server.note = application.note
     return server
@@ -206,6 +234,7 @@ def _server(application: ASGIApp, settings: Settings, listening: Listening) -> S
     )
     server = Server(config)
     server.certificate, server.admission = certificate, admission
+    server.beside = contextlib.ExitStack()
     return server
 
 

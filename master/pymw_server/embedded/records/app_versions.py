@@ -19,7 +19,7 @@ from pymw.system import files
 from pymw_packager import hashing, launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets as described
-from pymw_platforms import PlatformError
+from pymw_platforms import PlatformError, this_host
 from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded.layout import Layout
@@ -224,9 +224,14 @@ def computers(db: sqlite3.Connection, now: float) -> list[list[str]]:
 
 
 def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, ...]:
-    """Describe the app versions that the project's computers get; all, while no computer gets any."""
+    """Describe the app versions that the project's computers get.
+
+    While no computer gets any, that is the one for this computer; all, if there is none for it either.
+    """
     versions = [version for version in all_versions(db) if not version.runtime]
     used = [version for names in computers(db, time.time()) for version in choose(versions, names).values()]
+    if not used and (host := this_host()):
+        used = list(choose(versions, [host.name, *host.also_runs]).values())
     paths = {
         each.platform: [layout.download(file.name) for file in each.files]
         for each in used or newest(versions)

@@ -18,6 +18,12 @@ def record(db: sqlite3.Connection, builds: Mapping[str, str]) -> None:
     db.executemany("INSERT INTO build VALUES (?, ?)", builds.items())
 
 
+def note(db: sqlite3.Connection, platform: str, problem: str) -> None:
+    """Add a build to the list, or change the cause of its failure."""
+    if not db.execute("UPDATE build SET problem = ? WHERE platform = ?", (problem, platform)).rowcount:
+        db.execute("INSERT INTO build VALUES (?, ?)", (platform, problem))
+
+
 def problems(db: sqlite3.Connection) -> dict[str, str]:
     """Return all builds as they were recorded, also those that renew an app version."""
     return {row["platform"]: row["problem"] for row in db.execute("SELECT platform, problem FROM build")}

@@ -131,7 +131,20 @@ def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: s
     Args:
         stopped: Why the server does not run; "" if it does.
     """
-    return list(waiting_reasons.obstacles(_situation(db, settings, now, stopped), now))
+    situation = _situation(db, settings, now, stopped)
+    reasons = list(waiting_reasons.obstacles(situation, now))
+    if stopped and _will_be_built(db, situation):
+        # Its advice is a build by hand, after which the server would build nothing any more.
+        return [reason for reason in reasons if reason.kind != "version"]
+    return reasons
+
+
+def _will_be_built(db: sqlite3.Connection, situation: Situation) -> bool:
+    """Return whether the next server builds an app version that the project's computers can use."""
+    buildable = set(packaging.buildable(db, database.layout_of(db)))
+    if not situation.computers:
+        return bool(buildable)
+    return any(buildable.intersection(platforms) for platforms in situation.computers)
 
 
 def of_workunits(

@@ -10,6 +10,7 @@ from operator import itemgetter
 from pymw.boinc.protocol import markup, task_messages
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.task_messages import TaskMessages
+from pymw_platforms import all_platforms
 from pymw_worker.supervisor import live
 
 from pymw_server.embedded.scheduling import cards
@@ -26,6 +27,7 @@ _PREFERENCES = re.compile(
     "|(?:niu_)?suspend_cpu_usage)>([^<]*)</"
 )
 _GIGABYTE = 2**30  # in preferences
+_NARROW = frozenset(platform.name for platform in all_platforms() if platform.bits == 32)
 _END, _REPORT_END = "</scheduler_request>", "</result>"
 
 
@@ -119,7 +121,7 @@ class SchedulerRequest:
     """A request to the scheduler.
 
     Attributes:
-        platforms: the client's own first, then others that it accepts.
+        platforms: the client's own first, then others that it accepts, the best first.
         wants_work: whether it asks for tasks; for its processors `seconds` of run time, or enough for
             `instances` idle ones.
         others: names of the tasks that it has besides those it reports; None if it does not list them.
@@ -243,7 +245,9 @@ class _Elements:
 def _read(text: str) -> SchedulerRequest:
     elements = _Elements(text)
     fields = elements.fields
-    platforms = filter(None, [fields.name("platform_name"), *elements.alternative_platforms])
+    # Windows on ARM names the 32-bit platform before the 64-bit one, which has far more packages.
+    alternatives = sorted(elements.alternative_platforms, key=lambda name: name in _NARROW)
+    platforms = filter(None, [fields.name("platform_name"), *alternatives])
     version = "core_client_major_version", "core_client_minor_version", "core_client_release"
     seconds = max(fields.number("work_req_seconds"), fields.number("cpu_req_secs"))
     times = Fields(fields.get("time_stats", ""))

@@ -36,6 +36,7 @@ from pymw_platforms import BROWSER
 
 from pymw_server.embedded import signing_key
 from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.on_demand import Awaited, nothing_awaited
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
@@ -105,6 +106,12 @@ _UNKNOWN_KEY = (
     "accounts were removed, or are newer than a restored backup, their volunteers must remove the project "
     "and add it again."
 )
+_BUILDING = (
+    "The project is building its application for computers of type {platform}; tasks follow after that"
+)
+_BUILD_FAILED = (
+    "The project could not build its application for computers of type {platform}, and tries again"
+)
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
 # Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
 # whose processors are all busy with other projects.
@@ -136,6 +143,7 @@ class Scheduler:
         forget: Callable[[str], None],
         browsers: bool = True,
         can_tidy: Callable[[AppVersion], bool] = lambda version: False,
+        awaited: Awaited = nothing_awaited,
     ) -> None:
         """Create a scheduler.
 
@@ -146,7 +154,10 @@ class Scheduler:
             forget: removes an uploaded file, if it exists.
             browsers: whether they get tasks.
             can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
+            awaited: has a client's best app version built, if the project lacks it (on_demand.py).
         """
+        self._awaited = awaited
+        self._joined: set[int] = set()  # the computers that have asked since the start
         self._browsers = browsers
         self._can_tidy = can_tidy
         self.settings = settings
@@ -193,6 +204,7 @@ class Scheduler:
             return self.refusal("This account has attached too many computers today: try again tomorrow")
         if bans.is_banned(db, account.id, host.id):
             return self.refusal("The project no longer accepts results from this computer", BANNED_SECONDS)
+        self._log_arrival(request, host)
         try:
             return self._answer(db, request, account, host, digests, now)
         except BaseException:
@@ -263,6 +275,15 @@ class Scheduler:
         notice = message(text, "notice") + element("request_delay", f"{seconds:.0f}")
         return block("scheduler_reply", self._head(), notice)
 
+    def _log_arrival(self, request: SchedulerRequest, host: Host) -> None:
+        if host.id in self._joined:
+            return
+        self._joined.add(host.id)
+        name = request.computer.domain_name or "without a name"
+        processors = request.computer.processors
+        lent = f"{processors} processor{'s' * (processors != 1)}"
+        log.info("computer %d has joined: %s, %s, %s", host.id, name, _platform(request), lent)
+
     def _head(self) -> str:
         name = element("project_name", escape(self.settings.name))
         return element("scheduler_version", replies.VERSION) + "<dont_use_dcf/>\n" + name
@@ -325,13 +346,17 @@ class Scheduler:
     ) -> str:
         """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
         versions = app_versions.choose(self.all_versions(db), request.platforms)
+        python = versions.get("")
+        build = self._awaited(db, request.platforms, python.platform if python else "")
+        if build is not None and not build.problem:
+            return message(_BUILDING.format(platform=build.platform))
+        if build is not None and not versions:  # the cause is for the owner: it names paths and mirrors
+            return message(_BUILD_FAILED.format(platform=build.platform))
         if not versions:
             if not request.wants_work or not self._versions:
                 return ""
-            platform = request.platforms[0] if request.platforms else "unknown"
-            notice = message(f"This project has no application for computers of type {platform}", "notice")
-            return notice + element("request_delay", NO_APPLICATION_SECONDS)
-        python = versions.get("")
+            text = f"This project has no application for computers of type {_platform(request)}"
+            return message(text, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
         disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         for_guests = self.fetches.take(host.id)
@@ -469,6 +494,10 @@ class Scheduler:
             self._loaded = state
             self.start_again()  # computers have skipped tasks that they had no version for
         return self._versions
+
+
+def _platform(request: SchedulerRequest) -> str:
+    return request.platforms[0] if request.platforms else "unknown"
 
 
 def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list[sqlite3.Row]:

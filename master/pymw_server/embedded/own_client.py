@@ -1,0 +1,119 @@
+"""`pymw project serve --compute`: a private, unmodified BOINC client that computes while the server runs.
+
+Its data folder is in the project's, so it is the same computer at each start. It shares no file and no port
+with a client that is installed on this computer.
+"""
+
+from __future__ import annotations
+
+import logging
+import secrets
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+from pymw.errors import ProjectError
+from pymw.system import files
+from pymw_packager import client_folder, client_programs, usual
+from pymw_packager.client_process import LOG_FILE, ClientProcess
+from pymw_packager.errors import PackagerError
+
+from pymw_server.embedded import volunteer
+from pymw_server.embedded.layout import Layout
+
+FOLDER = "client"  # in the project's
+_STOP_SECONDS = 10.0  # for its tasks to save their checkpoints
+_LOOK_SECONDS = 1.0  # between checks whether it still runs
+_FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
+# These keep it from pausing. All other limits, as on memory and disk space, remain BOINC's own.
+_PREFERENCES = """<global_preferences>
+<run_if_user_active>1</run_if_user_active>
+<run_gpu_if_user_active>1</run_gpu_if_user_active>
+<suspend_cpu_usage>0</suspend_cpu_usage>
+<niu_suspend_cpu_usage>0</niu_suspend_cpu_usage>
+</global_preferences>
+"""
+# It asks every few seconds, for months: its log would grow by megabytes a day.
+_LOG_FLAGS = "<sched_ops>0</sched_ops><file_xfer>0</file_xfer>"
+
+log = logging.getLogger("pymw.server")
+
+
+@contextmanager
+def computing(layout: Layout, url: str, processors: int) -> Iterator[None]:
+    """Let this computer run the project's tasks while the block runs; log what keeps it from that.
+
+    Hold the server's lock: two clients must never use one folder.
+    """
+    stopped = threading.Event()
+    # The client ends with the thread that has started it, so one thread does all.
+    thread = threading.Thread(target=_keep_running, args=(layout, url, processors, stopped), name="client")
+    thread.daemon = True
+    thread.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        thread.join(2 * _STOP_SECONDS)  # longer only while it downloads BOINC, when no client runs yet
+
+
+def _keep_running(layout: Layout, url: str, processors: int, stopped: threading.Event) -> None:
+    """Run the client until `stopped` is set, and start it again whenever it ends or cannot start."""
+    delay = _FIRST_DELAY
+    while not stopped.is_set():
+        try:
+            environment = client_programs.environment(log.info)
+        except PackagerError as error:
+            problem = f"{str(error).rstrip('.')}. If BOINC cannot be fetched, {client_programs.WHERE_TO_GET}"
+        else:
+            problem = _run(layout, url, processors, environment, stopped)
+        if not stopped.is_set():
+            log.error("this computer does not compute, and tries again in %g s: %s", delay, problem)
+        stopped.wait(delay)
+        delay = min(2 * delay, usual.LONGEST_DELAY)
+
+
+def _run(
+    layout: Layout, url: str, processors: int, environment: Mapping[str, str], stopped: threading.Event
+) -> str:
+    """Run the client until it ends or `stopped` is set; return why it has ended."""
+    if stopped.is_set():
+        return ""
+    folder = layout.folder / FOLDER
+    # The project is on this computer, where the proxy of its network may not find it.
+    direct = {name: value for name, value in environment.items() if not name.lower().endswith("_proxy")}
+    # On Windows, a client without --dir takes the installed client's folder.
+    options = ("--dir", str(folder), *volunteer.RETRY_DELAYS)
+    try:
+        client = ClientProcess(folder, options, gpus=True, environment=direct)
+        client.stop_leftover(_STOP_SECONDS)
+        _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
+        client.start()
+    except (PackagerError, ProjectError, OSError) as error:
+        return str(error)
+    try:
+        while client.is_running and not stopped.wait(_LOOK_SECONDS):
+            pass
+        return "" if stopped.is_set() else f"BOINC's client has ended. {client.last_words()}"
+    finally:
+        client.stop(_STOP_SECONDS)
+
+
+def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
+    """Write the client's settings and its account; all that it has downloaded and computed stays."""
+    account = volunteer.account_name(url)
+    contents = {
+        client_folder.PASSWORD_FILE: secrets.token_hex(16),
+        "global_prefs_override.xml": _PREFERENCES,
+        "cc_config.xml": volunteer.configuration(processors, _LOG_FLAGS),
+        account: volunteer.account(url, key),
+        LOG_FILE: "",
+    }
+    with files.error_context(folder, "written"):
+        folder.mkdir(mode=0o700, exist_ok=True)
+        for earlier in folder.glob("account_*.xml"):
+            if earlier.name != account:  # the project's URL has changed
+                earlier.unlink()
+        for name, text in contents.items():
+            files.write_durably(folder / name, text.encode(), files.PRIVATE)

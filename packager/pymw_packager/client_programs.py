@@ -1,0 +1,120 @@
+"""Finds BOINC's client. On Debian and Ubuntu it can be fetched into PyMW's cache instead, without root."""
+
+import os
+import shutil
+import sys
+from collections.abc import Callable, Sequence
+from pathlib import Path
+
+from pymw_packager import cache, subprocesses
+from pymw_packager.errors import FetchError, MissingToolError, PackagerError
+from pymw_packager.files import error_context
+from pymw_packager.interpreters import apt
+from pymw_packager.locks import locked
+from pymw_packager.temporary_folder import work_folder
+
+KIND = "boinc"  # the cache's folder
+_PACKAGE = "boinc-client"
+_PROGRAMS = ("boinc", "boinccmd")
+_APT = ("apt-get", "apt-cache", "dpkg", "dpkg-deb", "dpkg-query")
+_START_SECONDS = 60.0
+WHERE_TO_GET = (
+    "install it from https://boinc.berkeley.edu/download.php, or your system's package boinc-client"
+)
+
+Environment = dict[str, str]
+
+
+def require() -> None:
+    """Raise MissingToolError if the client is not installed, and cannot be fetched here."""
+    if _installed() is None and not all(map(shutil.which, _APT)):
+        raise MissingToolError(
+            f"BOINC's client is missing: {WHERE_TO_GET}, and put boinc and boinccmd on PATH."
+        )
+
+
+def environment(say: Callable[[str], None]) -> Environment:
+    """Return the environment variables that run `boinc` and `boinccmd`; fetch these if they are missing.
+
+    Raises:
+        PackagerError: they cannot be fetched.
+    """
+    require()
+    if installed := _installed():
+        return installed
+    architecture = subprocesses.run(["dpkg", "--print-architecture"], FetchError, "dpkg fails").strip()
+    with error_context(cache.root(), "written"), locked(cache.folder(KIND)):
+        # Computers may share a home folder, and an upgrade of the system may take a library away.
+        for tree in sorted(cache.folder(KIND).glob(f"{architecture}-*")):
+            if not _problem(_inside(tree)):
+                return _inside(tree)
+        say(f"BOINC is not installed: fetching the package {_PACKAGE} into {cache.folder(KIND)}, once")
+        fetched = _inside(_fetch(architecture))
+    if problem := _problem(fetched):
+        raise MissingToolError(problem)
+    return fetched
+
+
+def _installed() -> Environment | None:
+    """Return the environment variables that find the installed client; None if there is none."""
+    folders = os.get_exec_path()
+    if sys.platform == "win32":  # its installer leaves PATH as it is
+        folders += [
+            str(Path(os.environ.get(name, "C:/"), "BOINC")) for name in ("ProgramW6432", "ProgramFiles")
+        ]
+    path = os.pathsep.join(folders)
+    if all(shutil.which(program, path=path) for program in _PROGRAMS):
+        return {**os.environ, "PATH": path}
+    return None
+
+
+def _fetch(architecture: str) -> Path:
+    """Unpack the client's package, and the libraries that this system lacks; return their folder."""
+    packages = apt.for_architecture(architecture)
+    names = [package.name for package in packages.closure([_PACKAGE])]
+    present = _present(architecture) - {_PACKAGE}
+    files = packages.fetch([name for name in names if name not in present])
+    tree = cache.folder(KIND) / f"{architecture}-{cache.digest(sorted(file.name for file in files))[:12]}"
+    with work_folder(tree.parent) as work:
+        for file in files:
+            subprocesses.run(["dpkg-deb", "-x", file, work / "new"], FetchError, f"{file.name} is damaged")
+        shutil.rmtree(tree, ignore_errors=True)  # it has not worked
+        cache.settle(work / "new", tree)
+    return tree
+
+
+def _present(architecture: str) -> set[str]:
+    """Return the names of the installed packages of an architecture."""
+    command = ["dpkg-query", "--show", "--showformat=${db:Status-Status} ${Architecture} ${Package}\n"]
+    lines = subprocesses.run(command, FetchError, "dpkg cannot list its packages").splitlines()
+    return {line.split()[-1] for line in lines if line.startswith(f"installed {architecture} ")}
+
+
+def _inside(tree: Path) -> Environment:
+    """Return the environment variables that find the programs and libraries of unpacked packages."""
+    libraries = sorted({file.parent for file in tree.rglob("*.so*")})
+    return {
+        **os.environ,
+        "PATH": _before("PATH", [tree / "usr/bin"]),
+        "LD_LIBRARY_PATH": _before("LD_LIBRARY_PATH", libraries),
+    }
+
+
+def _before(variable: str, folders: Sequence[Path]) -> str:
+    return os.pathsep.join(filter(None, [*map(str, folders), os.environ.get(variable)]))
+
+
+def _problem(variables: Environment) -> str:
+    """Return why the client does not start with these environment variables; "" if it does."""
+    try:
+        for program in _PROGRAMS:
+            subprocesses.run(
+                [program, "--version"],
+                MissingToolError,
+                f"the fetched {program} does not start",
+                environment=variables,
+                seconds=_START_SECONDS,
+            )
+    except PackagerError as error:
+        return str(error)
+    return ""

@@ -1,0 +1,186 @@
+"""`pymw project serve --compute` makes this computer a volunteer."""
+
+import os
+import signal
+import subprocess
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+from pymw.cli import sandbox_check
+from pymw.cli.main import main
+from pymw.interfaces import cores
+from pymw_packager.client_process import ClientProcess, answers
+from pymw_server.cli import project_serve
+from pymw_server.embedded import own_client
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.volunteer import Volunteer
+
+from tests.embedded.server import Server, reserved_port
+from tests.reach.first_hour import PROGRAM_ON_VOLUNTEERS, PROJECT
+from tests.support.ordinary_user import ordinary_user
+from tests.support.waiting import wait_for
+
+SOON = 500.0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+def test_the_readme_works_without_root_and_without_boinc() -> None:
+    create, serve = PROJECT.strip().splitlines()
+    with ordinary_user() as user, reserved_port() as port:
+        assert user.start("boinc --version", stderr=subprocess.DEVNULL).wait(SOON) != 0
+        assert user.start(f"{create} --url http://127.0.0.1:{port}/pymw/").wait(SOON) == 0
+        (user.home / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")
+        log = user.home / "serve.log"
+        with log.open("w") as output:
+            server = user.start(serve, stdout=output, stderr=output)
+        program = user.start("python program.py", stdout=subprocess.PIPE)
+        try:
+
+            def has_ended() -> bool:
+                user.hurry()
+                assert server.poll() is None, log.read_text()
+                return program.poll() is not None
+
+            wait_for(has_ended, "the program's end", 2 * SOON, log.read_text)
+            assert program.communicate()[0] == "-0.51958826\n"
+            server.send_signal(signal.SIGINT)
+            assert server.wait(SOON) == 0
+            wait_for(lambda: not user.processes(), "the end of the client and its tasks", 100, log.read_text)
+        finally:
+            program.kill()
+            server.kill()
+        said = log.read_text()
+        assert "fetching the package boinc-client" in said and "computer 1 has joined" in said
+        assert "ready: " in said and "--project_attach" in said and "ERROR" not in said
+        assert "Started server process" not in said
+        assert [path.name for path in user.home.glob("lab/apps/pymw/*/*")] == ["x86_64-pc-linux-gnu"]
+
+
+def client_of(server: Server) -> int:
+    """Return the process id of a server's client; 0 if it has none."""
+    for children in Path(f"/proc/{server.pid}/task").glob("*/children"):
+        try:
+            for child in children.read_text().split():
+                if b"--gui_rpc_port" in Path(f"/proc/{child}/cmdline").read_bytes():
+                    return int(child)
+        except OSError:  # it has just ended
+            continue
+    return 0
+
+
+@pytest.mark.slow
+def test_the_client_is_the_same_computer_after_each_kind_of_end(boinc_client: None, tmp_path: Path) -> None:
+    """It is killed, its server is killed, and the project gets another URL."""
+    with reserved_port() as port, reserved_port() as new_port:
+        url = f"http://127.0.0.1:{port}/pymw/"
+        with Project.create(tmp_path / "Anna's lab", name="Lab", url=url) as project:
+            server = Server(project.folder, port, "--compute", "3")
+            server.start()
+            try:
+                wait_for(project.hosts, "the first request", SOON, server.log.read_text)
+                assert [(host.id, host.ncpus) for host in project.hosts()] == [(1, 3)]
+                os.kill(first := client_of(server), signal.SIGKILL)
+                wait_for(lambda: client_of(server) not in (0, first), "a restart", SOON, server.log.read_text)
+                assert "BOINC's client has ended" in server.log.read_text()
+                second = Path(f"/proc/{client_of(server)}/cmdline")
+                server.kill()
+                wait_for(lambda: not (second.exists() and second.read_bytes()), "the client's end", 100, str)
+
+                settings = Layout(project.folder).settings
+                settings.write_text(settings.read_text().replace(f":{port}/", f":{new_port}/"))
+                server = Server(project.folder, new_port, "--compute", "1")
+                server.start()
+                wait_for(lambda: project.hosts()[0].ncpus == 1, "its return", SOON, server.log.read_text)
+                assert [host.id for host in project.hosts()] == [1]
+                assert len(list(project.folder.glob("client/account_*"))) == 1
+            finally:
+                server.kill()
+    log = (project.folder / "client/client.log").read_text()
+    assert "max memory usage when active" in log and "suspend work if non-BOINC" not in log
+    assert "don't compute while active" not in log
+
+
+@pytest.mark.slow
+def test_a_client_that_was_left_in_the_folder_is_stopped(boinc_client: None, tmp_path: Path) -> None:
+    left = Volunteer(tmp_path / "client", "", "")
+    left.start()
+    try:
+        port = int((left.folder / "client.port").read_text())
+        ClientProcess(left.folder).stop_leftover(SOON)
+        assert not answers(port)
+    finally:
+        left.kill()
+
+
+@pytest.fixture
+def serve(project: Project, monkeypatch: pytest.MonkeyPatch):
+    """Runs the command up to the moment when the server is ready; returns the processors of its client."""
+    started = []
+
+    @contextmanager
+    def computing(layout, url, processors):
+        started.append(processors)
+        yield
+
+    def ready(layout, listening, browsers, awaited, beside):
+        with beside:
+            pass
+
+    def run(*options: str) -> list[int]:
+        assert main(["project", "serve", str(project.folder), "--no-build", *options]) == 0
+        return started
+
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    monkeypatch.setattr(project_serve.client_programs, "require", lambda: None)
+    monkeypatch.setattr(own_client, "computing", computing)
+    monkeypatch.setattr("pymw_server.embedded.http.serve.serve", ready)
+    return run
+
+
+@pytest.mark.parametrize("stopped", ["reading, writing, network", "writing", "nothing", None])
+def test_a_sandbox_that_lets_tasks_read_the_keys_is_pointed_out(serve, stopped, monkeypatch, caplog) -> None:
+    monkeypatch.setattr(sandbox_check, "_stopped_here", lambda: stopped)
+    assert serve("--compute") == [cores.usable()]
+    assert ("can read the keys" in caplog.text) == ("reading" not in str(stopped))
+
+
+def test_no_sandbox_hides_a_project_among_installed_software(monkeypatch) -> None:
+    monkeypatch.setattr(sandbox_check, "_stopped_here", lambda: "reading, writing, network")
+    assert sandbox_check.hides(Path("/srv/lab/keys")) and not sandbox_check.hides(Path("/opt/lab/keys"))
+
+
+def test_the_server_says_how_to_attach_but_not_the_owner_s_key(serve, project: Project, capsys) -> None:
+    assert serve() == []
+    said = capsys.readouterr().out
+    assert said.startswith("ready: ") and "--compute" in said
+    assert f"boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n" in said
+    assert project.owner_key() not in said
+
+
+def test_without_boinc_and_apt_the_server_says_where_to_get_it(project: Project, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    monkeypatch.setenv("PATH", str(project.folder))
+    assert main(["project", "serve", str(project.folder), "--compute"]) == 2
+    assert "boinc.berkeley.edu/download.php" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("words", "complaint"),
+    [
+        (["--compute", "lab"], "put the directory first"),
+        (["lab", "--compute", "0"], "'0' is not a number of processors"),
+        (["lab", "--compute", "--browser"], "--compute does not work with --browser"),
+        (["lab", "--build-all", "--files"], "--build-all does not work with --files"),
+        (["lab", "--build-all", "--no-build"], "not allowed with"),
+    ],
+)
+def test_wrong_options_are_refused(words: list[str], complaint: str, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    try:
+        status = main(["project", "serve", *words])
+    except SystemExit as error:
+        status = error.code
+    assert status == 2 and complaint in capsys.readouterr().err

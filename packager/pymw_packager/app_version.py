@@ -18,6 +18,7 @@ from pymw_platforms import BROWSER, Platform, PlatformError
 from pymw_packager import (
     cache,
     earlier_builds,
+    gzip_transfer,
     in_launcher,
     interpreters,
     launcher_config,
@@ -45,12 +46,16 @@ from pymw_packager.wasi.native import program_name
 
 @dataclass(frozen=True)
 class PackagedFile:
-    """One file of an app version: what it is, its physical name, its size in bytes and its hash."""
+    """One file of an app version: what it is, its physical name, its size in bytes and its hash.
+
+    `saved` is the number of bytes that BOINC's compressed transfer saves.
+    """
 
     role: str
     name: str
     size: int
     sha256: str
+    saved: int = 0
 
 
 @dataclass(frozen=True)
@@ -76,7 +81,8 @@ class AppVersion:
     @property
     def download(self) -> int:
         """Bytes that each volunteer downloads, once."""
-        return sum(file.size for file in self.files)
+        is_browser = self.recipe.platform.name == BROWSER
+        return sum(file.size if is_browser else file.size - file.saved for file in self.files)
 
 
 def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:
@@ -302,7 +308,8 @@ def _write_files(
 
 
 def _packaged(role: str, path: Path) -> PackagedFile:
-    return PackagedFile(role, path.name, path.stat().st_size, sha256_of(path))
+    size = path.stat().st_size
+    return PackagedFile(role, path.name, size, sha256_of(path), size - gzip_transfer.size(path))
 
 
 def _files_there(

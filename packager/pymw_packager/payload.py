@@ -12,6 +12,7 @@ import io
 import os
 import stat
 import tarfile
+import threading
 import zlib
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from typing import IO, Any
 import zstandard
 from pymw_platforms import Platform
 
+from pymw_packager import threads as background
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import pe_filter
 from pymw_packager.files import PROGRAM_STARTS, error_context, sha256_of
@@ -36,6 +38,7 @@ JOB_SIZE = 8 << 20
 # thread, to remember what no match can reach; the bytes are the same.
 CHAIN_LOG = WINDOW_LOG + 1
 MOST_THREADS = 8
+_PIECE = 1 << 20  # bytes for one call of zstd
 
 HAS_EXECUTE_BIT = os.name != "nt"
 
@@ -82,9 +85,8 @@ def pack(
     """
     unnamed = folder / f"{stem}.tmp"
     with error_context(unnamed, "written"), unnamed.open("wb") as file:
-        output = _HashingFile(file)
-        with _compressor(threads).stream_writer(output, closefd=False) as compressed:  # type: ignore[arg-type]
-            size = write_tar(runtime, compressed, platform, progress, f"compressing {stem}")
+        with _CompressingFile(file, _compressor(threads)) as output:
+            size = write_tar(runtime, output, platform, progress, f"compressing {stem}")
         file.flush()
         os.fsync(file.fileno())
     path = folder / content_name(stem, output.sha256.hexdigest(), ".tar.zst")
@@ -152,16 +154,44 @@ def _decompressed(path: Path, file: IO[bytes]) -> Any:
     return zstandard.ZstdDecompressor(max_window_size=1 << WINDOW_LOG).stream_reader(file)
 
 
-class _HashingFile(io.RawIOBase):
-    """Passes what is written on to a file, and hashes it."""
+class _CompressingFile:
+    """Compresses what is written into a file, and hashes the result. Use it in `with`.
 
-    def __init__(self, file: IO[bytes]) -> None:
+    A call of zstd may take half a minute, in which Python handles no signal. So other threads make the calls.
+    """
+
+    def __init__(self, file: IO[bytes], compressor: zstandard.ZstdCompressor) -> None:
         self.sha256 = hashlib.sha256()
         self._file = file
+        self._stream = compressor.compressobj()
+        self._turn = threading.Lock()
+        self._pending = bytearray()
 
-    def write(self, data: bytes, /) -> int:  # type: ignore[override]
-        self.sha256.update(data)
-        return self._file.write(data)
+    def __enter__(self) -> "_CompressingFile":
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        if kind is not None:
+            # Freeing an unfinished stream would wait for its jobs with the GIL, and so stop all threads.
+            background.start(self._stream.flush, self._turn)
+            return
+        self._compress_pending(is_last=True)
+
+    def write(self, data: bytes, /) -> int:
+        self._pending += data
+        if len(self._pending) >= _PIECE:
+            self._compress_pending(is_last=False)
+        return len(data)
+
+    def _compress_pending(self, is_last: bool) -> None:
+        piece, self._pending = bytes(self._pending), bytearray()
+
+        def compress() -> bytes:
+            return self._stream.compress(piece) + (self._stream.flush() if is_last else b"")
+
+        compressed = background.result(background.start(compress, self._turn))
+        self.sha256.update(compressed)
+        self._file.write(compressed)
 
 
 def _compressor(threads: int) -> zstandard.ZstdCompressor:

@@ -13,10 +13,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
+from pymw_packager import gzip_transfer
 from pymw_packager.errors import FormatError
 from pymw_packager.files import read_text
 
 API_VERSION = "7.20.0"
+GZIP = "<gzip/>"
 
 
 @dataclass(frozen=True)
@@ -44,7 +46,8 @@ class VersionXml:
         for name in self.files:
             main = "        <main_program/>" if name == self.main_program else None
             physical = f"        <physical_name>{name}</physical_name>"
-            lines += [line for line in ("    <file>", physical, main, "    </file>") if line]
+            gzip = f"        {GZIP}" if gzip_transfer.applies_to(name) else None
+            lines += [line for line in ("    <file>", physical, main, gzip, "    </file>") if line]
         return "\n".join([*lines, "</version>", ""])
 
 

@@ -1,6 +1,7 @@
 """App versions: real launchers, put into their folders."""
 
 import filecmp
+import gzip
 import os
 import shutil
 from collections.abc import Callable, Iterator
@@ -61,7 +62,8 @@ def test_what_a_volunteer_downloads_is_all_but_version_xml(tmp_path: Path) -> No
     sizes = {path.name: path.stat().st_size for path in built.folder.iterdir()}
     del sizes["version.xml"]
     assert {file.name: file.size for file in built.files} == sizes
-    assert built.download == sum(sizes.values())
+    gzipped = [gzip.compress((built.folder / name).read_bytes(), 6) for name in sizes]
+    assert built.download == sum(map(len, gzipped)) < sum(sizes.values()) / 2
 
 
 def test_same_inputs_give_same_bytes_in_any_folder(tmp_path: Path) -> None:

@@ -24,15 +24,22 @@ def test_the_file_is_as_update_versions_wants_it() -> None:
         "    <file>\n"
         "        <physical_name>pymw_1.04_windows_intelx86.exe</physical_name>\n"
         "        <main_program/>\n"
+        "        <gzip/>\n"
         "    </file>\n"
         "    <file>\n"
         "        <physical_name>pymw_1.04_windows_intelx86.conf</physical_name>\n"
+        "        <gzip/>\n"
         "    </file>\n"
         "    <file>\n"
         "        <physical_name>pymw_worker_3f2a.zip</physical_name>\n"
+        "        <gzip/>\n"
         "    </file>\n"
         "</version>\n"
     )
+
+
+def test_a_payload_is_not_compressed_again() -> None:
+    assert VersionXml("launcher", ("python.tar.zst", "wasi.tar.gz")).text().count("<gzip/>") == 1
 
 
 def test_a_missing_api_version_is_seen(tmp_path: Path) -> None:

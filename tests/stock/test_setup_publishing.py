@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from pymw_server.stock.setup import project_files
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
@@ -46,12 +47,13 @@ def test_unfinished_versions_of_other_applications_are_not_published(
     assert (fresh_project.folder / "reread_db").exists(), "the feeder must hear of the versions"
 
 
+@pytest.mark.parametrize("suffix", [".zip", ".zip.gz"])
 def test_half_a_file_in_download_is_found_and_repaired(
-    fresh_project: FreshProject, key: Path, tmp_path: Path
+    fresh_project: FreshProject, key: Path, tmp_path: Path, suffix: str
 ) -> None:
     """A full disk leaves one, which update_versions takes for another file of the same name for ever."""
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, *QUICK)
-    (worker,) = fresh_project.folder.glob("download/pymw_worker_*")
+    (worker,) = fresh_project.folder.glob(f"download/pymw_worker_*{suffix}")
     worker.write_bytes(worker.read_bytes()[:100])
     faults = fresh_project.faults()
     assert sum(f"{worker} is missing or damaged" in fault for fault in faults) == len(PLATFORMS)

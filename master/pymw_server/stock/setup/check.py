@@ -259,9 +259,9 @@ def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted
     elif not version.signed:
         problem = f"{name} is not signed, so that clients refuse it"
     elif damaged := [
-        file for file in sorted(version.files) if not publishing.is_published(home, folder / file)
+        copy for file in sorted(version.files) if (copy := publishing.damaged_download(home, folder / file))
     ]:
-        problem = f"{name}: {home.download_dir / damaged[0]} is missing or damaged"
+        problem = f"{name}: {damaged[0]} is missing or damaged"
     elif trusted is not None and keys != trusted:
         problem = f"{name} runs tasks of other keys than html/user/pymw.json says"
     elif is_outdated(platform_of(platform), [folder / file for file in version.files]):

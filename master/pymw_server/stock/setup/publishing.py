@@ -15,6 +15,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from pymw.system import files
+from pymw_packager import gzip_transfer, version_xml
 from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in, version_num
 
 from pymw_server.stock import tools
@@ -56,10 +57,14 @@ def add_versions(home: ServerHome, folders: Iterable[Path]) -> str:
     return output
 
 
-def is_published(home: ServerHome, path: Path) -> bool:
-    """Return whether volunteers can download this exact file of an app version. Raises OSError."""
+def damaged_download(home: ServerHome, path: Path) -> Path | None:
+    """Return the missing or damaged copy of an app version's file that volunteers get. Raises OSError."""
     published = home.download_dir / path.name
-    return published.is_file() and filecmp.cmp(path, published, shallow=False)
+    if not (published.is_file() and filecmp.cmp(path, published, shallow=False)):
+        return published
+    if _is_gzipped(path) and not gzip_transfer.is_intact(_gzipped(published), path):
+        return _gzipped(published)
+    return None
 
 
 def _put_into_download(home: ServerHome, path: Path) -> None:
@@ -70,8 +75,20 @@ def _put_into_download(home: ServerHome, path: Path) -> None:
     published = home.download_dir / path.name
     with files.error_context(published, "written"):
         # A name with a hash has only one content. For other names, update_versions reports a difference.
-        if not published.exists() or (hash_in(path.name) and not is_published(home, path)):
+        if not published.exists() or (hash_in(path.name) and damaged_download(home, path) == published):
             files.write_durably(published, path.read_bytes(), files.PUBLIC)
+        if _is_gzipped(path) and not gzip_transfer.is_intact(_gzipped(published), published):
+            files.write_durably(_gzipped(published), gzip_transfer.compressed(published), files.PUBLIC)
+
+
+def _is_gzipped(path: Path) -> bool:
+    """Return whether clients download the file compressed, as its version.xml says. Raises OSError."""
+    has_gzip = version_xml.GZIP.encode() in path.with_name(VERSION_XML).read_bytes()  # not up to 1.4
+    return has_gzip and gzip_transfer.applies_to(path.name)
+
+
+def _gzipped(published: Path) -> Path:
+    return published.with_name(published.name + gzip_transfer.SUFFIX)
 
 
 def _run(

@@ -74,10 +74,14 @@ class ServerCore:
 
     Args:
         is_checked: False leaves those checks out, for measurements with large projects.
+
+    Attributes:
+        allowance: That of the last answer to a worker.
     """
 
     def __init__(self, folder: Path, settings: Settings, is_checked: bool = True) -> None:
         self.settings = settings
+        self.allowance: float | None = None
         self._is_checked = is_checked
         self.db = database.connect(empty_project(folder))
         self.db.execute("PRAGMA synchronous = OFF")
@@ -105,7 +109,7 @@ class ServerCore:
         if carrier is None or carrier.ended is not None:
             return messages.LEAVE, None
         step = self._step(self._exchange.answer, carrier, ask, digests, ask.secret, now)
-        guest = step.guest
+        guest, self.allowance = step.guest, step.allowance
         return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
 
     def look_after_stays(self, now: float) -> None:

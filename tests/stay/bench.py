@@ -129,9 +129,17 @@ class ScriptedProject:
         files = {digest: sign(code), task: sign(call)}
         return messages.Job(f"{task}_0", f"--python 2.5- --task {task}", inputs, _outputs(task), files)
 
-    def offer(self, job):
-        self._offers.put(Answer(messages.JOB, job))
+    def offer(self, job, **fields):
+        answer = Answer(messages.JOB, job)
+        vars(answer).update(fields)
+        self._offers.put(answer)
         return job.name
+
+    def allow(self, nbytes):
+        """Tell a worker that waits for a job its allowance."""
+        answer = Answer(messages.NOTHING)
+        answer.allowance = nbytes
+        self._offers.put(answer)
 
     def dismiss(self):
         self._offers.put(Answer(messages.LEAVE))

@@ -12,7 +12,7 @@ from pymw_worker.formats import bundle
 from pymw_worker.posix import landlock
 from pymw_worker.stay import messages
 
-from tests.stay.bench import log_in, value_in
+from tests.stay.bench import COUNT, log_in, value_in
 from tests.support.soak import more
 from tests.worker.job import alive
 
@@ -120,6 +120,43 @@ def test_a_second_process_is_kept_only_if_the_memory_allows(carriers):
     assert call(carrier)[:2] == (first, 2)
     call(carrier, source=SOURCE + "\n# another function")
     assert not alive(first)
+
+
+HOARD = SOURCE + "\ncache = b'x' * 60_000_000"
+
+
+def test_a_worker_reports_what_it_keeps_and_ends_it_when_the_project_allows_less(carrier, project):
+    carrier.heartbeat += "<wss>1.000000e+06</wss><max_wss>8.000000e+08</max_wss>"
+    ending = carrier.begin().ending_of(job_of(project, source=HOARD))
+    pid = value_in(ending)[0]
+    assert (ending.lent, 60e6 < ending.memory < 200e6, 60e6 < ending.kept < 200e6) == (8e8, True, True)
+    project.offer(job_of(project), allowance=10**9, needed=10**8)
+    carrier.hear("first_2_0", messages.DONE)
+    assert alive(pid)
+    project.allow(50_000_000)
+    carrier.attend(lambda: project.asks[-1].kept <= 50e6, "a smaller figure")
+    assert not alive(pid)
+
+
+def test_kept_processes_end_before_a_guest_starts_that_needs_their_memory(carrier, project):
+    pid = call(carrier.begin(), source=HOARD)[0]
+    tight = {"allowance": 10**8, "needed": 10**8}
+    same = project.offer(job_of(project, source=HOARD), **tight)
+    assert value_in(carrier.hear(same, messages.DONE))[:2] == (pid, 2)
+    project.offer(project.job(COUNT), **tight)
+    carrier.attend(carrier.counted, "the guest to count")
+    assert not alive(pid)
+
+
+def test_a_long_suspension_ends_the_processes_that_the_guest_does_not_use(carrier):
+    pid = call(carrier.begin(seconds={"lease.PAUSE": 0}))[0]
+    guest = carrier.count()
+    assert alive(pid)
+    carrier.client.send("<suspend/>")
+    carrier.attend(lambda: not alive(pid), "the kept process to end")
+    carrier.client.send("<resume/>")
+    (carrier.guest_slot / "enough").touch()
+    assert value_in(carrier.hear(guest, messages.DONE)) == "enough"
 
 
 def test_a_changed_variable_gets_a_new_process_that_is_still_a_warm_fork(carrier):

@@ -17,6 +17,7 @@ def an_ask():
     ask.status, ask.cpu, ask.elapsed, ask.progress, ask.wait, ask.left = 195, 1.5, 2.25, 0.5, 3.0, 60.0
     ask.stderr, ask.message, ask.has = "größe\n", b"<progress>0</progress>", ["a.1", "b+2"]
     ask.outputs = {"pymw_result": b"\0\xff", "pymw_log": b""}
+    ask.memory, ask.kept, ask.lent = 450_000_000, 0, 64 * 10**9
     return ask
 
 

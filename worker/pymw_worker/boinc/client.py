@@ -1,6 +1,7 @@
 """The BOINC client: receives its requests, and reports to it."""
 
 import os
+import re
 import sys
 
 from pymw_worker.boinc import channels, init_data, shared_memory
@@ -16,6 +17,8 @@ TRICKLE_UP_FILE = "trickle_up.xml"
 KILL_GRACE = 1.0  # seconds between SIGTERM and SIGKILL
 ALIVE_CHECK_PERIOD = 10.0  # seconds
 HEARTBEAT_TIMEOUT = 30.0  # seconds; only for a client that does not give its process id
+
+_LENT_MEMORY = re.compile("<max_wss>([0-9]\\.[0-9]{1,9}e\\+0?(?:0[0-9]|1[0-6]))</max_wss>")
 
 
 def connect(folder, clock):
@@ -76,6 +79,7 @@ class Client(object):
         result_name: the job's name in the project.
         is_suspended: whether its last request of that kind was SUSPEND.
         has_network: whether its last heartbeat has allowed the network; None before the first.
+        lent_memory: the bytes that all tasks may have now, according to that heartbeat; 0 if unknown.
     """
 
     alarm = None
@@ -103,6 +107,7 @@ class Client(object):
         self.result_name = data.text("result_name")
         self.is_suspended = False
         self.has_network = None
+        self.lent_memory = 0.0
         self._process = None
         self._stamp = init_data.stamp(folder)
         self._take(data)
@@ -185,6 +190,8 @@ class Client(object):
         if "<heartbeat/>" in heartbeat:
             self._silence = 0.0
             self.has_network = "<network_suspended/>" not in heartbeat
+            lent = _LENT_MEMORY.search(heartbeat)
+            self.lent_memory = float(lent.group(1)) if lent else 0.0
         if self._process is None:
             return self._heartbeat is not None and self._silence > HEARTBEAT_TIMEOUT
         if now - self._checked < ALIVE_CHECK_PERIOD:

@@ -1,16 +1,60 @@
-"""Makes the Keeper of a job that may stay, within the limits that the client has given that job."""
+"""Keeps a stay's paused and warm processes within the memory that the project allows it.
+
+The project has the account of the whole computer (pymw_server/embedded/scheduling/volunteer_memory.py).
+"""
 
 from pymw_worker.boinc import init_data
+from pymw_worker.stay import messages
 from pymw_worker.stay.client_fields import Forbidden, number
 from pymw_worker.supervisor.keeper import Keeper
 
 
 def keeper_of(slot, invitation, client):
-    """Return the Keeper for the job's own task and its guests."""
+    """Return the Keeper for the job's own task and its guests.
+
+    It has the job's share of the memory until the project names an allowance, which older projects never do.
+    """
     text = init_data.decode(invitation.init_data)
     job = init_data.InitData(text)
     memory = max(job.number("rsc_memory_bound"), _lent_to_processor(text) * (client.processors or 1))
     return Keeper(slot, memory, job.number("rsc_disk_bound"))
+
+
+class KeptMemory(object):
+    """The memory that one stay holds.
+
+    Args:
+        keeper: its Keeper.
+        starter: of the guests whose processes are not kept.
+    """
+
+    def __init__(self, keeper, starter, client):
+        self._keeper = keeper
+        self._starter = starter
+        self._client = client
+
+    def describe(self, ask):
+        """Put the figures for the project's account into an Ask."""
+        ask.lent = self._client.lent_memory
+        ask.memory = self._keeper.job_memory if ask.job else 0.0
+        ask.kept = self._keeper.kept_memory()
+        if ask.state not in (messages.RUNNING, messages.SUSPENDED):  # a guest shares the warm process's pages
+            ask.kept += self._starter.memory()
+
+    def obey(self, answer, has_guest):
+        """Take the allowance in an Answer, if it has one."""
+        if answer.allowance is None:
+            return
+        self._keeper.memory = answer.allowance
+        if answer.next == messages.JOB:  # the Keeper makes room when it knows which process that job needs
+            self._keeper.needed = answer.needed
+        elif has_guest:
+            self._keeper.make_room(self._keeper.job_memory)
+        else:
+            if self._keeper.kept_memory() + self._starter.memory() > answer.allowance:
+                self._starter.close()
+            self._keeper.needed = 0
+            self._keeper.make_room(0)
 
 
 def _lent_to_processor(text):

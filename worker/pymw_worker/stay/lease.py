@@ -70,7 +70,8 @@ class Lease(object):
 
     def is_suspended_for_long(self):
         """Return whether it has been suspended for longer than a stay waits for a job."""
-        return self._clock.now() - self._active_at > PAUSE + self._settings.preferences.throttled_for
+        throttled_for = self._settings.preferences.throttled_for if self._settings else 0.0
+        return self._clock.now() - self._active_at > PAUSE + throttled_for
 
     def active_seconds(self):
         """Return the seconds for which the job has run without being suspended."""

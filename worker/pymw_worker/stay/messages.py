@@ -42,6 +42,8 @@ _NAME = re.compile("[A-Za-z0-9_][A-Za-z0-9._+-]{0,249}\\Z")
 _NUMBER = re.compile("[0-9]{1,9}(\\.[0-9]{1,9})?\\Z")
 _OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
 _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
+_BYTES = re.compile("[0-9]{1,18}\\Z")
+_MEMORY = ("memory", "kept", "lent")  # the facts of an ask that workers of PyMW 1.4 lack
 _LARGEST = 999999999.0
 _EMPTY = "".encode("ascii")
 
@@ -76,6 +78,9 @@ class Ask(object):
         wait: seconds for which the project may wait for a job before it answers.
         left: seconds for which the worker still takes new jobs.
         has: names of the input files that the worker has kept.
+        memory: the most bytes that the job has had so far.
+        kept: the bytes of the worker's processes that no job uses now.
+        lent: the bytes that the volunteer lends at this moment; 0 if the client does not say it.
     """
 
     def __init__(self, secret, job="", state=""):
@@ -89,6 +94,7 @@ class Ask(object):
         self.outputs = {}
         self.message = _EMPTY
         self.has = []
+        self.memory = self.kept = self.lent = 0
 
     def pack(self):
         """Return its bytes."""
@@ -98,6 +104,8 @@ class Ask(object):
             facts["lasting"] = "1"
         for name in _NUMBERS:
             facts[name] = "%.6f" % min(max(0.0, getattr(self, name)), _LARGEST)
+        for name in _MEMORY:
+            facts[name] = "%d" % getattr(self, name)
         members = {"stderr": text.to_bytes(self.stderr), "message": self.message}
         for name, data in self.outputs.items():
             members["outputs/" + name] = data
@@ -117,6 +125,8 @@ def read_ask(data):
     ask.status = int(float(_matching(_NUMBER, box.facts.get("status", ""))))
     for name in _NUMBERS:
         setattr(ask, name, float(_matching(_NUMBER, box.facts.get(name, ""))))
+    for name in _MEMORY:
+        setattr(ask, name, _bytes(box, name))
     ask.progress = min(ask.progress, 1.0)
     ask.wait = min(ask.wait, HOLD)
     ask.has = [_name(name) for name in _parts(box, "has", " ")]
@@ -164,10 +174,15 @@ class Answer(object):
 
     Attributes:
         expects_work: whether the worker should wait long for a job, because no other project has one.
+        allowance: the bytes of memory that the worker's job and processes may have together; None if that
+            stays as it is.
+        needed: the part of the allowance that is for the new job.
     """
 
     def __init__(self, next, job=None, outputs=None):
         self.expects_work = False
+        self.allowance = None
+        self.needed = 0
         self.next = next
         self.job = job
         self.outputs = outputs or {}
@@ -177,6 +192,9 @@ class Answer(object):
         facts, members, job = {"next": self.next}, {}, self.job
         if self.expects_work:
             facts["expects"] = "1"
+        if self.allowance is not None:
+            facts["allowance"] = "%d" % self.allowance
+            facts["needed"] = "%d" % self.needed
         if self.outputs:
             facts["outputs"] = _lines(self.outputs)
         if job is not None:
@@ -194,6 +212,8 @@ def read_answer(data):
     box = _opened(data, _ANSWER)
     answer = Answer(_one_of((JOB, NOTHING, CANCEL, LEAVE), box.facts.get("next")))
     answer.expects_work = box.facts.get("expects") == "1"
+    if "allowance" in box.facts:
+        answer.allowance, answer.needed = _bytes(box, "allowance"), _bytes(box, "needed")
     inputs, outputs = {}, {}
     for line in _parts(box, "outputs", "\n"):
         logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")
@@ -237,6 +257,11 @@ def _parts(box, fact, separator):
     if len(parts) > MOST_NAMES:
         raise FormatError("the fact %s has more than %d items" % (fact, MOST_NAMES))
     return parts
+
+
+def _bytes(box, fact):
+    """Return a fact that is a number of bytes; 0 if it is absent."""
+    return int(_matching(_BYTES, box.facts.get(fact, "0")))
 
 
 def _name(value):

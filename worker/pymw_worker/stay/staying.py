@@ -30,6 +30,7 @@ from pymw_worker.stay.contact import Contact
 from pymw_worker.stay.delivery import Delivery
 from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
+from pymw_worker.stay.kept_processes import KeptMemory
 from pymw_worker.stay.lease import Lease, Over
 from pymw_worker.stay.spares import Spares
 from pymw_worker.supervisor.supervise import POLL_PERIOD, REPORT_PERIOD
@@ -61,6 +62,7 @@ class Stay(object):
         self._spares = Spares(invitation.spares)
         self._starter = self._new_starter(self._room)
         self._keeper = keeper
+        self._memory = KeptMemory(keeper, self._starter, client)
         self._lease = None
         self._status = status.Status(client)
         self._next_report = 0.0
@@ -209,12 +211,14 @@ class Stay(object):
     def _ask(self, ask):
         """Send an Ask, and return the Answer. Once that has come, the project has the result in the ask."""
         ask.has = self._room.kept()
+        self._memory.describe(ask)
         self._asked_at = self._clock.now()
         self._keep_at = self._asked_at + ask.wait + _KEEP_AFTER
         # A first attempt is not repeated: the client may have other jobs, and delivers this one.
         patience = self._lease.patience_in_outage() if self._is_open else 0.0
         answer = self._contact.ask(ask, patience, self._attend)
         self._is_open, self._keep_at = True, None
+        self._memory.obey(answer, has_guest=False)
         delivery, self._delivery = self._delivery, None
         if delivery is not None:
             self._room.vacate()
@@ -326,6 +330,8 @@ class Stay(object):
         if self._guest.checkpoints() > self._checkpoints:
             self._note_checkpoint()
         self._obey()
+        if self._lease.is_suspended_for_long():  # the client leaves the job in memory for its guest's sake
+            self._keeper.release()
         self._keep_in_touch()
         return clients.ABORT if self._guest.is_cancelled else self._lease.ending
 
@@ -360,6 +366,7 @@ class Stay(object):
         elif self._clock.now() >= self._asked_at + messages.BEAT:
             ask = self._about_guest(messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING)
             ask.left = self._lease.left()
+            self._memory.describe(ask)
             self._asked_at, self._sent_message = self._clock.now(), ask.message
             self._contact.begin_beat(ask)
 
@@ -367,6 +374,7 @@ class Stay(object):
         """Act on the Answer to a beat, if there is one."""
         if answer is None:
             return
+        self._memory.obey(answer, has_guest=True)
         if self._guest.message == self._sent_message:
             self._guest.forget_message()
         if answer.next in (messages.CANCEL, messages.LEAVE):

@@ -45,6 +45,10 @@ class ColdStarter(environment.Starter):
         """Return the processor seconds of warm processes: none."""
         return 0.0
 
+    def memory(self):
+        """Return the bytes of warm processes: none."""
+        return 0
+
 
 class WarmStarter(object):
     """An environment.Starter whose tasks are forks of a warm process. See `starter` for the arguments."""
@@ -75,6 +79,10 @@ class WarmStarter(object):
     def cpu(self):
         """Return the processor seconds of all warm processes so far."""
         return self._ended_cpu + (self._warm.cpu() if self._warm else 0.0)
+
+    def memory(self):
+        """Return the bytes of the warm process."""
+        return self._warm.memory() if self._warm else 0
 
     def close(self):
         """End the warm process."""
@@ -196,6 +204,10 @@ class WarmProcess(object):
         """Return its processor seconds."""
         self._cpu = max([self._cpu] + [member.cpu for member in census.living([self._process.pid])])
         return self._cpu
+
+    def memory(self):
+        """Return its resident bytes."""
+        return sum([member.memory for member in census.living([self._process.pid])])
 
     def close(self):
         """End it."""

@@ -26,6 +26,8 @@ class Keeper(object):
 
     Attributes:
         memory: the bytes that a job's process and the paused ones may have together.
+        needed: the bytes that the present job is expected to need.
+        job_memory: the most bytes that the present or last job has been seen to have.
         room: the bytes of files that may be in the slot for the sake of kept processes.
         make_starter: a function that returns the starter of a KeptFolder's processes; None to use the job's.
     """
@@ -33,6 +35,7 @@ class Keeper(object):
     def __init__(self, slot, memory=0, disk=0):
         self.slot = slot
         self.memory = memory or _NO_LIMIT
+        self.needed = self.job_memory = 0
         self.room = (disk or _NO_LIMIT) / _SHARE_OF_DISK
         self.make_starter = None
         self._folders = []  # the most recently used last
@@ -55,6 +58,7 @@ class Keeper(object):
         Args:
             needed: the name of the folder that has this job's checkpoint, or "".
         """
+        self.job_memory = 0
         for folder in self._folders[:]:
             if folder.has_job:
                 self._forget(folder)
@@ -84,13 +88,23 @@ class Keeper(object):
         return folder
 
     def make_room(self, memory):
-        """End paused processes, the oldest first, until the rest fits beside a job with this many bytes."""
-        paused = [folder for folder in self._folders if folder.process is not None and not folder.has_job]
-        while paused:
-            has_memory = memory + sum([folder.process.idle_memory for folder in paused]) <= self.memory
-            if has_memory and sum([folder.disk for folder in paused]) <= self.room:
-                return
-            self.vacate(paused.pop(0))
+        """End idle processes, the oldest first, until the rest fits beside a job that has this many bytes."""
+        self.job_memory = max(self.job_memory, memory)
+        for folder in self._idle():
+            if max(memory, self.needed) + self.kept_memory() > self.memory:
+                self._give_up(folder)
+        for folder in self._idle():
+            if folder.disk and sum([each.disk for each in self._idle()]) > self.room:
+                self.vacate(folder)
+
+    def kept_memory(self):
+        """Return the bytes of the processes that no job uses now."""
+        return sum([_memory_of(folder) for folder in self._idle()])
+
+    def release(self):
+        """End all processes that no job uses now."""
+        for folder in self._idle():
+            self._give_up(folder)
 
     def vacate(self, folder):
         """End a folder's process and remove its files, as far as that is possible now."""
@@ -105,7 +119,7 @@ class Keeper(object):
 
     def close(self):
         """End all processes, and remove their files. Those of an unfinished job stay for its next start."""
-        finished = [folder for folder in self._folders if not folder.has_job]
+        finished = self._idle()
         for folder in self._folders[:]:
             self._forget(folder)
         if self.slot.is_lost():
@@ -113,6 +127,15 @@ class Keeper(object):
         for folder in finished:
             _remove_quietly(folder.path)
             _remove_quietly(folder.inputs)
+
+    def _idle(self):
+        return [folder for folder in self._folders if not folder.has_job]
+
+    def _give_up(self, folder):
+        """End a folder's process and its starter's, and remove its files."""
+        self._forget(folder)
+        _remove_quietly(folder.path)
+        _remove_quietly(folder.inputs)
 
     def _choose(self, program, bundle):
         folder = self.with_process(program, bundle)
@@ -143,6 +166,13 @@ class Keeper(object):
             is_ours = extension in (names.KEPT_FOLDER, names.KEPT_INPUTS) and workspace.is_secret(stem)
             if is_ours and stem not in used:
                 _remove_quietly(self.slot.path(name))
+
+
+def _memory_of(folder):
+    """Return the bytes of a KeptFolder's paused process, which include those of its warm one, if any."""
+    if folder.process is not None:
+        return folder.process.idle_memory
+    return folder.starter.memory() if folder.starter else 0
 
 
 def _remove_quietly(path):

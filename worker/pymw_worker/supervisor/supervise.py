@@ -342,6 +342,8 @@ class Supervisor(object):
         if self._keeper is not None:
             self._keeper.tidy(self._workspace.state.kept)
         self._runner.prepare()
+        if self._keeper is not None:
+            self._keeper.make_room(0)
         state = self._workspace.state
         state.starts += 1
         self._workspace.remember()

@@ -529,6 +529,12 @@ ALTER TABLE function_time ADD COLUMN successor TEXT;
 """,
     # The program for whose files a computer's workers are waiting (processor_time.py); "" for none.
     "host.downloading": "ALTER TABLE host ADD COLUMN downloading TEXT NOT NULL DEFAULT '';",
+    # The account of a computer's memory (scheduling/volunteer_memory.py).
+    "stay.claim": """
+ALTER TABLE stay ADD COLUMN kept REAL NOT NULL DEFAULT 0;
+ALTER TABLE stay ADD COLUMN lent REAL NOT NULL DEFAULT 0;
+ALTER TABLE stay ADD COLUMN claim REAL NOT NULL DEFAULT 0;
+""",
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

@@ -14,7 +14,7 @@ import math
 import sqlite3
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
 from itertools import islice
@@ -109,7 +109,7 @@ class Fit(Enum):
     """Whether a worker that stays can run a workunit."""
 
     NOW = auto()
-    SOON = auto()  # when a client has fetched its files
+    SOON = auto()  # when a client has fetched its files, or other workers keep less memory
     NO = auto()
 
 
@@ -142,6 +142,7 @@ class WorkRequest:
         latency: the seconds that it takes to start a task and to report it.
         receiver: for a client, the layers that it has; or else the worker that asks.
         cards: the graphics cards that it is for; None for the processors.
+        has_memory: for a client, returns whether it could run these new workunits beside its others.
     """
 
     request: SchedulerRequest
@@ -155,6 +156,7 @@ class WorkRequest:
     latency: float
     receiver: VolunteerDisk | StayingWorker
     cards: Cards | None = None
+    has_memory: Callable[[Sequence[Workunit]], bool] = lambda workunits: True
 
 
 class _Choice(Enum):
@@ -492,7 +494,8 @@ def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: 
     # It could not be withdrawn for a task whose turn comes meanwhile (overtaken.py).
     if row["network"] and wanted.workload.lasts(wanted.share.soon):
         return _Choice.LATER
-    return None if search.has_free(offer.task.cores) else _Choice.NEEDS_ROOM
+    has_memory = wanted.has_memory([*(each.workunit for each in search.taken), workunit])
+    return None if has_memory and search.has_free(offer.task.cores) else _Choice.NEEDS_ROOM
 
 
 def _is_costly(db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer, wanted: WorkRequest) -> bool:

@@ -25,6 +25,7 @@ from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.scheduling.replies import named
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest
+from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays import fitting, guests
@@ -99,6 +100,22 @@ class Carriers:
             db.execute(
                 f"DELETE FROM stay WHERE {these} AND host = ? AND began IS NULL", (json.dumps(names), host.id)
             )
+
+    def memory_check(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host
+    ) -> Callable[[Sequence[Workunit]], bool]:
+        """Return a function that says whether a client has memory for the last of its new jobs, too."""
+        if not self._settings.stay_seconds or _of_host(db, host)["stays"] == 0:
+            return lambda workunits: True
+        memory = VolunteerMemory(db, host, request)
+
+        def has_memory(workunits: Sequence[Workunit]) -> bool:
+            if not fitting.may_carry(workunits[-1], host.fpops):
+                return True
+            needs = [each.memory_bound for each in workunits if fitting.may_carry(each, host.fpops)]
+            return memory.has_room_for_carriers(needs)
+
+        return has_memory
 
     def invite(
         self,

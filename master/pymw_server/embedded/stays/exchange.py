@@ -29,7 +29,7 @@ from pymw_server.embedded.records import (
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier, HeldJob
-from pymw_server.embedded.scheduling import reports
+from pymw_server.embedded.scheduling import reports, volunteer_memory
 from pymw_server.embedded.scheduling.request import (
     STDERR_LENGTH,
     ReportedResult,
@@ -37,6 +37,7 @@ from pymw_server.embedded.scheduling.request import (
     UploadedFile,
 )
 from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay
 from pymw_server.embedded.stays import client_files, client_queue, fitting, guests
 from pymw_server.embedded.stays.silence import Silence
@@ -69,10 +70,21 @@ _TRANSFER = f"UPDATE result SET worked = worked + ?, stalled = NULL WHERE id = ?
 
 @dataclass(frozen=True, slots=True)
 class Next:
-    """What a worker must do next, as in messages.Answer, and its guest if that is a job."""
+    """What a worker must do next, as in messages.Answer, and its guest if that is a job.
+
+    A worker that waits for a job gets any step at once, except the object NOTHING.
+    """
 
     action: str
     guest: HeldJob | None = None
+    allowance: float | None = None
+    needed: float = 0.0
+
+    def answer(self, job: wire.Job | None = None) -> wire.Answer:
+        """Return it as a message, given its guest as one."""
+        answer = wire.Answer(self.action, job)
+        answer.allowance, answer.needed = self.allowance, self.needed
+        return answer
 
 
 NOTHING, CANCEL, LEAVE = Next(wire.NOTHING), Next(wire.CANCEL), Next(wire.LEAVE)
@@ -126,6 +138,7 @@ class Exchange:
         stays.change(db, carrier, heard=now + ask.wait)
         held = stays.held(db, carrier)
         named = held if held and held.name == ask.job else None
+        volunteer_memory.note(db, carrier, ask, is_about_its_job=named is not None)
         if named:
             self._take(db, worker, named, ask, digests, now)
         if carrier.began is None and not self._begin(db, carrier, ask, address, now):
@@ -144,7 +157,7 @@ class Exchange:
         if carrier.guest is not None:  # an answer was lost, or this ask is an old one
             held = stays.held(db, carrier)
             if held and held.is_needed:
-                return Next(wire.JOB, held)
+                return _admit(VolunteerMemory(db, worker.host, worker.request), carrier, held, carrier.memory)
             guests.give_back(db, carrier, now)
         if not self._takes_more(worker, ask, now) or not self._clear_queue(db, worker, now):
             return self._leave(db, carrier, now)
@@ -175,14 +188,22 @@ class Exchange:
 
     def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier, host, fetches = worker.carrier, worker.host, self._scheduler.fetches
+        memory = VolunteerMemory(db, host, worker.request)
+        if memory.keeps_job_waiting():
+            return self._leave(db, carrier, now)
         downloading = list[str]()
 
         def fits(workunit: Workunit, version: AppVersion) -> Fit:
             if db.execute(_RETURNS, (workunit.name,)).fetchone()[0] >= _MAX_RETURNS:
                 return Fit.NO
+            if not memory.has_room_for_guest(workunit.memory_bound):
+                return Fit.NO
             fit = fitting.fit(db, carrier, worker.request, workunit, version, fetches, now)
             if fit is Fit.SOON:
                 downloading.append(workunit.name)
+            if fit is Fit.NOW and not memory.is_free(carrier, workunit.memory_bound):
+                memory.claim(carrier, workunit.memory_bound)
+                return Fit.SOON
             return fit
 
         guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
@@ -190,14 +211,14 @@ class Exchange:
         if isinstance(guest, MakeWay):
             return self._leave(db, carrier, now)
         if guest is None:
-            return NOTHING
+            return _carry_on(memory, carrier)
         time_limit = fitting.time_limit(guest.workunit, host.fpops)
-        memory = guest.workunit.memory_bound
-        stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit, memory=memory)
+        stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
         fetches.keep(
             host.id, guest.workunit, client_files.borrowed(carrier, worker.request, guest.workunit), now
         )
-        return Next(wire.JOB, HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit))
+        held = HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit)
+        return _admit(memory, carrier, held, guest.workunit.memory_bound)
 
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier = worker.carrier
@@ -231,7 +252,9 @@ class Exchange:
         carrier = worker.carrier
         if not ask.job:
             may_go_on = carrier.guest is not None or self._takes_more(worker, ask, now)
-            return NOTHING if may_go_on else self._leave(db, carrier, now)
+            if not may_go_on:
+                return self._leave(db, carrier, now)
+            return _carry_on(VolunteerMemory(db, worker.host, worker.request), carrier)
         if guest is None or not guest.is_needed:
             return CANCEL
         worked = min(ask.elapsed, now - guest.sent) if ask.is_lasting else now - guest.sent
@@ -245,7 +268,7 @@ class Exchange:
         if not is_suspended:
             attendance.note_computing(db, carrier.host)
             self._clear_queue(db, worker, now)
-        return NOTHING
+        return _carry_on(VolunteerMemory(db, worker.host, worker.request), carrier)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
         is_in_time = ask.left > 0 and now - (worker.carrier.began or now) < self._settings.stay_seconds
@@ -279,6 +302,16 @@ class Exchange:
                 elapsed = max(elapsed, min(now - job.sent, elapsed + _MAX_TRANSFER))
             request = replace(worker.request, reports=[_report(job, ask, elapsed, digests)])
             reports.take(db, request, host, digests, now, self._settings)
+
+
+def _admit(memory: VolunteerMemory, carrier: Carrier, guest: HeldJob, need: float) -> Next:
+    return Next(wire.JOB, guest, memory.admit(carrier, need), need)
+
+
+def _carry_on(memory: VolunteerMemory, carrier: Carrier) -> Next:
+    """Return the step of a worker that gets no new job, and may have to keep less."""
+    allowance = memory.reduced_allowance(carrier)
+    return NOTHING if allowance is None else Next(wire.NOTHING, allowance=allowance)
 
 
 def _release_guest(

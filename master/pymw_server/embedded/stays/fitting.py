@@ -2,6 +2,7 @@
 
 A guest is judged by what the volunteer lends, not by its carrier's own task. Only two things of a carrier
 bind it, because a client never changes them: what the launcher has chosen, and the bound of disk space.
+Memory has its own account (scheduling/volunteer_memory.py).
 """
 
 from __future__ import annotations
@@ -27,17 +28,10 @@ from pymw_server.embedded.stays import client_files
 from pymw_server.embedded.stays.client_files import Fetches
 
 _LONGEST_SECONDS = 300.0  # a longer job gains nothing from a stay, and its client can plan with it
-# Bytes of a carrier's memory bound, within which its worker keeps processes. A client starts a job only if
-# that bound fits, also while the computer is in use and lends about half as much.
-_LEAST_MEMORY, _USEFUL_MEMORY = 256e6, 1e9
 _DISK_MARGIN = 2  # times a carrier's own bound: those of guests differ with their arguments
 _SHORTEST_LIMIT, _INSTEAD = 120.0, 12 * 3600.0  # seconds; a client replaces a shorter time limit (app.cpp)
 _PYTHON = re.compile(r"(?:^| )--python[ =](\S+)")
 _BYTES = "SELECT total(nbytes) FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
-# Of the tasks that a computer's other carriers are running.
-_MEMORY_IN_USE = """
-SELECT total(memory) FROM stay WHERE host = ? AND name != ? AND ended IS NULL
-    AND (guest IS NOT NULL OR (started IS NOT NULL AND began IS NULL))"""
 
 
 def may_carry(workunit: Workunit, fpops: float) -> bool:
@@ -47,14 +41,14 @@ def may_carry(workunit: Workunit, fpops: float) -> bool:
 
 
 def with_room(workunit: Workunit, computer: Computer) -> Workunit:
-    """Return a carrier's workunit with bounds that leave room for guests."""
-    share = computer.lent_memory / computer.processors or _LEAST_MEMORY
-    memory = max(min(_LEAST_MEMORY, share), min(_USEFUL_MEMORY, share / 2))
+    """Return a carrier's workunit with bounds that leave room for guests.
+
+    Its memory bound stays as it is: a client does not enforce it, but waits until that much is free.
+    """
     disk = _DISK_MARGIN * workunit.disk_bound
     return replace(
         workunit,
         rsc_fpops_bound=max(workunit.rsc_fpops_bound, MOST_FPOPS),  # see `time_limit`
-        memory_bound=max(workunit.memory_bound, memory),
         disk_bound=max(workunit.disk_bound, min(disk, computer.lent_disk or disk)) + messages.MOST_KEPT,
     )
 
@@ -103,7 +97,7 @@ def fit(
         return Fit.NO
     if guest.cores != own.cores or not _includes(_python(guest), _python(own)):
         return Fit.NO
-    if len(guest.inputs) > messages.MOST_NAMES or not _has_memory(db, carrier, guest, computer):
+    if len(guest.inputs) > messages.MOST_NAMES:
         return Fit.NO
     # Layers are in the project's directory, which a client does not count towards a job's bound.
     in_slot = guest.disk_bound - _disk_of_one_platform(db, workunit)
@@ -138,14 +132,6 @@ def _fit_of_files(
     if 0 < request.computer.lent_disk < needed_disk or lacking & client_files.damaged(db, carrier.host):
         return Fit.NO
     return Fit.SOON if fetches.expect(carrier.host, guest, lacking, now) else Fit.NO
-
-
-def _has_memory(db: sqlite3.Connection, carrier: Carrier, guest: Workunit, computer: Computer) -> bool:
-    """Return whether the volunteer lends enough. Clients go by what a job uses, and not by its bound."""
-    if guest.memory_bound <= carrier.workunit.memory_bound or not computer.lent_memory:
-        return True
-    in_use: float = db.execute(_MEMORY_IN_USE, (carrier.host, carrier.name)).fetchone()[0]
-    return in_use + guest.memory_bound <= computer.lent_memory
 
 
 def _disk_of_one_platform(db: sqlite3.Connection, workunit: Workunit) -> float:

@@ -101,8 +101,8 @@ class StayHandler:
             return request_limits.busy()
         if step.guest is not None:
             files = self._files_to_send(carrier, step.guest, ask.has)
-            return _response(await self._files.disk.run(partial(self._packed, step.guest, files)))
-        answer = wire.Answer(step.action)
+            return _response(await self._files.disk.run(partial(self._packed, step, step.guest, files)))
+        answer = step.answer()
         answer.expects_work = exchange.wants_job(ask) and self._expects_work(carrier)
         if ask.state == wire.STARTED:
             answer.outputs = outputs.certified(
@@ -155,14 +155,14 @@ class StayHandler:
         held = client_files.held(db, carrier, last_requests.find(db, carrier.host))
         return fitting.files_to_send(db, guest.workunit, held | set(kept))
 
-    def _packed(self, guest: HeldJob, missing: Collection[str]) -> bytes:
+    def _packed(self, step: Next, guest: HeldJob, missing: Collection[str]) -> bytes:
         """Return the answer with a guest and these files. Raises OSError."""
         workunit = guest.workunit
         inputs = {file.logical_name: file.file for file in workunit.inputs}
         certified = outputs.certified(guest.name, guest.nonce, workunit, self._files.secret)
         files = {name: self._layout.download(name).read_bytes() for name in missing}
         job = wire.Job(guest.name, workunit.command_line, inputs, certified, files)
-        packed: bytes = wire.Answer(wire.JOB, job).pack()
+        packed: bytes = step.answer(job).pack()
         return packed
 
 

@@ -1,0 +1,130 @@
+"""A computer's tasks and kept processes fit into what its volunteer lends, and the kept ones give way."""
+
+import itertools
+from contextlib import closing
+
+import pytest
+from pymw.boinc.protocol.jobs import Output, Workunit
+from pymw_server.embedded.http.uploads import Digest
+from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
+from pymw_server.embedded.settings import Settings
+from pymw_worker.stay.messages import DONE, JOB, LEAVE, NOTHING, RUNNING, Ask
+
+from tests.embedded.server_core import INPUTS, KEY, ServerCore, given_in
+
+MB = 1_000_000
+NOW = 1000.0
+
+
+class Volunteer:
+    """One client of a project, and the workers of its jobs."""
+
+    def __init__(self, server, processors, lent):
+        self.server, self.workers = server, []
+        self._computer = Computer("", "", "", processors, 1e9, 8e9, processors=processors, lent_memory=lent)
+        self._hostid, self._numbers, self._requests = 0, itertools.count(), itertools.count(-1)
+
+    def submit(self, count, memory, seconds=10):
+        about = {"outputs": (Output("out"),), "memory_bound": memory, "rsc_fpops_est": seconds * 1e9}
+        names = [f"wu{next(self._numbers)}" for _ in range(count)]
+        self.server.submit([Workunit(name=name, inputs=INPUTS, **about) for name in names], NOW)
+
+    def fetch(self):
+        """Ask for work; return the workers of the new jobs."""
+        number = max(0, next(self._requests))
+        request = SchedulerRequest(
+            *(KEY, self._hostid, number, "7", ("p",), True, 1e6, self._computer.processors, "key"),
+            computer=self._computer,
+            others={worker.own.name for worker in self.workers},
+        )
+        self.reply = self.server.answer(request, {}, NOW)
+        self._hostid = int(self.reply.value("hostid") or self._hostid)
+        new = [Worker(self.server, given) for given in given_in(self.reply)]
+        self.workers += new
+        return new
+
+    def staying(self, *kept):
+        """Return idle workers that keep these bytes."""
+        self.submit(len(kept), 10 * MB)
+        workers = self.fetch()
+        for worker, nbytes in zip(workers, kept, strict=True):
+            assert worker.ask(DONE, kept=nbytes) == NOTHING
+        return workers
+
+
+class Worker:
+    def __init__(self, server, own):
+        self._server, self.own, self.job = server, own, own
+
+    def ask(self, state="", **figures):
+        ask = Ask(self.own.secret, self.job.name if state else "", state)
+        vars(ask).update(is_lasting=True, left=100, **figures)
+        digests = {self.job.output: Digest(1, "a", b"a")} if state == DONE else {}
+        step, guest = self._server.answer_worker(ask, digests, NOW)
+        self.job = self.job if state == RUNNING else guest
+        self.allowance = self._server.allowance
+        return step
+
+
+@pytest.fixture
+def volunteer(tmp_path):
+    with closing(ServerCore(tmp_path, Settings(name="Lab", url="http://127.0.0.1/pymw/"))) as server:
+        yield lambda processors, lent: Volunteer(server, processors, lent)
+
+
+def test_a_client_still_queues_long_jobs_which_it_fits_into_its_memory_itself(volunteer):
+    computer = volunteer(4, 1000 * MB)
+    computer.submit(6, 450 * MB, seconds=3600)
+    assert len(computer.fetch()) == 6
+
+
+def test_a_job_asks_its_client_for_no_more_memory_than_its_own_task_needs(volunteer):
+    computer = volunteer(1, 7000 * MB)  # while it is idle; in use, it may lend a tenth
+    computer.submit(1, 100 * MB)
+    (worker,) = computer.fetch()
+    assert worker.own.secret and float(computer.reply.value("rsc_memory_bound")) == 100 * MB
+
+
+@pytest.mark.parametrize("kept", [0, 400 * MB])
+@pytest.mark.parametrize(("lent", "step"), [(450 * MB, LEAVE), (4000 * MB, NOTHING)])
+def test_a_stay_ends_for_a_client_s_job_that_waits_for_its_memory(volunteer, kept, lent, step):
+    computer = volunteer(2, lent)
+    computer.submit(2, 100 * MB)  # which is too little
+    first, _ = computer.fetch()
+    assert first.ask(DONE, kept=kept, memory=400 * MB) == step
+
+
+def test_other_workers_processes_give_way_before_a_guest_starts(volunteer):
+    computer = volunteer(2, 1000 * MB)
+    first, second = computer.staying(400 * MB, 400 * MB)
+    computer.submit(1, 900 * MB)
+    assert (first.ask(kept=400 * MB), first.allowance) == (NOTHING, 900 * MB)
+    assert (second.ask(kept=400 * MB), second.allowance) == (NOTHING, 100 * MB)
+    assert first.ask(kept=400 * MB) == NOTHING
+    assert second.ask(kept=0) == NOTHING
+    assert (first.ask(kept=400 * MB), first.allowance) == (JOB, 900 * MB)
+
+
+def test_a_worker_that_has_the_memory_gets_the_guest_and_none_gives_way(volunteer):
+    computer = volunteer(3, 1000 * MB)
+    empty, first, second = computer.staying(0, 420 * MB, 420 * MB)
+    computer.submit(1, 450 * MB)
+    assert (empty.ask(), first.ask(kept=420 * MB)) == (NOTHING, JOB)
+    assert (second.ask(kept=420 * MB), second.allowance) == (NOTHING, None)
+
+
+def test_kept_processes_give_way_to_a_guest_that_grows(volunteer):
+    computer = volunteer(2, 1000 * MB)
+    first, second = computer.staying(0, 400 * MB)
+    computer.submit(1, 100 * MB)
+    assert (first.ask(), first.ask(RUNNING, memory=800 * MB)) == (JOB, NOTHING)
+    assert (second.ask(kept=400 * MB), second.allowance) == (NOTHING, 200 * MB)
+
+
+def test_the_account_follows_what_the_volunteer_lends_at_the_moment(volunteer):
+    computer = volunteer(1, 7000 * MB)
+    (worker,) = computer.staying(2000 * MB)
+    assert (worker.ask(kept=2000 * MB, lent=7000 * MB), worker.allowance) == (NOTHING, None)
+    assert (worker.ask(kept=2000 * MB, lent=800 * MB), worker.allowance) == (NOTHING, 800 * MB)
+    computer.submit(1, 900 * MB)
+    assert worker.ask(lent=800 * MB) == LEAVE  # the client starts it when the computer is idle

@@ -117,6 +117,20 @@ def test_pip_names_its_default_index_whatever_is_configured(index):
     assert re.fullmatch(r"https://pypi\.\w+/simple", pip.default_index())
 
 
+def test_the_download_includes_the_app_version_and_is_told_only_when_it_is_new(index, site, capsys):
+    install(site, index.add("fitter"), index.add("other"))
+    published = project_facts.Facts("pymw", (), 1, targets=(replace(LINUX, download=11_200_000),)).text()
+    with pytest.raises(ValueError, match="targets"):
+        project_facts.parse(published.replace("11200000", '"much"').encode())
+    (target,) = project_facts.parse(published.encode()).targets
+    plan(target)
+    assert f"downloads once: 11.2 MB for {LINUX.platform}, of which 0.0 MB are" in capsys.readouterr().err
+    plan(target)
+    assert capsys.readouterr().err == ""
+    plan(target, imports=["other"])
+    assert "downloads once" in capsys.readouterr().err
+
+
 def test_each_platform_gets_its_own_wheels_or_no_tasks_and_the_next_start_needs_no_index(
     index, site, caplog, capsys, monkeypatch
 ):
@@ -130,7 +144,10 @@ def test_each_platform_gets_its_own_wheels_or_no_tasks_and_the_next_start_needs_
     assert set(first.platforms) == {LINUX.platform, WINDOWS.platform}
     assert packages_for(first, LINUX) == {"fitter-2.0", "base-2.0", "cuda-1.0"}
     assert packages_for(first, WINDOWS) == {"fitter-2.0", "base-2.0", "tint-1.0"}
-    assert f"downloads once: 0.0 MB for {LINUX.platform}; 0.0 MB for" in capsys.readouterr().err
+    assert (
+        f"once: 0.0 MB of packages for {LINUX.platform}, besides the app version; 0.0"
+        in capsys.readouterr().err
+    )
     (warning,) = caplog.messages
     assert warning.startswith(f"{MAC.platform} gets no such tasks: fitter 2.0 is compiled")
     monkeypatch.delattr(pip, "run")

@@ -176,5 +176,7 @@ def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> N
             }
         ],
     }
-    assert http.get("pymw.json").json() == {**facts, **offered}
+    published = http.get("pymw.json").json()
+    assert published.pop("downloads")["x86_64-pc-linux-gnu"] > 100_000
+    assert published == {**facts, **offered}
     assert "<results_in_progress>0</results_in_progress>" in http.get("server_status.php?counts=1").text

@@ -13,13 +13,14 @@ from __future__ import annotations
 
 import errno
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from pymw_platforms import PlatformError
 from pymw_worker.formats import bundle
 
+from pymw_packager import cache
 from pymw_packager.errors import (
     IncompleteError,
     NetworkError,
@@ -51,6 +52,7 @@ class Draft:
         recipes: those that get layers.
         lacking: why a platform gets no tasks.
         hindered: why it gets none for now.
+        app_bytes: what a computer downloads for its app version; 0 if that is unknown.
         needs_only_python: whether the task needs no packages. If no platform can be sent its Python, such as
             2.5, it goes to all without layers, and launchers look for one that the volunteer has installed.
     """
@@ -59,6 +61,7 @@ class Draft:
     recipes: dict[str, Recipe] = field(default_factory=dict)
     lacking: dict[str, str] = field(default_factory=dict)
     hindered: dict[str, str] = field(default_factory=dict)
+    app_bytes: dict[str, int] = field(default_factory=dict)
     needs_only_python: bool = False
 
     @contextmanager
@@ -131,6 +134,7 @@ class Planner:
         minor = self._minor(request, wanted)
         remedy = without_layers.Remedy(self._remedy, minor, targets)
         draft = Draft(needs_only_python=wanted.is_empty and not request.is_explicit)
+        draft.app_bytes = {target.platform: target.download for target in targets}
         if not targets:
             why = "the project does not describe its app versions"
             self._warn(without_layers.warning(wanted, Target("volunteers"), why, remedy))
@@ -169,12 +173,26 @@ class Planner:
         for name, why in draft.hindered.items():
             self._warn(f"{name} gets no such tasks for now, and PyMW keeps trying: {why}")
         self._compare_platforms(platforms)
-        if downloads := [_download(name, each) for name, each in platforms.items() if each.all_layers]:
-            say = PlainProgress().say
-            self._warnings.warn(f"pymw: each computer downloads once: {'; '.join(downloads)}", show=say)
+        self._tell_downloads(platforms, draft.app_bytes)
         if not (draft.lacking or draft.hindered or any(each.is_made for each in platforms.values())):
             return Plan()
         return Plan(dict(sorted(platforms.items())), is_provisional=bool(draft.hindered))
+
+    def _tell_downloads(self, platforms: dict[str, Environment], app_bytes: dict[str, int]) -> None:
+        """Say what a new computer downloads, unless a program has said so of the same layers already."""
+        from pymw_packager.layers import store
+
+        with_layers = {name: each for name, each in platforms.items() if each.all_layers}
+        if not with_layers:
+            return
+        downloads = [_download(name, each, app_bytes.get(name, 0)) for name, each in with_layers.items()]
+        message = f"pymw: each computer downloads once: {'; '.join(downloads)}"
+        hashes = [layer.sha256 for each in with_layers.values() for layer in each.all_layers]
+        key = f"{cache.digest([message, *hashes])}-told"
+        if not store.recall(key):
+            self._warnings.warn(message, show=PlainProgress().say)
+            with suppress(PackagerError):  # then the next program says it again
+                store.remember(key, True)
 
     def _add_recipes(
         self, draft: Draft, request: Request, wanted: Wanted, targets: Sequence[Target], minor: str
@@ -276,9 +294,13 @@ def _is_stated_python(wanted: Wanted, minor: str) -> bool:
     return wanted.statement is None or wanted.statement.accepts_python(minor)
 
 
-def _download(platform: str, environment: Environment) -> str:
-    python = f" with Python {environment.minor}" if environment.python else ""
-    return f"{sum(layer.size for layer in environment.all_layers) / 1e6:.1f} MB{python} for {platform}"
+def _download(platform: str, environment: Environment, app_bytes: int) -> str:
+    layers = sum(layer.size for layer in environment.all_layers)
+    packages = f"packages and Python {environment.minor}" if environment.python else "packages"
+    if not app_bytes:
+        return f"{layers / 1e6:.1f} MB of {packages} for {platform}, besides the app version"
+    total = (layers + app_bytes) / 1e6
+    return f"{total:.1f} MB for {platform}, of which {layers / 1e6:.1f} MB are the task's {packages}"
 
 
 def _numbers(minor: str) -> tuple[int, ...]:

@@ -30,6 +30,7 @@ class Target:
         packages: the version of each package in it, by normalized name.
         libraries: the file names of the shared libraries in it; none if they are unknown.
         goes_to_others: whether computers of a wider platform also get its jobs. It is not published.
+        download: the bytes that a computer downloads for it; 0 if they are unknown.
     """
 
     platform: str
@@ -39,6 +40,7 @@ class Target:
     packages: Mapping[str, str] = field(default_factory=dict)
     libraries: Sequence[str] = ()
     goes_to_others: bool = False
+    download: int = field(default=0, compare=False)
 
     @property
     def minor(self) -> str:
@@ -62,15 +64,16 @@ def read(platform: str, launcher: Path, *others: Path) -> Target:
         config = launcher_config.of_launcher(launcher, files.get(names.config_name(launcher.name), launcher))
         with zipfile.ZipFile(files[config.worker]) as worker:
             takes_layers = "pymw_worker/layers/choice.py" in worker.namelist()
-        entry = config.payload
+        entry, download = config.payload, _download(config.worker_sha256, [launcher, *others])
         if entry is None or entry.version is None:
-            return Target(platform, takes_layers=takes_layers)
+            return Target(platform, takes_layers=takes_layers, download=download)
         named = _PAYLOAD.match(entry.name)
         packages, libraries = _contents(files[entry.name], entry.sha256, platform)
     except (PackagerError, OSError, KeyError, zipfile.BadZipFile):
         return Target(platform)
     python = named["version"] if named else entry.version
-    return Target(platform, python, "_lean_" in entry.name, takes_layers, packages, libraries)
+    is_lean = "_lean_" in entry.name
+    return Target(platform, python, is_lean, takes_layers, packages, libraries, download=download)
 
 
 def on_stock_server(version: Path, folders: Iterable[str]) -> tuple[Target, ...]:
@@ -96,6 +99,21 @@ def as_attended(targets: Iterable[Target], platforms: Collection[str]) -> list[T
     return [replace(each, takes_layers=True, goes_to_others=each.platform in narrower) for each in targets]
 
 
+def _download(worker_sha256: str, files: Sequence[Path]) -> int:
+    """Return the bytes that a client downloads for an app version's files. They are cached, as below."""
+    from pymw_packager import cache, gzip_transfer, names  # noqa: PLC0415
+    from pymw_packager.layers import store  # noqa: PLC0415
+
+    files = sorted({file for file in files if file.name != names.VERSION_XML and file.suffix != ".sig"})
+    key = cache.digest([worker_sha256, *(file.name for file in files)]) + "-download"
+    nbytes = store.recall(key)
+    if not isinstance(nbytes, int):
+        nbytes = sum(map(gzip_transfer.size, files))
+        with suppress(PackagerError):
+            store.remember(key, nbytes)
+    return nbytes
+
+
 def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str], Sequence[str]]:
     """Return a payload's packages and libraries. They are cached: each program asks, and it takes seconds."""
     from pymw_packager.layers import store  # noqa: PLC0415
@@ -117,29 +135,37 @@ def _contents(path: Path, sha256: str, platform: str) -> tuple[Mapping[str, str]
 def as_json(targets: Iterable[Target]) -> dict[str, object]:
     """Return the keys under which a project publishes its targets.
 
-    The libraries have their own key, because earlier releases refuse a target with an unknown field.
+    Libraries and downloads have their own keys, because earlier releases refuse a target with other fields.
     """
     entries = [asdict(each) for each in targets]
-    libraries = {}
+    libraries, downloads = {}, {}
     for entry in entries:
         del entry["goes_to_others"]
         if names := entry.pop("libraries"):
             libraries[entry["platform"]] = " ".join(names)
-    return {key: value for key, value in {"targets": entries, "libraries": libraries}.items() if value}
+        if nbytes := entry.pop("download"):
+            downloads[entry["platform"]] = nbytes
+    content = {"targets": entries, "libraries": libraries, "downloads": downloads}
+    return {key: value for key, value in content.items() if value}
 
 
 def parse(content: Mapping[str, Any]) -> tuple[Target, ...]:
     """Read the targets among what a project has published as JSON. Raises ValueError."""
     try:
-        libraries = content.get("libraries", {})
+        libraries, downloads = content.get("libraries", {}), content.get("downloads", {})
         targets = tuple(
-            Target(**entry, libraries=tuple(libraries.get(entry.get("platform"), "").split()))
+            Target(
+                **entry,
+                libraries=tuple(libraries.get(entry.get("platform"), "").split()),
+                download=downloads.get(entry.get("platform"), 0),
+            )
             for entry in content.get("targets", [])
         )
         for each in targets:
             words = [each.platform, *each.packages.keys(), *each.packages.values()]
             is_version = re.fullmatch(r"(\d\.\d{1,3}(\.\d{1,3})?)?", each.python, re.ASCII)
-            if not is_version or not all(map(_WORD.fullmatch, words)):
+            is_size = isinstance(each.download, int) and 0 <= each.download < 2**53
+            if not is_version or not is_size or not all(map(_WORD.fullmatch, words)):
                 raise TypeError(json.dumps(words))
     except (TypeError, AttributeError) as error:
         raise ValueError("has targets that do not describe app versions") from error

@@ -8,9 +8,8 @@ import pytest
 from pymw_packager import worker_archive
 from pymw_worker import names
 from pymw_worker.formats import bundle
-from pymw_worker.stay import messages
 
-from tests.stay.bench import RETURN, value_in
+from tests.stay.bench import RETURN, log_in, value_in
 from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
@@ -171,10 +170,11 @@ def test_a_task_that_prepares_numpy_s_import_always_imports_it_itself(carrier):
 
 
 @pytest.mark.parametrize("restores", [False, True])
-def test_a_task_that_prepares_an_import_too_late_is_given_back(carrier, project, restores):
+def test_a_task_that_prepares_an_import_too_late_runs_again_in_a_new_process(carrier, restores):
     carrier.begin()
     carrier.call(DRAWING)
-    assert carrier.ending_of(project.job(DRAWING, "3", restores)).state == messages.DROPPED
+    assert not carrier.call(DRAWING, "3", restores)[0]
+    assert not carrier.call(DRAWING)[0], "no further task is computed twice"
 
 
 def test_numpy_s_own_filters_precede_one_that_a_task_sets_before_the_import(carrier, project):
@@ -190,7 +190,8 @@ def task(action, is_undone):
     carrier.begin()
     for arguments in [("error", True), ("error", False), ("error", True), ("default", False)]:
         assert carrier.call(source, *arguments) == "ignored"
-    assert carrier.ending_of(project.job(source, "error", False)).state == messages.DROPPED
+    ending = carrier.ending_of(project.job(source, "error", False))
+    assert (value_in(ending), log_in(ending).facts["restarts"]) == ("ignored", "1")
 
 
 def test_numpy_stays_imported_when_variables_or_the_number_of_calls_change(carrier):

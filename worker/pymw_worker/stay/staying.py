@@ -22,7 +22,7 @@ import time
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc.slot import STDERR_FILE, SlotLost
 from pymw_worker.errors import FormatError
-from pymw_worker.stay import lease, messages, status, warm
+from pymw_worker.stay import lease, messages, status
 from pymw_worker.stay.announcement import Announcement
 from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.stay.connection import Broken
@@ -33,6 +33,7 @@ from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.kept_processes import KeptMemory
 from pymw_worker.stay.lease import Lease, Over
 from pymw_worker.stay.spares import Spares
+from pymw_worker.supervisor import warm
 from pymw_worker.supervisor.supervise import POLL_PERIOD, REPORT_PERIOD
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say

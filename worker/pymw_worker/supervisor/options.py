@@ -76,6 +76,7 @@ def _with_options(parser):
     parser.add_option(
         "--tidy", action="store_true", default=False, help="run no task, only remove unused layers"
     )
+    parser.add_option("--warm", action="store_true", help="for --serve: fork the task from a warm process")
     parser.add_option("--card", metavar="TEXT", help="the task's graphics card, if there is no client")
     parser.add_option("--task", metavar="NAME", default="", help="the task that the arguments must name")
     parser.add_option("--run", metavar="NAME", default="", help="... and its run")

@@ -60,6 +60,7 @@ class PythonProcess(object):
         self._client = client
         self._start = start
         self._layers = layers
+        self._has_begun_again = False
         self.grace = client.grace
 
     def prepare(self):
@@ -156,9 +157,12 @@ class PythonProcess(object):
         """Return False: the task cannot save its state now."""
         return False
 
-    def has_refused(self, status):
-        """Return False: the task itself handles a checkpoint that cannot be used."""
-        return False
+    def why_begin_again(self, status):
+        """Return why the task must start from the beginning after this exit status; "" if it need not."""
+        if status != outcome.NEEDS_NEW_PROCESS or self._has_begun_again:  # a task can exit with any status
+            return ""
+        self._has_begun_again = True
+        return "the task needs a process that has not imported its libraries yet"
 
     def is_busy(self, status):
         """Return whether layers could not be unpacked now."""

@@ -11,7 +11,7 @@ from pymw_worker.boinc import exit_codes
 from pymw_worker.boinc.client import ABORT, GONE
 from pymw_worker.boinc.slot import Slot
 from pymw_worker.formats import line_words
-from pymw_worker.supervisor import environment, options, supervise
+from pymw_worker.supervisor import environment, options, supervise, warm
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.supervisor.keeper import Keeper
 from pymw_worker.supervisor.options import NotUnderstood
@@ -49,11 +49,11 @@ def main(loaded):
         interruption.listen()
         master = Master()
         durable.do_without_sync()  # the master itself syncs the files that must survive a power failure
-        starter = _starter(interruption, loaded)
+        starters = Starters(master, interruption, loaded)
         try:
-            code = _serve(master, starter.start, interruption)
+            code = _serve(master, starters, interruption)
         finally:
-            starter.close()
+            starters.close()
     except Interrupted:
         code = 128 + interruption.signal
     except KeyboardInterrupt:  # before the signal handlers were installed
@@ -64,7 +64,7 @@ def main(loaded):
     sys.exit(code)
 
 
-def _serve(master, start_process, interruption):
+def _serve(master, starters, interruption):
     """Run the master's tasks until it has ended; return the exit code for this process."""
     master.answer("ready", "%d.%d.%d" % sys.version_info[:3])
     keeper = None
@@ -74,7 +74,7 @@ def _serve(master, start_process, interruption):
             if request is None:
                 return exit_codes.OK
             keeper = _keeper_for(Slot(request[0]), keeper)
-            answer = _run(request[1:], master, start_process, interruption, keeper)
+            answer = _run(request[1:], master, starters, interruption, keeper)
             if not master.gone:
                 master.answer(*answer)
     finally:
@@ -101,10 +101,11 @@ def _next_task(master, interruption):
         interruption.at_once = False
 
 
-def _run(words, master, start_process, interruption, keeper):
+def _run(words, master, starters, interruption, keeper):
     """Run a task in the Keeper's slot; return the words of the answer. Raises Interrupted, NotUnderstood."""
     task_options = options.parse(words)
     slot = keeper.slot
+    start_process = starters.choose(task_options.warm and not slot.has_client).start
     clock = Clock()
     try:
         try:
@@ -129,13 +130,34 @@ def _run(words, master, start_process, interruption, keeper):
     return "done", "%d" % code
 
 
-def _starter(interruption, loaded):
-    """Return the Starter of tasks; before forks, import what every task needs."""
-    if loaded is not None:
-        from pymw_worker.task_process import task
+class Starters(object):
+    """The two ways to start a task: as a fork of this process where possible, or of a warm one.
 
-        task.import_common()
-    return environment.starter(interruption, loaded)
+    Args:
+        loaded: as in environment.starter.
+    """
+
+    def __init__(self, master, interruption, loaded):
+        if loaded is not None:
+            from pymw_worker.task_process import task
+
+            task.import_common()
+
+        def is_wanted():
+            return interruption.signal is None and not master.has_request()
+
+        self._plain = environment.starter(interruption, loaded)
+        self._warm = warm.resident_starter(master, is_wanted, self._plain.start) or self._plain
+
+    def choose(self, is_warm):
+        """Return the Starter of a task."""
+        return self._warm if is_warm else self._plain
+
+    def close(self):
+        """End the processes that they keep."""
+        if self._warm is not self._plain:
+            self._warm.close()
+        self._plain.close()
 
 
 class Master(object):
@@ -150,7 +172,7 @@ class Master(object):
     processors = None
     computer = 0
     reads_stderr = False  # it reads the result and the log
-    can_resume = False
+    can_resume = is_suspended = False
     grace = 0.5  # seconds; no task may run for more than a second after the master has died
 
     def __init__(self):
@@ -172,6 +194,11 @@ class Master(object):
                 # otherwise it is a cancel for a task that has ended
             self._receive(True)
         return None
+
+    def has_request(self):
+        """Return whether `requests` has one for the running task."""
+        self._receive(False)
+        return self.gone or bool(self._lines_left)
 
     def requests(self):
         """Return the requests for the running task: ABORT, GONE or none. Raises NotUnderstood."""

@@ -264,8 +264,9 @@ class Supervisor(object):
             if self._has_unpacked():
                 self._workspace.state.starts -= 1  # the task itself has not started yet
                 return None
-            if self._runner.has_refused(self._tree.status):
-                self._say("starting from the beginning, the checkpoint cannot be used")
+            reason = self._runner.why_begin_again(self._tree.status)
+            if reason:
+                self._say("starting from the beginning, %s" % reason)
                 self._workspace.clear()
                 return None
             return self._conclude()

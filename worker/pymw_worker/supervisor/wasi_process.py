@@ -161,9 +161,10 @@ class WasiProcess(object):
             process.wait(captures, _STEP)
         return True
 
-    def has_refused(self, status):
-        """Return whether the snapshot is unusable for the program: damaged, or another program's."""
-        return status == _REFUSED and self._files.has_checkpoint and not self._has_own_status()
+    def why_begin_again(self, status):
+        """Return the reason if the snapshot is damaged, or another program's; otherwise ""."""
+        is_refused = status == _REFUSED and self._files.has_checkpoint and not self._has_own_status()
+        return "the checkpoint cannot be used" if is_refused else ""
 
     def is_busy(self, status):
         """Return whether the program could not start, but may later, when the computer has what it lacks."""

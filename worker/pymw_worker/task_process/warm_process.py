@@ -1,4 +1,4 @@
-"""Linux: a process in a task's sandbox, which forks for each task of a stay (stay/warm.py is the other side).
+"""Linux: a process in a task's sandbox, which forks for each task (supervisor/warm.py is the other side).
 
     PYTHON -c names.START ARCHIVE BUNDLE ARGUMENTS SLOT READABLE...
 
@@ -16,14 +16,16 @@ import gc
 import os
 import pickle
 import sys
+import time
 
 from pymw_worker import names
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, outcome
 from pymw_worker.posix import descriptors
 from pymw_worker.system import durable
+from pymw_worker.system.clock import Deadline
 from pymw_worker.task_process import leaving, task
 
-LIBRARIES = ("numpy", "scipy", "pandas")
+LIBRARIES = names.WARM_LIBRARIES
 # The beginnings of the environment variables that these read when they are imported.
 _READ_AT_IMPORT = ("NPY_", "NUMPY_", "SCIPY_", "PANDAS_", "OMP_", "OPENBLAS_", "GOTO_", "MKL_", "NUMEXPR_")
 _MOST_BYTES = 1 << 17  # of a request, and of a task's list of modules
@@ -31,6 +33,7 @@ _STREAMS = 4  # stdin, stdout, stderr, and the pipe for the fork's id
 _SYSTEM_V = "/proc/sysvipc"
 _OPEN_FILES = "/proc/self/fd"
 _FAILED = 1
+_THREADS_TIMEOUT = 1.0  # seconds for the system to stop listing threads that have ended
 
 _library_files = []  # the descriptors that imports have left open
 
@@ -46,11 +49,15 @@ def main():
     requests = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET, 0, os.dup(0))
     own_names = set([path.split("/")[0].split(".")[0] for path in bundle.read(sys.argv[1]).modules()])
     task.enter(sys.argv[1:])
-    sandbox = durable.read_bytes(os.path.join(sys.argv[3], names.SANDBOX))
+    sandbox = None  # its description; a resident worker's tasks have none
+    if names.DECOYS_VARIABLE in os.environ:
+        sandbox = durable.read_bytes(os.path.join(sys.argv[3], names.SANDBOX))
+    else:
+        durable.do_without_sync()  # as in the resident worker
     durable.postpone_sync()  # until a task saves a checkpoint
     task.import_common()
     imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
-    was_clean = not _has_shared_memory()
+    was_clean = sandbox is not None and not _has_shared_memory()
     while True:
         request, streams = _receive(requests)
         if (was_clean and _has_shared_memory()) or not _import(_take_names(imported), own_names):
@@ -111,10 +118,31 @@ def _import(modules, own_names):
                 pass
     gc.freeze()  # novm: otherwise a fork's collector copies all these objects by looking at them
     new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
-    has_one_thread = len(os.listdir("/proc/self/task")) == 1
     # Most of scipy makes importlib.metadata search the worker's archive, which then stays open.
     _library_files[:] = _open_files() - files.difference(_library_files)
-    return has_one_thread and all(map(_can_reopen, _library_files)) and not new_names & own_names
+    return all(map(_can_reopen, _library_files)) and not new_names & own_names and _can_fork()
+
+
+def _can_fork():
+    """Return whether a fork would lack none of this process's threads.
+
+    With several processors, importing numpy starts the threads of OpenBLAS. But it ends them before each
+    fork, and starts them again when it needs them.
+    """
+    if _has_one_thread():
+        return True
+    child = os.fork()
+    if not child:
+        os._exit(0)
+    os.waitpid(child, 0)
+    deadline = Deadline(_THREADS_TIMEOUT)
+    while not _has_one_thread() and not deadline.has_passed():
+        time.sleep(0.001)
+    return _has_one_thread()
+
+
+def _has_one_thread():
+    return len(os.listdir("/proc/self/task")) == 1
 
 
 def _open_files():
@@ -161,7 +189,8 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         _start_afresh(folder, streams)
         os.environ.update(changed)
         sys.argv[:] = ["-c"] + paths
-        durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
+        if sandbox is not None:
+            durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
         watch = _ImportWatch()
         watch.begin()
 
@@ -179,14 +208,11 @@ def _be_task(request, streams, sandbox, preloaded, imported):
 
 
 def _give_back(slot):
-    """End as if stopped from outside: the task has prepared an import that had already happened."""
-    import signal
-
+    """End without a result: the task has prepared an import that had already happened."""
     for name in (names.OUTCOME, os.environ.get(names.CHECKPOINT_VARIABLE, names.CHECKPOINT)):
         if os.path.exists(os.path.join(slot, name)):
             os.remove(os.path.join(slot, name))
-    signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    os.kill(os.getpid(), signal.SIGTERM)
+    os._exit(outcome.NEEDS_NEW_PROCESS)
 
 
 def _start_afresh(folder, streams):

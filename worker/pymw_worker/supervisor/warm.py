@@ -1,7 +1,7 @@
-"""Linux: starts a stay's tasks as forks of a warm process, which has Python, the sandbox and numpy ready.
+"""Linux: starts tasks as forks of a warm process, which has Python, the sandbox and numpy ready.
 
 task_process/warm_process.py is the other side, and says why a fork computes what a new process would. A
-starter has one warm process at a time. A guest with other code, another sandbox or another Python gets a new
+starter has one warm process at a time. A task with other code, another sandbox or another Python gets a new
 one. In any doubt, and on other systems, a task gets a new process.
 """
 
@@ -11,7 +11,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import arguments, bundle
+from pymw_worker.formats import arguments, bundle, outcome
 from pymw_worker.supervisor import environment
 from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.system.clock import Clock
@@ -23,6 +23,7 @@ if sys.platform.startswith("linux"):
 OLDEST = (3, 8)  # the oldest Python whose tasks are forks
 _TIMEOUT = 120.0  # seconds for a warm process's imports
 _CALLS = "pymw_calls.py"  # only the bundles of jobs with several calls have it
+_READ_AT_START = ("PYTHONPATH", names.LAYERS_VARIABLE)  # these decide what a process can import
 _GO = "g".encode("ascii")
 
 
@@ -33,9 +34,18 @@ def starter(room, client, attend):
         room: the GuestRoom, or the KeptFolder, in which the tasks run.
         attend: a function to call ten times a second; it returns False if the guest must end.
     """
-    if sys.platform.startswith("linux") and sys.version_info >= OLDEST and children.is_keeping():
-        return WarmStarter(room, client, attend)
+    if _is_possible() and children.is_keeping():
+        return WarmStarter(room, client, attend, environment.Starter().start)
     return ColdStarter()
+
+
+def resident_starter(master, attend, start_cold):
+    """Return the WarmStarter of a resident worker, whose tasks have no sandbox; None if it can have none."""
+    return WarmStarter(None, master, attend, start_cold) if _is_possible() else None
+
+
+def _is_possible():
+    return sys.platform.startswith("linux") and sys.version_info >= OLDEST and census.children() is not None
 
 
 class ColdStarter(environment.Starter):
@@ -51,30 +61,38 @@ class ColdStarter(environment.Starter):
 
 
 class WarmStarter(object):
-    """An environment.Starter whose tasks are forks of a warm process. See `starter` for the arguments."""
+    """An environment.Starter whose tasks are forks of a warm process.
 
-    def __init__(self, room, client, attend):
+    Args:
+        room, client, attend: as for `starter`; the room is None for tasks without a sandbox.
+        start_cold: starts a task that cannot be such a fork, as Starter.start does.
+    """
+
+    def __init__(self, room, client, attend, start_cold):
         self._room = room
         self._client = client
         self._attend = attend
-        self._key = self._warm = None
+        self._start_cold = start_cold
+        self._key = self._warm = self._last_fork = None
         self._ended_cpu = 0.0
 
     def start(self, paths, folder, variables, python=None):
         """Start the process of a task and return its Tree, as environment.Starter does."""
-        key = self._key_of(paths, python)
+        if self._last_fork is not None and self._last_fork.status == outcome.NEEDS_NEW_PROCESS:
+            self._give_up()
+        key = self._key_of(paths, variables, python)
         if key != self._key or not self._may_read(paths[0]):
             self.close()
             self._key = key
             if key is not None:
-                self._warm = WarmProcess(python or [sys.executable], paths + [self._room.inputs], variables)
+                inputs = [self._room.inputs] if self._room else []
+                self._warm = WarmProcess(python or [sys.executable], paths + inputs, variables)
         if self._warm is not None:
-            tree = self._warm.fork(paths, folder, variables, self._wait)
-            if tree is not None:
-                return tree
-            self.close()
-            self._key = key  # the next tasks with this code get new processes, too
-        return environment.Starter().start(paths, folder, variables, python)
+            self._last_fork = self._warm.fork(paths, folder, variables, self._wait)
+            if self._last_fork is not None:
+                return self._last_fork
+            self._give_up()
+        return self._start_cold(paths, folder, variables, python)
 
     def cpu(self):
         """Return the processor seconds of all warm processes so far."""
@@ -89,24 +107,32 @@ class WarmStarter(object):
         if self._warm is not None:
             self._ended_cpu = self.cpu()
             self._warm.close()
-        self._key = self._warm = None
+        self._key = self._warm = self._last_fork = None
 
-    def _key_of(self, paths, python):
+    def _give_up(self):
+        """End the warm process, and let the next tasks with its code get new processes."""
+        key = self._key
+        self.close()
+        self._key = key
+
+    def _key_of(self, paths, variables, python):
         """Return a value that is equal for tasks that may share a warm process; None if there can be none."""
         bundle_path, arguments_path, slot = paths[:3]
         try:
             code = _code_of(bundle.read(bundle_path))
         except FormatError:
             return None
+        if self._room is None:
+            return code, python, slot, [variables.get(name) for name in _READ_AT_START]
         outside = [_place_of(path) for path in paths[1:] if not self._is_in_room(path)]
         scratch = os.lstat(os.path.join(slot, names.SCRATCH)).st_ino
         return code, python, outside, scratch, arguments.ask_for_network(arguments_path)
 
     def _may_read(self, bundle_path):
         """Return False if the warm process's sandbox hides this bundle, which the client has downloaded."""
-        return (
-            self._warm is None or self._is_in_room(bundle_path) or _place_of(bundle_path) == self._warm.bundle
-        )
+        if self._warm is None or self._room is None:
+            return True
+        return self._is_in_room(bundle_path) or _place_of(bundle_path) == self._warm.bundle
 
     def _is_in_room(self, path):
         return os.path.dirname(os.path.realpath(path)) == os.path.realpath(self._room.inputs)

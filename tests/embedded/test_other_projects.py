@@ -16,6 +16,7 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.client_process import ClientProcess, dies_with_us
 from pymw_server.embedded.scheduling import pauses
 
+from tests.embedded import tasks, work
 from tests.embedded.conftest import Lab
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.soak import only_soaking
@@ -52,8 +53,10 @@ class EagerProject(OtherProject):
 
 
 @contextmanager
-def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -> Iterator[ClientProcess]:
-    """A client with BOINC's own delays, which is attached to the lab and to another project."""
+def volunteer(
+    lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject, share: int = 100
+) -> Iterator[ClientProcess]:
+    """A client with BOINC's own delays, which is attached to the lab, and to another project with a share."""
     folder.mkdir()
     (folder / "gui_rpc_auth.cfg").write_text("password")
     # Otherwise the other tests would suspend it.
@@ -62,6 +65,7 @@ def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -
         f"<global_preferences>{preferences}</global_preferences>"
     )
     options = "<dont_contact_ref_site>1</dont_contact_ref_site><no_priority_change>1</no_priority_change>"
+    options += "<ncpus>2</ncpus>"
     (folder / "cc_config.xml").write_text(f"<cc_config><options>{options}</options></cc_config>")
     # A task that lacks a module is tried in each Python of PATH, and the client takes ten seconds for each.
     path = os.pathsep.join([str(Path(sys.executable).resolve().parent), os.defpath])
@@ -74,7 +78,9 @@ def volunteer(lab: Lab, folder: Path, kind: type[OtherProject] = OtherProject) -
             name = url.removeprefix("http://").rstrip("/").replace(":", "_").replace("/", "_")
             (folder / f"account_{name}.xml").write_text(
                 f"<account><master_url>{url}</master_url><project_name>{title}</project_name>"
-                f"<authenticator>{lab.project.volunteer_key()}</authenticator></account>\n"
+                f"<authenticator>{lab.project.volunteer_key()}</authenticator>\n<project_preferences>\n"
+                f"<resource_share>{share if title == 'Other' else 100}</resource_share>\n"
+                "</project_preferences>\n</account>\n"
             )
         try:
             client.start()
@@ -131,6 +137,16 @@ class TestForMinutes:
             assert list(master.map(abs, range(24))) == list(range(24))
             assert time.monotonic() - began < 3 * pauses.SHARED, client.log()
             assert lab.project.counts().workunits - failed < 24
+            print(client.log())
+
+    def test_a_backup_project_is_asked_beside_an_idle_processor(self, lab: Lab, tmp_path: Path) -> None:
+        lab.project.submit([work.workunit(lab.project, "long", tasks.rest, 3600, rsc_fpops_est=1e13)])
+        with volunteer(lab, tmp_path / "client", share=0) as client:
+
+            def is_asked() -> bool:
+                return "[Other] Requesting new tasks" in client.log().partition("Starting task long_0")[2]
+
+            wait_for(is_asked, "a request to the backup project", pauses.LONGEST, client.log)
             print(client.log())
 
     def test_an_idle_project_takes_less_than_a_tenth_of_the_turns(self, lab: Lab, tmp_path: Path) -> None:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from pymw.boinc.protocol import code_signing, job_names, jobs
 from pymw.boinc.protocol.jobs import Workunit
@@ -163,12 +163,16 @@ def work(
     staged: Mapping[str, Staged],
     secret: bytes,
     urls: ProjectUrls,
+    held: Collection[str] = (),
 ) -> str:
     """Return everything that a client needs for these results.
 
     Args:
         staged: the inputs of their workunits.
+        held: the names of the results that the client has, or reports now.
     """
+    known_workunits = {name.rpartition("_")[0] for name in held}
+    assigned = [_renamed(each) if each.workunit.name in known_workunits else each for each in assigned]
     versions = {assignment.version.id: assignment.version for assignment in assigned}
     parts, sent = [app(), app_files(versions.values(), urls)], set[str]()
     kinds = {(each.version.id, _plan_class(each)): each for each in assigned}
@@ -183,6 +187,15 @@ def work(
     for assignment in assigned:
         parts += [workunit(assignment.workunit), result(assignment, secret, urls)]
     return "".join(parts)
+
+
+def _renamed(assigned: Assignment) -> Assignment:
+    """Return an assignment whose workunit has a name that is new to the client.
+
+    A client ignores a workunit whose name it has (client/cs_scheduler.cpp). The result would run with the
+    earlier one's bounds, command line and invitation.
+    """
+    return replace(assigned, workunit=replace(assigned.workunit, name=f"{assigned.name}_r{assigned.nonce}"))
 
 
 def _plan_class(assigned: Assignment) -> str:

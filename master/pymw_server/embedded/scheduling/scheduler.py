@@ -339,7 +339,10 @@ class Scheduler:
         tally = tallies.tally(db)
         if tally.unsent or tally.in_progress or not 0 < self._last_work <= now:
             self._last_work = now
-        return pauses.pause(self.settings.next_rpc_delay, request.has_other_projects, now - self._last_work)
+        idle_seconds, is_backup_due = now - self._last_work, pauses.is_backup_due(request)
+        return pauses.pause(
+            self.settings.next_rpc_delay, request.has_other_projects, idle_seconds, is_backup_due
+        )
 
     def _work(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float
@@ -371,7 +374,8 @@ class Scheduler:
         parts = [log_lines, *(element("delete_file_info", name) for name in deletions)]
         parts.append(_sticky_files(db, for_guests, deletions, self._urls))
         if assigned:
-            parts.append(replies.work(assigned, host.fpops, _staged(db, assigned), self.secret, self._urls))
+            staged, held = _staged(db, assigned), _listed(request)
+            parts.append(replies.work(assigned, host.fpops, staged, self.secret, self._urls, held))
         return "".join(parts)
 
     def _assign(
@@ -504,8 +508,13 @@ def _lost(request: SchedulerRequest, in_progress: Sequence[sqlite3.Row]) -> list
     """Return the results that a client lacks; none if it lists no tasks, except in its first request."""
     if request.others is None and request.hostid:
         return []
-    has = (request.others or set()) | {report.name for report in request.reports}
+    has = _listed(request)
     return [row for row in in_progress if row["name"] not in has and not row["stay"]]
+
+
+def _listed(request: SchedulerRequest) -> set[str]:
+    """Return the names of the results that a client has, including those that it reports."""
+    return (request.others or set()) | {report.name for report in request.reports}
 
 
 def _held_for(cards: Cards | None, rows: Sequence[sqlite3.Row]) -> list[sqlite3.Row]:

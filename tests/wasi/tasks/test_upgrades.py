@@ -55,7 +55,7 @@ def test_a_killed_client_s_task_keeps_its_app_version_and_continues(
                 lab.project.add_version(packages.get(LINUX, "none", runtime="wasi", version=version))
                 client.start()
                 client.update()
-            later = master.submit(programs.walk, 1)
+            later = master.options(seconds=400).submit(programs.walk, 1)  # too long to stay, so it is queued
             wait_for(lambda: versions_in(client.folder) == ["104", "106"], "the next task", 120)
             assert task.result(240) == expected.result(60)
             assert task.stdout == expected.stdout

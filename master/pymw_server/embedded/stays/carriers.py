@@ -28,7 +28,7 @@ from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerReq
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.stays import fitting, guests
+from pymw_server.embedded.stays import client_queue, fitting, guests
 
 _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers have not asked
 _ENDING_SECONDS = 60.0  # that a client may take to notice that a worker has ended
@@ -85,7 +85,7 @@ class Carriers:
         elements = "".join(self._attend(db, each, request, attended, now) for each in carriers)
         others = request.others - {each.name for each in carriers if _is_hidden(each, now)}
         request = replace(request, others=others)
-        if staying_cores or (self._settings.stay_seconds and _of_host(db, host)["stays"]):
+        if staying_cores or self._needs_no_queue(db, request, host, now):
             # A client that stops a worker is usually suspended, which its clocks show only later.
             occupying = others | {each.name for each in carriers if each.was_interrupted}
             cores = {each.name: each.workunit.cores for each in carriers}
@@ -129,6 +129,17 @@ class Carriers:
         if not self._settings.stay_seconds:
             return list(assigned)
         return [self._invited(db, assignment, request, host, now) for assignment in assigned]
+
+    def _needs_no_queue(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, now: float
+    ) -> bool:
+        """Return whether a computer's next jobs are expected to stay. A browser shows no aborted jobs."""
+        if not self._settings.stay_seconds:
+            return False
+        known = _of_host(db, host)["stays"]
+        if known is None and BROWSER not in request.platforms:
+            return client_queue.would_be_taken_back(db, host, now)
+        return bool(known)
 
     def _without_gone(
         self, db: sqlite3.Connection, request: SchedulerRequest, carriers: Sequence[Carrier], now: float

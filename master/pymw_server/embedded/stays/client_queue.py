@@ -14,12 +14,16 @@ from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded.records import attendance, stages, stays
 from pymw_server.embedded.records.app_versions import AppVersion
+from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.scheduling import learning
 from pymw_server.embedded.scheduling.work_choice import may_have_effects
+from pymw_server.embedded.stays import fitting
 from pymw_server.embedded.validation import transitions
 
 # Seconds after the beginning of a stay in which the other jobs that run on its computer have announced that,
 # even if their first attempt has met an outage.
 SETTLING = 10.0
+_LONG_SECONDS = 300.0  # for which a computer has had a job, after which its next ones may be long, too
 
 _JOBS = f"""
 SELECT result.id, result.name, result.sent, result.started, result.app_version, workunit.job,
@@ -29,6 +33,26 @@ WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay =
 _STALLED_GUEST = f"""
 SELECT 1 FROM stay JOIN result ON result.id = stay.guest
 WHERE stay.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stalled < ?"""
+_NEXT_JOB = f"""
+SELECT job FROM workunit
+WHERE id = (SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND card = '' LIMIT 1)"""
+_HAS_OLDER_JOB = f"SELECT 1 FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d} AND sent < ? LIMIT 1"
+_STAYS_ELSEWHERE = f"SELECT 1 FROM stay WHERE {stays.STAYING} AND host != ? LIMIT 1"
+
+
+def would_be_taken_back(db: sqlite3.Connection, host: Host, now: float) -> bool:
+    """Return whether a computer that has not shown yet whether its jobs stay should get no queue.
+
+    Its volunteer would see all queued jobs aborted. If other computers' jobs stay, its own probably will. If
+    the jobs' length is unknown, the first ones soon show both that and whether it stays.
+    """
+    row = db.execute(_NEXT_JOB).fetchone()
+    if row is None or db.execute(_HAS_OLDER_JOB, (host.id, now - _LONG_SECONDS)).fetchone():
+        return False
+    workunit = learning.Estimates(db, host).apply(jobs.read(row["job"]))
+    if not fitting.may_carry(workunit, host.fpops):
+        return False
+    return learning.is_unknown(workunit) or db.execute(_STAYS_ELSEWHERE, (host.id,)).fetchone() is not None
 
 
 def clear(

@@ -115,6 +115,36 @@ def test_a_removed_file_comes_back_and_no_task_is_lost(lab: Lab, suite: str, fil
         assert "make your virus scanner leave" in client.log()
 
 
+def write_files(how):  # type: ignore[no-untyped-def]
+    """Fill the disk, or save and remove a small file for some seconds, or crash."""
+    import itertools
+    import os
+    import pathlib
+    import time
+
+    if how == "crash":
+        os.abort()
+    for number in itertools.count() if how == "hoard" else [0] * 50:
+        pathlib.Path(f"part{number}").write_bytes(bytes(10_000_000))
+        time.sleep(0.0 if how == "hoard" else 0.1)
+    return how
+
+
+def test_a_task_that_fills_the_disk_or_crashes_fails_soon_and_alone(lab: Lab) -> None:
+    small_disk = "mkdir -p slots; mount -t tmpfs -o size=500m none slots"
+    with lab.explaining(), pymw.Master(BOINCInterface(lab.project.folder), portable=True) as master:
+        lab.add_client(2, prefix=with_mounts(small_disk))
+        limited = master.options(disk=50e6)
+        neighbour = limited.submit(write_files, "modest")
+        wait_for(neighbour.running, "the neighbour to start", SECONDS, master.why)
+        with pytest.raises(pymw.TaskError, match="wrote more than its limit of 50 MB"):
+            limited.submit(write_files, "hoard").result(SECONDS)
+        assert neighbour.result(SECONDS) == "modest"
+        assert lab.project.settings.retry_patience > SECONDS
+        with pytest.raises(pymw.WorkerDied, match="SIGABRT"):
+            limited.submit(write_files, "crash").result(SECONDS)
+
+
 def keep_shared_memory():  # type: ignore[no-untyped-def]
     """Leave a directory with a file in /dev/shm, and return its path."""
     import pathlib

@@ -12,7 +12,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, TextIO
+from typing import IO, Any, TextIO
 
 # Control characters except tabs and line ends, marks that change the direction of writing, and surrogates,
 # which cannot be sent to a terminal at all.
@@ -89,7 +89,7 @@ def _ipython_shell() -> object:
     return get_shell and get_shell()
 
 
-def show(stream: TextIO | None, text: str) -> None:
+def show(stream: IO[str] | None, text: str) -> None:
     """Write text to one of the program's standard streams, which may be closed or missing."""
     if stream is None or not text:
         return
@@ -97,6 +97,6 @@ def show(stream: TextIO | None, text: str) -> None:
         try:
             stream.write(text)
         except UnicodeEncodeError:
-            encoding = stream.encoding or "ascii"
+            encoding = getattr(stream, "encoding", None) or "ascii"
             stream.write(text.encode(encoding, "backslashreplace").decode(encoding))
         stream.flush()

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, TextIO
+from typing import IO, Any
 
 from pymw import terminal
 
@@ -36,10 +36,10 @@ class _Footer:
         self._lock = threading.RLock()
         self._lines: dict[object, Sequence[str]] = {}  # by their display
         self._drawn: list[str] = []
-        self._screen: TextIO | None = None
+        self._screen: IO[str] | None = None
         self._unwatch: list[Callable[[], None]] = []
 
-    def show(self, display: object, lines: Sequence[str], screen: TextIO, height: int) -> None:
+    def show(self, display: object, lines: Sequence[str], screen: IO[str], height: int) -> None:
         """Replace a display's lines. Call it regularly, because the program's output erases them."""
         with self._lock:
             if not self._lines:
@@ -95,7 +95,7 @@ def _is_pipe(stream: Any) -> bool:
     return False
 
 
-def _is_free(screen: TextIO) -> bool:
+def _is_free(screen: IO[str]) -> bool:
     """Return False in a background job, and while a line editor, a pager or a debugger has the terminal."""
     if sys.platform == "win32":
         return True

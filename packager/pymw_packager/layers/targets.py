@@ -64,7 +64,7 @@ def read(platform: str, launcher: Path, *others: Path) -> Target:
         config = launcher_config.of_launcher(launcher, files.get(names.config_name(launcher.name), launcher))
         with zipfile.ZipFile(files[config.worker]) as worker:
             takes_layers = "pymw_worker/layers/choice.py" in worker.namelist()
-        entry, download = config.payload, _download(config.worker_sha256, [launcher, *others])
+        entry, download = config.payload, _download([launcher, *others])
         if entry is None or entry.version is None:
             return Target(platform, takes_layers=takes_layers, download=download)
         named = _PAYLOAD.match(entry.name)
@@ -99,18 +99,18 @@ def as_attended(targets: Iterable[Target], platforms: Collection[str]) -> list[T
     return [replace(each, takes_layers=True, goes_to_others=each.platform in narrower) for each in targets]
 
 
-def _download(worker_sha256: str, files: Sequence[Path]) -> int:
+def _download(files: Sequence[Path]) -> int:
     """Return the bytes that a client downloads for an app version's files. They are cached, as below."""
     from pymw_packager import cache, gzip_transfer, names  # noqa: PLC0415
     from pymw_packager.layers import store  # noqa: PLC0415
 
     files = sorted({file for file in files if file.name != names.VERSION_XML and file.suffix != ".sig"})
-    key = cache.digest([worker_sha256, *(file.name for file in files)]) + "-download"
-    nbytes = store.recall(key)
-    if not isinstance(nbytes, int):
-        nbytes = sum(map(gzip_transfer.size, files))
-        with suppress(PackagerError):
-            store.remember(key, nbytes)
+    key = cache.digest(file.name for file in files) + "-download"  # the worker's name has its hash
+    if isinstance(known := store.recall(key), int):
+        return known
+    nbytes = sum(map(gzip_transfer.size, files))
+    with suppress(PackagerError):
+        store.remember(key, nbytes)
     return nbytes
 
 

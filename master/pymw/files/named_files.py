@@ -537,7 +537,7 @@ def _require_values(modules: frozenset[str], code: CodeBundle) -> None:
 def _with_modules(code: CodeBundle, names: frozenset[str], function: _Function) -> CodeBundle:
     """Return a bundle that also has these modules. Raises FunctionError."""
     key = code.digest, names
-    if key not in function.with_modules:
+    if key not in function.with_modules or not function.with_modules[key].sources.are_unchanged():
         larger = code.with_modules(names)
         function.with_modules[key] = replace(larger, without_arguments=code.without_arguments or code)
     return function.with_modules[key]

@@ -14,7 +14,7 @@ import inspect
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from pymw_packager.wasi.facts import PYTHON as WASI_PYTHON
@@ -31,6 +31,7 @@ from pymw.programs.graph.program import PickleCache, name_of
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import Workers
+from pymw.programs.own_modules.sources import Sources
 from pymw.programs.settings import values as setting_values
 from pymw.programs.settings.values import Settings
 from pymw.tasks.options import HERE, Options
@@ -58,6 +59,7 @@ class CachedBundle:
         snapshot: What the function reached; None for a command.
         settings: The settings of libraries.
         files: The data files.
+        sources: The files of its modules, with the data of packages.
         size: The bundle's bytes before compression.
         with_more_modules: The same bundle with additional modules, by their names.
     """
@@ -66,6 +68,7 @@ class CachedBundle:
     snapshot: Snapshot | None
     settings: Settings
     files: _Files
+    sources: Sources
     size: int
     with_more_modules: dict[frozenset[str], CodeBundle] = field(default_factory=dict)
 
@@ -76,7 +79,9 @@ class CachedBundle:
 
     def matches_program(self, files_now: _Files) -> bool:
         """Return whether it is certain that nothing has changed since it was built."""
-        if self.files != files_now:
+        if self.files != files_now or not self.sources.are_unchanged():
+            return False
+        if not all(larger.sources.are_unchanged() for larger in list(self.with_more_modules.values())):
             return False
         if self.snapshot is not None and not self.snapshot.watch.is_unchanged():
             return False
@@ -188,12 +193,12 @@ class BundleCache:
         files = self._files_now()
         bundle, snapshot = self._build(dependencies, settings)
         if previous is None or previous.bundle.digest != bundle.digest:
-            return CachedBundle(bundle, snapshot, settings, files, bundle.unpacked_size)
+            return CachedBundle(bundle, snapshot, settings, files, bundle.sources, bundle.unpacked_size)
         # The contents are equal, so interfaces can keep what they have made of the previous bundle. But its
         # Program knows the variables' objects by identity, and equal ones may have replaced them.
         if previous.bundle.program is not None and bundle.program is not None:
             vars(previous.bundle.program).update(vars(bundle.program))
-        return replace(previous, snapshot=snapshot, settings=settings, files=files)
+        return CachedBundle(previous.bundle, snapshot, settings, files, bundle.sources, previous.size)
 
     def _keep(self, dependencies: Dependencies, cached: CachedBundle) -> None:
         """Add a bundle, and drop the oldest variant if there are too many."""

@@ -42,6 +42,7 @@ from pymw.programs.own_modules import replaced
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.own_modules.sources import Sources
 from pymw.programs.settings import values
 from pymw.programs.settings.packing import PackedSettings, imports_for_filters
 from pymw.programs.settings.values import Settings
@@ -85,6 +86,7 @@ class CodeBundle:
         without_arguments: The function's own bundle, if this one has more that calls have added.
         program: The function's variables, for a bundle with a pickle.
         settings: The settings that count for its key.
+        sources: Where its modules were read; after `with_modules`, only those that this has read.
     """
 
     entry: str
@@ -107,6 +109,7 @@ class CodeBundle:
     blobs: tuple[Blob, ...] = field(default=(), repr=False, compare=False)
     bound: Named | None = field(default=None, repr=False, compare=False)
     whole_function: bytes = field(default=b"", repr=False, compare=False)
+    sources: Sources = field(default_factory=Sources, repr=False, compare=False)
 
     @property
     def shown_name(self) -> str:
@@ -115,7 +118,7 @@ class CodeBundle:
 
     def __getstate__(self) -> dict[str, Any]:
         """Pickle the parts that are sent, without the objects of the program."""
-        return {**vars(self.whole), "function": None, "program": None, "settings": ()}
+        return {**vars(self.whole), "function": None, "program": None, "settings": (), "sources": None}
 
     @cached_property
     def key(self) -> bytes:
@@ -381,7 +384,14 @@ class CodeBundle:
         files = DataFiles(small_files, self.large, contents.file_facts | _fact_of(self.bound))
         larger = _pack(needed, files, self.entry, self.form, python, contents.function())
         modules = larger.modules | self.modules
-        return replace(self, python=python, data=larger.data, digest=larger.digest, modules=modules)
+        return replace(
+            self,
+            python=python,
+            data=larger.data,
+            digest=larger.digest,
+            modules=modules,
+            sources=larger.sources,
+        )
 
 
 def _wrapped_pickle(function: bytes, wrapper: bytes) -> bytes:
@@ -573,7 +583,17 @@ def _pack(
     except FormatError as error:
         raise FunctionError(f"the function {entry} cannot be bundled: {error}") from error
     modules = frozenset(needed.followed) | needed.required
-    return CodeBundle(entry, form, python, data, digest, identity=b"", modules=modules, large=files.large)
+    return CodeBundle(
+        entry,
+        form,
+        python,
+        data,
+        digest,
+        identity=b"",
+        modules=modules,
+        large=files.large,
+        sources=needed.sources,
+    )
 
 
 def _versions_for(source: str, needed: Modules) -> str:

@@ -193,12 +193,17 @@ class _Snapshots:
         source = self._sources_by_path.get(str(path))
         return path.read_bytes() if source is None else source
 
+    def text_at(self, path: str) -> bytes | None:
+        """Return the text that the program has imported from a file; None if it has not."""
+        return self._sources_by_path.get(path)
+
 
 # A process has one sys.modules, and so one set of snapshots.
 _snapshots = _Snapshots()
 of = _snapshots.of
 take_snapshot = _snapshots.take
 read = _snapshots.read
+text_at = _snapshots.text_at
 
 
 def is_code(value: Any) -> bool:

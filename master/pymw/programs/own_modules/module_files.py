@@ -25,6 +25,7 @@ from pymw_worker.formats import member_names
 
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.module_origin import is_extension
+from pymw.programs.own_modules.sources import Sources
 
 MAX_DATA = 1 << 26  # bytes of all data files of a package
 
@@ -36,21 +37,23 @@ class _File(NamedTuple):
     source: Path | bytes
 
 
-def files_of(name: str, spec: ModuleSpec, with_compiled: bool = True) -> dict[str, bytes]:
+def files_of(name: str, spec: ModuleSpec, with_compiled: bool, sources: Sources) -> dict[str, bytes]:
     """Return the files of a module by their paths in the task's folder: a.b is a/b.py or a/b/__init__.py.
 
     A namespace package has no files. Files that cannot be read, or whose names cannot be sent, are skipped:
     importing them fails in the task. So are all data files of a package if they exceed MAX_DATA.
+    `sources` gets all that is read.
     """
     contents: dict[str, bytes] = {}
-    for file in _list_files(name, spec, with_compiled):
+    for file in _list_files(name, spec, with_compiled, sources):
         if file.name in contents or not _is_valid_name(file.name):
             continue
         if isinstance(file.source, bytes):
             contents[file.name] = file.source
-        else:
-            with suppress(OSError):
-                contents[file.name] = imported.read(file.source)
+            continue
+        sources.add(file.source)
+        with suppress(OSError):
+            contents[file.name] = imported.read(file.source)
     return contents
 
 
@@ -69,10 +72,11 @@ def source_of(name: str, spec: ModuleSpec) -> bytes | None:
         return None
 
 
-def _list_files(name: str, spec: ModuleSpec, with_compiled: bool) -> Iterable[_File]:
+def _list_files(name: str, spec: ModuleSpec, with_compiled: bool, sources: Sources) -> Iterable[_File]:
     stem = name.replace(".", "/")
     folders = spec.submodule_search_locations
     if isinstance(spec.loader, zipimporter):
+        sources.add(spec.loader.archive)
         return _files_in_archive(stem, spec, spec.loader)
     if spec.origin is None or not spec.has_location:
         source = _source_from_loader(name, spec)
@@ -82,11 +86,13 @@ def _list_files(name: str, spec: ModuleSpec, with_compiled: bool) -> Iterable[_F
         return [_File(stem + suffix, source)]
     if folders is None:
         return [_File(stem + _suffix(spec.origin), Path(spec.origin))]
-    return _files_in_package(stem, folders, with_compiled)
+    return _files_in_package(stem, folders, with_compiled, sources)
 
 
-def _files_in_package(stem: str, folders: Iterable[str], with_compiled: bool) -> Iterator[_File]:
-    files = [(Path(folder), path) for folder in folders for path in _walk(Path(folder))]
+def _files_in_package(
+    stem: str, folders: Iterable[str], with_compiled: bool, sources: Sources
+) -> Iterator[_File]:
+    files = [(Path(folder), path) for folder in folders for path in _walk(Path(folder), sources)]
     if not with_compiled:
         files = [(folder, path) for folder, path in files if path.suffix not in (".so", ".pyd")]
     with_data = not _has_too_much_data(path for _, path in files)
@@ -95,7 +101,7 @@ def _files_in_package(stem: str, folders: Iterable[str], with_compiled: bool) ->
             yield _File(f"{stem}/{path.relative_to(folder).as_posix()}", path)
 
 
-def _walk(top: Path) -> Iterator[Path]:
+def _walk(top: Path, sources: Sources) -> Iterator[Path]:
     """Yield all files below a folder, except hidden ones, Python's caches and virtual environments."""
     visited = set()  # links may form a circle
     for folder, subfolders, names in os.walk(top, followlinks=True):
@@ -104,6 +110,7 @@ def _walk(top: Path) -> Iterator[Path]:
             subfolders.clear()
             continue
         visited.add(real_folder)
+        sources.add(folder)
         visible = [name for name in subfolders if not name.startswith(".") and name != "__pycache__"]
         subfolders[:] = sorted(visible)
         for name in sorted(names):

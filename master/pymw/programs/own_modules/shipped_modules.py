@@ -28,6 +28,7 @@ from pymw.errors import FunctionError
 from pymw.programs.own_modules import module_files, module_origin, source_imports
 from pymw.programs.own_modules.module_origin import Origin, Owner, top_of
 from pymw.programs.own_modules.source_imports import Import
+from pymw.programs.own_modules.sources import Sources
 
 # Extension modules of the standard library that some builds of Python lack, by the modules that need them.
 _OPTIONAL_EXTENSIONS = {
@@ -105,6 +106,7 @@ class Modules:
         followed: The sent modules whose own imports have been followed, and whether each is always imported.
             A package is sent as a whole, but not all of it is imported.
         compiled: Extension modules of the standard library that may be imported, but that some Pythons lack.
+        sources: Where the user's files among `shipped` were read.
     """
 
     def __init__(self, sends_installed: bool = False) -> None:
@@ -113,6 +115,7 @@ class Modules:
         self.required: set[str] = set()
         self.followed: dict[str, bool] = {}
         self.compiled: set[str] = set()
+        self.sources = Sources()
         self._sends_installed = sends_installed
         self._user_paths: dict[str, Path] = {}  # of the modules that the user has named by their paths
         self._shipped_packages: set[str] = set()
@@ -185,7 +188,8 @@ class Modules:
         if origin.spec is not None and origin.base not in self._shipped_packages:
             self._shipped_packages.add(origin.base)
             is_users = origin.owner is Owner.USER
-            self._ship(module_files.files_of(origin.base, origin.spec, with_compiled=is_users))
+            sources = self.sources if is_users else Sources()  # installed files stay, and are many
+            self._ship(module_files.files_of(origin.base, origin.spec, is_users, sources))
         return self._follow(name, certain)
 
     def _is_followed(self, name: str, certain: bool) -> bool:

@@ -96,6 +96,16 @@ def test_values_and_text_files_have_the_program_s_paths(interface, seed, caplog)
     assert "worker's path" not in caplog.text
 
 
+def test_a_file_in_which_a_path_was_replaced_is_named_once(generic, caplog):
+    task = function_of("def task(name, text):\n    Path(name).write_text(text or os.getcwd())")
+    generic.options(outputs="*.txt").submit(task, "plain.txt", "no path").result(60)
+    assert caplog.text == ""
+    for name in ("first.txt", "second.txt"):
+        generic.options(outputs="*.txt").submit(task, name, "").result(60)
+    (message,) = caplog.messages
+    assert "first.txt, and PyMW has replaced it" in message and "checksum" in message
+
+
 def test_a_path_beside_the_program_s_folder_comes_back_too(generic, study):
     (study.parent / "results").mkdir()
     task = function_of(

@@ -3,9 +3,11 @@
 import gzip
 import random
 import shutil
+import sqlite3
 import subprocess
 import sys
 import zipfile
+from contextlib import closing
 
 import pytest
 
@@ -93,6 +95,58 @@ def test_files_that_are_finished_only_at_the_end_come_back_whole(tmp_path, inter
     expected = outputs_of(tmp_path, "direct", statements)
     assert len(expected) == len(statements) and all(expected.values())
     assert outputs_of(tmp_path, interface, statements) == expected
+
+
+CLEANING = """
+import atexit, os, shutil, sqlite3, subprocess, sys, tempfile, weakref
+from pathlib import Path
+KEPT = []
+class Cleaner:
+    def __init__(self): self.remove, self.path = os.remove, "out/finalized.txt"
+    def __del__(self): self.remove(self.path)
+def task():
+    for name in ("shell", "finalized", "weakly", "renamed"):
+        Path(f"out/{name}.txt").write_text(name)
+    KEPT.extend([Cleaner(), open("out/unclosed.txt", "w"), tempfile.TemporaryDirectory(dir="out")])
+    KEPT[1].write("unclosed")
+    Path(KEPT[2].name, "temporary.txt").write_text("temporary")
+    with open("out/log.txt", "a") as log:
+        log.write("new")
+    database = sqlite3.connect("out/rows.db")
+    database.executescript("CREATE TABLE rows (x); PRAGMA cache_size = 1; BEGIN")
+    database.executemany("INSERT INTO rows VALUES (?)", [("x" * 999,)] * 99)
+    weakref.finalize(Cleaner, Path("out/weakly.txt").unlink)
+    atexit.register(os.remove, "out/unclosed.txt")
+    atexit.register(os.remove, "out/log.txt")
+    atexit.register(subprocess.run, "rm out/shell.txt", shell=True)
+    atexit.register(os.rename, "out/renamed.txt", "out/final.txt")
+    atexit.register(database.commit)
+"""
+
+
+@pytest.mark.only_if(sys.platform != "win32", reason="it removes open files")
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_exit_handlers_complete_outputs_but_remove_none(tmp_path, interface):
+    # A process of multicore ends in the program's directory, where the program's own end would remove them.
+    program = f"{CLEANING}{TAIL}        os.rename('out', 'returned')\n"
+    write(tmp_path, {"program.py": program, "out/log.txt": "old "})
+    subprocess.run([sys.executable, "program.py", interface], cwd=tmp_path, check=True, timeout=200)
+    files = {path.name: path for path in (tmp_path / "returned").rglob("*.*")}
+    with closing(sqlite3.connect(files.pop("rows.db"))) as database:
+        assert database.execute("SELECT count(*) FROM rows").fetchone() == (99,)
+    expected = {f"{name}.txt": name for name in ("shell", "finalized", "weakly", "unclosed", "temporary")}
+    expected |= {"final.txt": "renamed", "log.txt": "old new"}
+    assert {name: path.read_text() for name, path in files.items()} == expected
+
+
+def test_a_module_s_exit_handler_does_not_remove_the_outputs_of_a_map(tmp_path):
+    module = "import atexit, shutil\natexit.register(shutil.rmtree, 'work', True)\n"
+    module += "def task(n):\n    with open(f'work/{n}.txt', 'w') as file: file.write('done')\n"
+    program = "import os, pymw, sim\nwith pymw.Master('generic', files=True) as master:\n"
+    program += "    list(master.map(sim.task, range(2)))\nprint(*sorted(os.listdir('work')))"
+    write(tmp_path, {"sim.py": module, "program.py": program, "work/old.txt": ""})
+    done = subprocess.run([sys.executable, "program.py"], cwd=tmp_path, check=True, capture_output=True)
+    assert done.stdout == b"0.txt 1.txt old.txt\n" and b"removed" not in done.stderr
 
 
 LIBRARY = r"""

@@ -24,7 +24,7 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 2  # a worker that has another one uses the file that comes with the function
+VERSION = 3  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a line of stderr, which the master takes out
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -42,6 +42,7 @@ ALLOWED, DENIED = "allowed", "denied"  # the answer of os.access for an input; t
 READ_OUTSIDE = "read-outside"  # found outside of the task's folder, so perhaps only on this computer
 WRITTEN_OUTSIDE = "written-outside"
 WITH_PATH = "with-path"  # an output that has the path of the task's folder, which could not be replaced
+REWRITTEN = "rewritten"  # an output in which that path was replaced
 UNOPENED = "unopened"  # an absolute path of the task's that stays as it is, and that Python has not opened
 
 MAX_MISSED = 20
@@ -58,6 +59,7 @@ _USES.update({"listdir": _LIST, "scandir": _LIST, "remove": _REMOVE, "unlink": _
 _HELPERS = ("os", "genericpath", "posixpath", "ntpath", "pathlib", "glob", "codecs", "configparser", "gzip")
 _LINK = (0, "link")  # the state of each symbolic link
 _PLACES = "pymw_worker.places"
+_OF_WORKER = ("pymw_parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
 _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
 _RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
@@ -129,10 +131,14 @@ class Watch(object):
         homes: The program's current folder, with and without links in its path.
         user_home: The task's home folder; None if it is not worth watching.
         ours: The folders of the worker, of Python and of the BOINC client.
+
+    Attributes:
+        is_ending: Whether the call has returned. Exit handlers run then, and cannot remove an output.
     """
 
     def __init__(self, folder, homes, user_home, ours):
         self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
+        self.is_ending = False
         self._listdir, self._lstat = os.listdir, os.lstat
         self._stderr = sys.stderr  # the task may replace it
         self._before = {}
@@ -161,6 +167,8 @@ class Watch(object):
         if _is_from_worker():
             if use == _REMOVE:  # a command removes its inputs before the call ends
                 self._before.pop(name, None)
+            return
+        if use == _REMOVE and self.is_ending:
             return
         if use in (_ASK, _LIST) and self._is_incidental(use, function, path, name):
             return
@@ -445,7 +453,7 @@ def _asker():
 def _is_from_worker():
     """Return whether the present call only serves to put the task's files in place, or to find them."""
     module, function = _asker()
-    return module in ("pymw_parcels", "pymw_worker.outputs") or (module == _PLACES and function != "call")
+    return module in _OF_WORKER or (module == _PLACES and function != "call")
 
 
 def _is_from_import():

@@ -20,7 +20,7 @@ import sys
 from pymw_worker import file_watch, value_strings
 from pymw_worker.file_watch import below, is_absolute, slashed
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
+VERSION = 2  # a worker that has another one uses the file that comes with the function
 
 _CHUNK = 1 << 20  # bytes
 _MAX_SUSPECTS = 100
@@ -165,24 +165,25 @@ class Paths(object):
 
         paths = dict([(name, os.path.join(folder, name)) for name in written])
         for name, path in sorted(outputs.chosen(paths, self._returned, {}).items()):
-            if os.path.isfile(path) and not os.path.islink(path) and not self._restore_file(path, folder):
-                entries.append((file_watch.WITH_PATH, 0, name))
+            kind = os.path.isfile(path) and not os.path.islink(path) and self._restore_file(path, folder)
+            if kind:
+                entries.append((kind, 0, name))
         return entries
 
     def _restore_file(self, path, folder):
-        """Give a file the program's paths; return False if it keeps the task's."""
+        """Give a file the program's paths; return the kind of its entry, or None if it has no path."""
         try:
             words = list(map(os.fsencode, self._words(folder)))  # novm
             has_path, is_text = _search_file(path, words)
             if not has_path:
-                return True
+                return None
             originals = self._originals(folder)
             if not is_text or _NEEDS_QUOTING.search("".join(originals.values())):
-                return False
+                return file_watch.WITH_PATH
             _rewrite(path, _Restorer(originals).of_text)
         except EnvironmentError:
-            return False
-        return True
+            return file_watch.WITH_PATH
+        return file_watch.REWRITTEN
 
 
 class _Restorer(object):

@@ -65,11 +65,19 @@ def remove():
         path, state = _made.pop()
         try:
             if state is None:
-                os.rmdir(path)
+                if not _is_current(path):  # an initializer may have gone there for all calls
+                    os.rmdir(path)
             elif (os.path.getsize(path), os.path.getmtime(path)) == state:
                 os.remove(path)
         except EnvironmentError:  # the call has removed the file, or has left one in the folder
             pass
+
+
+def _is_current(folder):
+    try:
+        return os.name != "nt" and folder == os.getcwd()  # Windows refuses to remove it
+    except OSError:  # the call has removed the current one
+        return False
 
 
 def _is_worker():

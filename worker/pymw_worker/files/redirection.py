@@ -20,7 +20,7 @@ from pymw_worker.file_watch import below, is_absolute, slashed
 
 __name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
 
-VERSION = 4  # a worker that has another one uses the file that comes with the function
+VERSION = 5  # a worker that has another one uses the file that comes with the function
 _MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
 _MAX_LIST = 1000 * 1000  # bytes of the list of the files that are sent back; the oldest workers allow 1 MiB
 _ENTRY = 100  # bytes of a file in that list, besides its name
@@ -106,6 +106,9 @@ class Places(object):
         self._home = self.is_worker and home == os.environ.get("TMPDIR") and home and _joinable(home)
         self._made, self._replaced = [], []
         self._has_own_folder = self.is_worker or bool(known) or has_outputs
+        # A worker's process has one folder. Later, the program's code may have changed what tells of it.
+        self._workers_folder = self.is_worker and _quietly(_current_folder)
+        self._workers_surroundings = self.is_worker and _surroundings(self._homes[0], True)
         self.watch = self.paths = None
 
     def load(self):
@@ -165,6 +168,8 @@ class Places(object):
         program_end = sys.modules.get("pymw_worker.task_process.program_end")  # older workers lack it
         if self._depth == 1 and program_end and program_end.surround(self._activate, self._end_last_call):
             self._is_ending = True
+            if self._folder:
+                self.watch.is_ending = True
             del _active[:]  # the worker pickles the value meanwhile
         else:
             self._leave(True)
@@ -183,7 +188,7 @@ class Places(object):
         if self._depth > 1:  # a function that was sent as source calls itself by its name
             return
         if not self._folder:
-            folder = _quietly(_current_folder)
+            folder = self._workers_folder or _quietly(_current_folder)
             if not (folder and self._has_own_folder) or (
                 not self.is_worker and slashed(folder) in self._homes
             ):
@@ -201,13 +206,7 @@ class Places(object):
             self._make_folder(os.path.join(self._folder, name))
 
     def _new_watch(self):
-        ours = [sys.prefix, sys.exec_prefix, getattr(sys, "base_prefix", sys.prefix)]
-        if self.is_worker:  # its layers are beside the slot, or in the client's folder
-            slot = slashed(_joinable(os.environ[names.SLOT_VARIABLE]))
-            ours += [slot.rsplit("/slots/", 1)[0] if "/slots/" in slot else slot, os.environ.get("TMPDIR")]
-            ours += [folder for folder in sys.path if not below(self._homes[0], [_text(folder) or "/"])]
-        ours = [_text(folder) for folder in ours if folder and folder != "/"]
-        home = _text(os.environ.get("HOME") or os.path.expanduser("~")) if self.is_worker else None
+        home, ours = self._workers_surroundings or _surroundings(self._homes[0], False)
         return file_watch.Watch(_text(self._folder), list(self._homes), home, ours)
 
     def _fill_home(self):
@@ -231,9 +230,11 @@ class Places(object):
             _quietly(self._report)
         if "pymw_parcels" in sys.modules:  # parcels.py, which has put the call's own files into the folder
             sys.modules["pymw_parcels"].remove()
+        current = _quietly(_current_folder)
         for path, state in self._made[::-1]:  # or they would count as output files
             if state is None:
-                _quietly(os.rmdir, path)
+                if os.path.normpath(path) != current:  # an initializer may have gone there for all calls
+                    _quietly(os.rmdir, path)
             elif _quietly(_state, path) == state:
                 _quietly(os.remove, path)
         self._folder = ""
@@ -562,6 +563,18 @@ class _Entry(object):
 
     def __getattr__(self, name):
         return getattr(self._entry, name)
+
+
+def _surroundings(program_folder, is_worker):
+    """Return the arguments `user_home` and `ours` of file_watch.Watch."""
+    ours = [sys.prefix, sys.exec_prefix, getattr(sys, "base_prefix", sys.prefix)]
+    home = None
+    if is_worker:  # its layers are beside the slot, or in the client's folder
+        slot = slashed(_joinable(os.environ[names.SLOT_VARIABLE]))
+        ours += [slot.rsplit("/slots/", 1)[0] if "/slots/" in slot else slot, os.environ.get("TMPDIR")]
+        ours += [folder for folder in sys.path if not below(program_folder, [_text(folder) or "/"])]
+        home = _text(os.environ.get("HOME") or os.path.expanduser("~"))
+    return home, [_text(folder) for folder in ours if folder and folder != "/"]
 
 
 def _telling_of_paths(function):

@@ -6,7 +6,7 @@
 
 The task's process cannot simply end, because it packs the files afterwards. So it takes the steps of an end
 itself, in Python's order: exit handlers, the finalizers of objects, and C's handlers and streams. It waits
-neither for threads nor for other processes.
+neither for threads nor for other processes. What a step removes of the outputs is put back (held_outputs.py).
 """
 
 import gc
@@ -17,6 +17,7 @@ import types
 
 from pymw_worker import outputs, text
 from pymw_worker.task_process import leaving
+from pymw_worker.task_process.held_outputs import HeldOutputs
 
 _MAX_DEPTH = 10  # references from an object to its file: a text, through gzip, takes seven
 _MAX_PARTS = 1000  # of one object; one with more holds data
@@ -49,28 +50,43 @@ def surround(first, last):
     return bool(_expected)
 
 
-def finish(folder):
-    """Complete the files in a task's folder. The program and its libraries cannot be used afterwards."""
-    del _expected[:]
-    _take(_before)
-    _run_exit_handlers()
-    _close_files(folder, lambda cls: _is_of_program(cls, folder))
-    _run_handlers_of_c()
-    _take(_afterwards)
+def finish(folder, patterns):
+    """Complete the files in a task's folder. The program and its libraries cannot be used afterwards.
+
+    Args:
+        patterns: Those of its outputs.
+    """
+
+    def close_files():
+        _close_files(folder, lambda cls: _is_of_program(cls, folder))
+
+    _complete(folder, patterns, [_run_exit_handlers, close_files, _run_handlers_of_c])
 
 
-def finish_call(folder, handlers):
+def finish_call(folder, patterns, handlers):
     """Complete the files in a task's folder, in a process that runs further tasks.
 
     Args:
+        patterns: Those of its outputs.
         handlers: The exit handlers that the task itself has registered, without arguments.
     """
+
+    def run_handlers():
+        while handlers:
+            _run_handler(handlers.pop())
+
+    _complete(folder, patterns, [run_handlers, lambda: _close_files(folder, lambda cls: False)])
+
+
+def _complete(folder, patterns, steps):
     del _expected[:]
+    held = HeldOutputs(folder, patterns)
     _take(_before)
-    while handlers:
-        _run_handler(handlers.pop())
-    _close_files(folder, lambda cls: False)
+    for step in steps:
+        step()
+        held.restore()  # at once, because the next step closes only the files that it finds
     _take(_afterwards)
+    held.release()
 
 
 def _take(steps):

@@ -163,7 +163,7 @@ def _run(load, bundle_path, arguments_path, slot, folder):
     result = dict(_called(slot, folder, called, args, kwargs), agreement=agreement)
     try:
         if result["status"] != outcome.MEMORY:
-            program_end.finish(folder)
+            program_end.finish(folder, patterns)
     except MemoryError:
         return _out_of_memory(slot)
     return outputs.packed(result, slot, folder, bundle_path, patterns, most)

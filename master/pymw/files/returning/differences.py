@@ -24,6 +24,7 @@ from weakref import WeakKeyDictionary
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.files import file_watch
 
+from pymw import terminal
 from pymw.errors import LoadError
 from pymw.files import companions
 from pymw.files.file_names import as_typed, name_in_home, path_of, relative_name
@@ -247,12 +248,7 @@ class Differences:
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         self._tell_left(task, left, [] if given_options(task).brings_named_outputs else sorted(wanted))
-        self._naming.warn(
-            (function, file_watch.WITH_PATH),
-            f"{function} wrote a worker's path in the place of yours into ",
-            report.of_kind(file_watch.WITH_PATH),
-            ": write relative paths",
-        )
+        self._tell_paths(function, report)
         self._naming.warn(
             (function, file_watch.UNSENT),
             f"{function} wrote ",
@@ -266,6 +262,22 @@ class Differences:
             filter(_exists, report.of_kind(file_watch.REMOVED)),
             " only in its own directory. Tasks never remove your files: let the program do that",
         )
+
+    def _tell_paths(self, function: str, report: FileReport) -> None:
+        """Name the output files into which a task has written the path of its folder."""
+        self._naming.warn(
+            (function, file_watch.WITH_PATH),
+            f"{function} wrote a worker's path in the place of yours into ",
+            report.of_kind(file_watch.WITH_PATH),
+            ": write relative paths",
+        )
+        if rewritten := report.of_kind(file_watch.REWRITTEN):
+            message = (
+                f"{function} wrote the path of its directory into {min(rewritten)}, and PyMW has replaced it "
+                "with your program's. A checksum or size that the task has computed of such a file no longer "
+                "matches: write relative paths"
+            )
+            self._warnings.warn(terminal.in_a_line(message), topic=(function, file_watch.REWRITTEN))
 
     def _tell_code(self, task: Task, end: Ending) -> None:
         """Name the code that has come back only because a directory or a wildcard in `outputs` matches it."""

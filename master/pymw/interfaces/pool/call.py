@@ -59,10 +59,10 @@ def run(
         folder = None if wanted is None else output_files.make(wanted)
         with code.place(folder):
             output_files.watch(digest)
-            if folder is None:
+            if wanted is None or folder is None:
                 report = _outcome(code, call)
             else:
-                with output_files.completed(folder):
+                with output_files.completed(folder, wanted):
                     report = _outcome(code, call)
             left = output_files.stop_watching()
             if file_watch.reports:

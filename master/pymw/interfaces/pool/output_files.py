@@ -68,7 +68,7 @@ def make(wanted: OutputRequest) -> Path:
 
 
 @contextmanager
-def completed(folder: Path) -> Iterator[None]:
+def completed(folder: Path, wanted: OutputRequest) -> Iterator[None]:
     """Run a task, and then write what the end of a program would write to the files in its folder.
 
     Only the exit handlers of the task's own code run: later tasks still need the libraries.
@@ -93,7 +93,7 @@ def completed(folder: Path) -> Iterator[None]:
         yield
     finally:
         vars(atexit).update(register=register, unregister=unregister)
-        program_end.finish_call(str(folder), handlers)
+        program_end.finish_call(str(folder), wanted.patterns, handlers)
 
 
 def keep(wanted: OutputRequest, inputs: Mapping[str, Any]) -> bool:

@@ -5,12 +5,16 @@ from __future__ import annotations
 import logging
 import re
 import warnings
+from collections.abc import Hashable
 from functools import partial
+from types import FunctionType
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.task_process import call_checks
 
+from pymw.dispatching.pool_findings import PoolFindings
+from pymw.programs.bundles import partials
 from pymw.tasks.ending import Ending
 
 log = logging.getLogger("pymw")
@@ -59,32 +63,37 @@ class TaskFindings:
     def __init__(self) -> None:
         self._warnings = WarnOnce()
         self._count = 0
+        self._of_pool = PoolFindings()
 
     def take(self, function_name: str, function: Any, end: Ending) -> None:
         """Remove the reports from the stderr of a task that has ended, and warn of them."""
         if call_checks.REPORT not in end.stderr:
             return
-        reports = list(_REPORT.finditer(end.stderr))
-        loaded = {
-            each["name"].rstrip("\r") for each in reports if each["finding"] == call_checks.LOADED_MODULE
-        }
+        reports = [(each["finding"], each["name"].rstrip("\r")) for each in _REPORT.finditer(end.stderr)]
+        loaded = {name for finding, name in reports if finding == call_checks.LOADED_MODULE}
         if loaded:
             end.facts = {**end.facts, LOADED_MODULES: " ".join(sorted(loaded))}
-        for report in reports:
-            template = _MESSAGES.get(report["finding"])
-            if template is None or self._count >= _MAX_WARNINGS:
-                continue
-            name = report["name"].rstrip("\r")
-            if not _NAME.fullmatch(name):
-                name = "a variable"
-            message = template.format(function=function_name, name=name)
-            self._warnings.warn(message, show=partial(self._show, function))
+        for finding, name in reports:
+            if finding in _MESSAGES:
+                self._warn(_MESSAGES[finding], function_name, name, function)
+        for difference in self._of_pool.take(function_name, reports):
+            self._warn(difference.template, difference.function, difference.name, function, difference.topic)
         end.stderr = _REPORT.sub("", end.stderr)
+
+    def _warn(
+        self, template: str, function_name: str, name: str, function: Any, topic: Hashable = None
+    ) -> None:
+        if self._count < _MAX_WARNINGS:
+            shown_name = name if _NAME.fullmatch(name) else "a variable"
+            message = template.format(function=function_name, name=shown_name)
+            self._warnings.warn(message, topic, show=partial(self._show, function))
 
     def _show(self, function: Any, message: str) -> None:
         """Warn at the function's definition: this thread has no line of the program."""
         self._count += 1
         called = getattr(function, "function", function)  # of SeveralCalls
+        if type(called) is FunctionType:
+            called = partials.wrapped.get(called, called)  # without a pool's initializer
         code = getattr(called, "__code__", None)
         file, line = (code.co_filename, code.co_firstlineno) if code else ("pymw", 0)
         try:

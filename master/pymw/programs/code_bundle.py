@@ -523,6 +523,8 @@ def _for_older_workers(data: bytes, program: Program, needed: Modules, workers: 
     if older_workers.pickle_needs_more(imported) or older_workers.source_needs_more(needed.shipped.values()):
         data = older_workers.with_pickle(data)
     if not workers.is_private:
+    if workers.restarts_pool:
+        data = older_workers.with_pool_state(data)
         data = older_workers.with_state(data)
     return data
 

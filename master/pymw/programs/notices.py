@@ -99,6 +99,11 @@ class Workers:
         """Whether they are the volunteers' worker on this computer."""
         return self.gets_environment and not self.is_local
 
+    @property
+    def restarts_pool(self) -> bool:
+        """Whether they start new processes where the replaced pool would continue with its own."""
+        return self.replaces is not ReplacedPool.NONE and not self.is_local
+
     def folder(self) -> str | None:
         """Return the folder for their tasks, which is the program's current one; None for their own."""
         return current_folder.read() if self.is_local else None

@@ -21,7 +21,7 @@ import pickle
 import sys
 import types
 
-VERSION = 1
+VERSION = 2
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -35,6 +35,7 @@ _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _SEQUENCES = (list, set, collections.deque)
 _LARGE_ARRAY = 1 << 20  # bytes
+_MAX_ROUGHLY = 200000  # elements of containers that a rough comparison copies
 # The last byte of an entry of pagemap has the bits 0x80 (in memory), 0x40 (in swap) and 0x20 (of a file).
 _FLAGS_OF_FILE_PAGES = [flags for flags in range(256) if flags & 0x20 or not flags & 0xC0]
 
@@ -54,21 +55,25 @@ class Contents(object):
         named_values: Pairs of a name and a value.
         own_modules: The names of the program's modules.
         reads_large_arrays: Whether large arrays are compared, too.
+        is_rough: Whether huge containers are left out, and the attributes that libraries' objects gain. That
+            suits what an initializer has loaded: it may fill the memory, and libraries keep caches in it.
 
     Attributes:
         size: A measure of the time that a comparison takes, in elements; 0 if nothing can change.
     """
 
-    def __init__(self, named_values, own_modules, reads_large_arrays):
+    def __init__(self, named_values, own_modules, reads_large_arrays, is_rough=False):
         self._own_modules = own_modules
         self._reads_large_arrays = reads_large_arrays
+        self._room = _MAX_ROUGHLY if is_rough else None
+        self._attributes = {} if is_rough else None  # see _Checksum
         self._containers = []  # (name, container, its copy)
         self._views = []  # what iterates over the containers as they are now
         self._copies = []  # the same for their copies
         self._library_objects = []
         self._walk(list(named_values))
         self._lengths = list(map(len, self._copies))
-        checksum = _Checksum(reads_large_arrays)
+        checksum = _Checksum(reads_large_arrays, self._attributes, True)
         self._checksum = checksum.of(self._library_objects)
         self.size = len(self._views) + sum(self._lengths) + checksum.size
 
@@ -79,7 +84,7 @@ class Contents(object):
             for name, container, copy in self._containers:
                 kinds.update(_changes_of(name, container, copy, caches))
         if self._library_objects:
-            checksum = _Checksum(self._reads_large_arrays).of(self._library_objects)
+            checksum = _Checksum(self._reads_large_arrays, self._attributes, False).of(self._library_objects)
             if checksum != self._checksum:
                 kinds.add(OVERWRITTEN)
         return kinds
@@ -107,6 +112,8 @@ class Contents(object):
             return self._parts_of_function(obj)
         if kind is types.MethodType:
             return [(name, obj.__self__)]
+        if issubclass(kind, (dict, tuple, frozenset) + _SEQUENCES) and not self._has_room_for(obj):
+            return []
         is_own = kind.__module__ in self._own_modules or kind is types.SimpleNamespace  # novm
         parts = []
         if is_own and hasattr(obj, "__dict__"):
@@ -122,6 +129,15 @@ class Contents(object):
         elif not (is_own and self._has_only_own_bases(kind)):
             self._library_objects.append(obj)
         return parts
+
+    def _has_room_for(self, container):
+        """Return whether a container's elements may be noted; if so, they count."""
+        if self._room is None:
+            return True
+        if len(container) > self._room:
+            return False
+        self._room -= len(container)
+        return True
 
     def _has_only_own_bases(self, cls):
         """Return whether the attributes of an instance are all that it has, unlike those of an array."""
@@ -194,12 +210,19 @@ def _changes_of_dictionary(name, now, before, caches):
 class _Checksum(object):
     """Computes the checksum of a pickle that only this process can compare, but that any object has.
 
+    Args:
+        reads_large_arrays: See Contents.
+        attributes: By the id of a class, the names of the attributes that count; None if all do.
+        is_first: Whether this checksum adds to `attributes` all that have a value.
+
     Attributes:
         size: See Contents.
     """
 
-    def __init__(self, reads_large_arrays):
+    def __init__(self, reads_large_arrays, attributes, is_first):
         self._reads_large_arrays = reads_large_arrays
+        self._attributes = attributes
+        self._is_first = is_first
         self._checksum = 0
         self.size = 0
         self._array_type = getattr(sys.modules.get("numpy"), "ndarray", ())
@@ -240,7 +263,17 @@ class _Checksum(object):
         if type(reduction) is not tuple:
             return by_identity
         # The callable and a setter of the state say nothing of the contents, and may be new objects.
-        return (id,) + reduction[1:5]
+        state = tuple([self._counted(kind, each) for each in reduction[2:3]])
+        return (id, reduction[1]) + state + reduction[3:5]
+
+    def _counted(self, kind, state):
+        """Return the part of an object's state that counts."""
+        if self._attributes is None or type(state) is not dict:
+            return state
+        names = self._attributes.setdefault(id(kind), set())
+        if self._is_first:
+            names.update([name for name in state if state[name] is not None])
+        return [(name, value) for name, value in state.items() if name in names and value is not None]
 
     def _of_array(self, array):
         is_in_file = getattr(array, "filename", None) is not None  # writing to it is meant to last

@@ -37,7 +37,7 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 4
+VERSION = 5
 CALLED = ("", (), "")  # stands for the function among the variables
 
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
@@ -97,6 +97,7 @@ class State(object):
         self.settings = library_settings.Settings(settings)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
+        self.pool = None  # pool_state.with_pool sets it, if this process stands for one of a pool
         self.imported_names, self._token, token_of_rest = modules
         self._submodules, self._importable_by_value = imports
         self._late = late
@@ -315,6 +316,8 @@ class State(object):
         checks_of_call = ()
         try:
             function = self._prepare_call()
+            if self.pool is not None:
+                self.pool.before_call()
             if changes is not None:
                 changes.note_process()
             checks_of_call = self.checks.before_call()

@@ -21,7 +21,8 @@ may go unchecked, but the task ends with a comparison. If that finds a change, c
 Contents whose changes stay may grow with each call. They are read again only as often as time allows.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
-master chooses what to watch (pymw/programs/graph/changed_by_tasks.py).
+master chooses what to watch (pymw/programs/graph/changed_by_tasks.py). In the place of a pool, changes are
+meant to stay, and it is the other processes that differ: pool_state.py then gets the variables.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.
@@ -34,10 +35,11 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 3
+VERSION = 4
 
 _SMALL = 300  # elements of contents that are compared after every call
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
+_HUGE = 1000000  # elements of a pool's contents that get only that share, whatever the task's code does
 
 _in_modules = {}  # the _WatchedGroup of each variable of an imported module; all functions share these
 _defined_in_modules = {}  # those of them that calls have defined
@@ -103,7 +105,7 @@ class _WatchedGroup(object):
         self.unchecked_calls = 0
         self.last_size = 0
 
-    def note(self, state, own_modules, has_time):
+    def note(self, state, own_modules, has_time, is_rough):
         """Note the values, and their contents unless these are known, or keep changing and take too long."""
         old_ids = [id(value) for _, _, value in self.bindings]
         readers = map(state.reader_of, self.variables)
@@ -114,7 +116,7 @@ class _WatchedGroup(object):
         may_wait = self.has_kept_changes and self.last_size > _SMALL and not has_time
         if self.contents is None and not may_wait:
             names = map(state.name_in_code, self.variables)
-            self.contents = Contents(zip(names, values), own_modules, self.reads_large_arrays)
+            self.contents = Contents(zip(names, values), own_modules, self.reads_large_arrays, is_rough)
             self.last_size = self.contents.size
             self.unchecked_calls = 0
 
@@ -147,6 +149,7 @@ class TaskChanges(object):
         self._lengths = []  # of these, before the call
         self._running = []  # has an entry for each call in progress: some executors use threads
         self._process = None  # its directory and environment variables before the call
+        self._cached_by_initializer = 0  # values of functools.cache
         self._began = time.time()
         self._seconds = 0.0
 
@@ -180,6 +183,22 @@ class TaskChanges(object):
         for group in list(self._stale):
             if group.variables[0] in variables:
                 self._stale.remove(group)
+
+    def note_initialization(self):
+        """Take note that a pool's initializer has run in the present call. Its changes are the new start."""
+        self._guarded(self._start_again)
+
+    def _start_again(self):
+        self._watch_new_names()
+        for watched in self._watched:
+            watched.forget()
+        self._cached_by_initializer = self._count_cached_values()
+        self._prepare()
+        self._lengths = list(map(len, self._namespaces))
+
+    def variables(self):
+        """Return the variables that are watched."""
+        return [variable for watched in self._watched if watched.bindings for variable in watched.variables]
 
     def before_call(self):
         """Undo the last call's changes, and report those that stay."""
@@ -233,7 +252,7 @@ class TaskChanges(object):
         try:
             step()
         except Exception:
-            self._report(self._plan.reported)
+            self._report(self._plan.reported.union(self._by_variable))
 
     def _prepare(self):
         while self._stale:
@@ -243,7 +262,7 @@ class TaskChanges(object):
         noted = []
         for watched in self._watched:
             try:
-                watched.note(self._state, self._own_modules, self._has_time())
+                watched.note(self._state, self._own_modules, self._has_time(), self._is_of_pool(watched))
             except LookupError:  # this computer cannot import the module
                 continue
             noted.append(watched)
@@ -253,6 +272,14 @@ class TaskChanges(object):
         self._mutable = [watched for watched in with_contents if watched.contents.size]
         self._is_noted = len(with_contents) == len(noted)
         self._seconds += time.time() - began
+
+    def _is_of_pool(self, watched):
+        """Return whether a group is watched only because a replaced pool would carry its changes on."""
+        return self._state.pool is not None and (watched.is_imported or not self._plan.restores)
+
+    def _may_change(self, watched):
+        """Return whether a group's contents must be compared before the task ends."""
+        return self._plan.may_change and not (self._is_of_pool(watched) and watched.contents.size > _HUGE)
 
     def _find_namespaces(self):
         """Find where calls may define names, and watch those that other functions have defined."""
@@ -305,7 +332,7 @@ class TaskChanges(object):
             watched.unchecked_calls += 1
             if not self._may_postpone(watched):
                 self._add_changed_contents(watched, changes)
-            elif self._plan.may_change:
+            elif self._may_change(watched):
                 _unsure.add(self)
         if changes or self._reloaded:
             self._decide(changes)
@@ -313,7 +340,7 @@ class TaskChanges(object):
     def _compare_unchecked(self):
         changes = {}
         for watched in self._mutable:
-            if watched.unchecked_calls and watched.contents is not None:
+            if watched.unchecked_calls and watched.contents is not None and self._may_change(watched):
                 self._add_changed_contents(watched, changes)
         if changes:
             self._decide(changes)
@@ -327,7 +354,7 @@ class TaskChanges(object):
 
     def _may_postpone(self, watched):
         """Return whether large contents wait for a later comparison, because these have taken their time."""
-        if watched.contents.size <= _SMALL or watched.is_due or (self._plan.may_change and not _series):
+        if watched.contents.size <= _SMALL or watched.is_due or (self._may_change(watched) and not _series):
             return False
         return not self._has_time()
 
@@ -349,7 +376,8 @@ class TaskChanges(object):
     def _decide(self, changes):
         """Let each change stay, or be undone before the next call."""
         filled = [watched for watched in changes if FILLED in [kind for _, kind in changes[watched]]]
-        has_own_cache = self._has_cached_values() or [each for each in filled if not each.is_imported]
+        has_cached_values = self._count_cached_values() > self._cached_by_initializer
+        has_own_cache = has_cached_values or [each for each in filled if not each.is_imported]
         if has_own_cache:
             self._restores = False
             self._reloaded = []
@@ -363,8 +391,8 @@ class TaskChanges(object):
                 self._state.disown(watched.group)
             else:
                 self._keep(watched, changes[watched], bool(filled or has_own_cache))
-        if not (self._restores or self._plan.reported or self._owners):  # nothing is left to do
-            self._watched = []
+        if not (self._restores or self._plan.reported or self._owners or self._state.pool):
+            self._watched = []  # nothing is left to do
 
     def _keep(self, watched, changes, is_caching):
         """Let a group's changes stay. Beside a cache, an added value counts as a part of that cache."""
@@ -373,14 +401,18 @@ class TaskChanges(object):
                 watched.overwritten.add(variable)
         if watched.has_kept_changes:  # as by `counts[word] = counts.get(word, 0) + 1`
             self._report(watched.overwritten)
+        elif self._state.pool is not None:  # the next call may be in another process
+            self._state.pool.note_changes(watched.overwritten - self._plan.reported)
         watched.has_kept_changes = True
 
-    def _has_cached_values(self):
-        """Return whether a functools.cache has values: its function does not run again."""
+    def _count_cached_values(self):
+        """Return how many values functools.cache has: its function does not run again for these."""
         functions = [obj for obj in self._state.named.values() if hasattr(type(obj), "cache_info")]
-        return any([function.cache_info().currsize for function in functions])
+        return sum([function.cache_info().currsize for function in functions])
 
     def _report(self, variables):
+        if self._state.pool is not None:
+            self._state.pool.note_changes(set(variables) - self._plan.reported)
         for variable in self._unreported.intersection(variables):
             self._unreported.discard(variable)
             call_checks.report(call_checks.OVERWRITTEN_VALUE, self._state.describe(variable))

@@ -22,6 +22,7 @@ from pymw_worker.task_process import (
     call_checks,
     contents,
     library_settings,
+    pool_state,
     program_state,
     task_changes,
     unsent,
@@ -118,6 +119,11 @@ def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
     modules = [call_checks, contents, task_changes, library_settings, program_state, unsent, blobs]
     return providing(modules, function)
+
+
+def with_pool_state(function: bytes) -> bytes:
+    """Return a function's pickle with the module that only pools need; `with_state` must follow."""
+    return providing([pool_state], function)
 
 
 def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import dis
 import re
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import cached_property, lru_cache
 from itertools import pairwise
 from types import CodeType
@@ -57,14 +57,29 @@ def of_task(snapshot: Snapshot) -> CallParts:
     parts = {function.code: _of_function(function.code) for function in snapshot.reached.codes}
     loaders = _loaders(parts, _cached_codes(snapshot))
     others = parts.keys() - loaders
-    named = _union(each.all for each in parts.values())
-    called = [code for code in others if code.co_name not in named and not code.co_name.startswith("__")]
+    called = _never_named(others, parts.keys())
     opening = parts[called[0]].opening if len(called) == 1 else frozenset()
     rest = [parts[code].rest for code in others]
     rest += [parts[code].opening for code in others if called != [code]]
     # Of the modules that only the task imports, nothing but the names is known.
     rest += [frozenset((name, name + ASSIGNED)) for name in snapshot.code.late_names]
     return CallParts(opening, _loading_names(parts, loaders), _union(rest))
+
+
+def assigned_by_opening(codes: Collection[CodeType], all_codes: Collection[CodeType]) -> frozenset[str]:
+    """Return the names that the called one of some functions assigns before any of them can read these."""
+    called = _never_named(codes, all_codes)
+    if len(called) != 1:
+        return frozenset()
+    opening = _of_function(called[0]).opening
+    of_helpers = _union(names_of(code).assigned_first for code in codes if code.co_name in opening)
+    return names_of(called[0]).assigned_first | (of_helpers - opening)
+
+
+def _never_named(codes: Iterable[CodeType], all_codes: Iterable[CodeType]) -> list[CodeType]:
+    """Return the functions that only the worker can call."""
+    named = _union(_of_function(code).all for code in all_codes)
+    return [code for code in codes if code.co_name not in named and not code.co_name.startswith("__")]
 
 
 def _cached_codes(snapshot: Snapshot) -> set[CodeType | None]:

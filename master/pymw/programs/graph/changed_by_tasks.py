@@ -22,16 +22,17 @@ from functools import cached_property, lru_cache
 from types import FunctionType
 from typing import NamedTuple
 
-from pymw_worker.task_process import task_changes
+from pymw_worker.task_process import pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
+from pymw.programs.graph import call_parts
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.groups import Group
 from pymw.programs.graph.names import names_of
 from pymw.programs.graph.snapshot import Snapshot
-from pymw.programs.graph.variables import CALLED, OwnerPath, Variable
+from pymw.programs.graph.variables import CALLED, INITIALIZER_MODULE, OwnerPath, Variable
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import ReplacedPool, Workers
 from pymw.programs.own_modules.module_origin import top_of
@@ -75,9 +76,13 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
     owners = _owners_to_watch(snapshot, workers)
     may_change_process = may_change and bool(snapshot.code.names & _OF_PROCESS)
     restores_process = restores and may_change_process and not has_caches(snapshot)
+    if workers.restarts_pool and (workers.keeps_changes or chosen.watched or owners):
+        module = next((name for name in snapshot.modules.by_value if name.startswith(INITIALIZER_MODULE)), "")
+        state = PickledCall(pool_state.with_pool, state, module, _unread_names(snapshot, module))
     if not (chosen.watched or owners or restores_process):
         return state
-    caches = sorted(_names_of_caches(snapshot))
+    # A pool's processes keep their caches, whatever the program empties.
+    caches = sorted(_tested_names(snapshot) if workers.keeps_changes else _names_of_caches(snapshot))
     read_names = sorted(snapshot.code.names - assigned_first) if owners else []
     arguments = (
         chosen.watched,
@@ -103,7 +108,7 @@ def _choose_groups(
         is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
         is_restored = _is_restored(workers, is_imported)
         is_reported = _needs_warning(workers.replaces, is_imported)
-        if not variables or not (is_restored or is_reported):
+        if not variables or not (is_restored or is_reported or workers.restarts_pool):
             continue
         if is_restored and may_change and _is_mapped(group) and _loads_quickly(group):
             chosen.reloaded.append(number)
@@ -114,6 +119,17 @@ def _choose_groups(
         if is_reported:  # a task that sets a variable for itself does not read what another has left
             chosen.reported.extend(tuple(each) for each in variables if each.name not in assigned_first)
     return chosen
+
+
+def _unread_names(snapshot: Snapshot, initializer_module: str) -> list[str]:
+    """Return the names that only a pool's initializer reads, or that the function first sets for itself."""
+    initializer = None
+    if initializer_module:
+        ((initializer, _),) = getattr(sys.modules[initializer_module], pool_state.PENDING)
+    all_codes = {each.code for each in snapshot.reached.codes if each.module != initializer_module}
+    codes = [code for code in all_codes if code is not getattr(initializer, "__code__", None)]
+    read = {name for code in codes for name in names_of(code).all - names_of(code).assigned_first}
+    return sorted((snapshot.code.names - read) | call_parts.assigned_by_opening(codes, all_codes))
 
 
 def _is_mapped(group: Group) -> bool:
@@ -132,7 +148,7 @@ def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> list[tuple[str, Ow
     for module, path in sorted(_owners_of_new_names(snapshot)):
         is_imported = module in snapshot.modules.imported
         is_reported = _needs_warning(workers.replaces, is_imported)
-        if is_reported or _is_restored(workers, is_imported):
+        if is_reported or _is_restored(workers, is_imported) or workers.restarts_pool:
             owners.append((module, path, is_reported))
     return owners
 
@@ -179,9 +195,13 @@ def has_caches(snapshot: Snapshot) -> bool:
     return any(variable.name + KEYS in caches for variable in snapshot.variables.readable)
 
 
-def _names_of_caches(snapshot: Snapshot) -> set[str]:
+def _tested_names(snapshot: Snapshot) -> set[str]:
     tested = {name for function in snapshot.reached.codes for name in names_of(function.code).tested}
-    tested.update(_cached_properties(snapshot))
+    return tested.union(_cached_properties(snapshot))
+
+
+def _names_of_caches(snapshot: Snapshot) -> set[str]:
+    tested = _tested_names(snapshot)
     emptied = _emptied_by_program() if tested else set()
     return {name for name in tested if name.removesuffix(KEYS) not in emptied}
 

@@ -14,6 +14,7 @@ from pymw.programs.pickles.references import References
 from pymw.programs.settings import handles
 
 OwnerPath = tuple[str | int, ...]
+INITIALIZER_MODULE = "pymw_initializer_"  # begins the name of the module that has a pool's initializer
 
 
 class Variable(NamedTuple):
@@ -43,6 +44,8 @@ class Variable(NamedTuple):
 
     def display_name(self) -> str:
         """Return the name as the main program writes it, for messages."""
+        if self.module.startswith(INITIALIZER_MODULE):
+            return "initargs"
         return self.full_name().removeprefix("__main__.")
 
 

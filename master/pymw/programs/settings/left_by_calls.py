@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
-from pymw_worker.task_process import call_checks
+from pymw_worker.task_process import call_checks, pool_state
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place
 
@@ -41,16 +41,22 @@ _ALWAYS_RESTORED = (table.ARGV, table.WARNING_FILTERS)
 
 
 def checks(snapshot: Snapshot, workers: Workers) -> list[PickledCall]:
-    """Return a call_checks.LeftSetting for each setting that one call may leave for the next."""
-    if workers.replaces is not ReplacedPool.NONE:  # that pool's processes keep their settings, too
+    """Return a call_checks.LeftSetting for each setting that one call may leave for the next.
+
+    In the place of a pool, settings are meant to stay, and it is other functions' processes that lack them.
+    """
+    is_pool = workers.replaces is not ReplacedPool.NONE
+    if is_pool and not (workers.restarts_pool and workers.keeps_changes):
         return []
     libraries = set(map(top_of, snapshot.modules.libraries)) - packing.libraries_to_reset(snapshot, workers)
     places = [place for place in table.PLACES if top_of(place.module) in libraries and _may_matter(place)]
     if not places and _SIGNS.isdisjoint(snapshot.code.names):  # then its bytecode need not be read again
         return []
     parts = call_parts.of_task(snapshot)
-    watched = [*_of_process(parts), *_of_libraries(parts, places), *_seeds(parts)]
-    return [PickledCall(call_checks.LeftSetting, *arguments) for arguments in watched]
+    watched = [*_of_process(parts), *_of_libraries(parts, places)]
+    if is_pool:
+        return [PickledCall(pool_state.MadeSetting, *arguments) for arguments in watched]
+    return [PickledCall(call_checks.LeftSetting, *arguments) for arguments in (*watched, *_seeds(parts))]
 
 
 def _of_process(parts: CallParts) -> Iterator[tuple[str, bool]]:

@@ -1,0 +1,110 @@
+"""Compares what the processes of a replaced pool report: pymw_worker/task_process/pool_state.py."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from typing import NamedTuple
+
+from pymw_worker.task_process import pool_state
+
+_MAX_REMEMBERED = 10_000  # of one kind: a volunteer can write any number of reports
+_MAX_WORD = 200  # characters
+
+_SAME_NUMBERS = (
+    "{function} draws from a random generator ({name}) that the pool's initializer seeds. Workers run the "
+    "initializer in each of their many processes, so calls repeat the same numbers: remove the seed from the "
+    "initializer, and pass each call its own"
+)
+_LOST_CHANGE = (
+    "{function} uses {name}, which another call of the pool has changed. Workers start new processes, which "
+    "lack that change: pass the value as an argument, or set it in the initializer"
+)
+_LOST_SETTING = (
+    "{function} runs without a setting that another function of the pool has made ({name}), because workers "
+    "start new processes for each function: make the setting in the initializer, or in each function"
+)
+
+
+class Difference(NamedTuple):
+    """A reason to warn.
+
+    Attributes:
+        topic: What makes two warnings the same.
+        template: The message, with the fields `function` and `name`.
+        function: The name of the function whose calls differ.
+        name: What they differ in, as a volunteer has written it.
+    """
+
+    topic: Hashable
+    template: str
+    function: str
+    name: str
+
+
+class _Processes:
+    """Remembers which processes have reported something. Two tell as much as all."""
+
+    def __init__(self) -> None:
+        self._by_subject: dict[str, dict[str, str]] = {}  # the function's name, by the process's token
+
+    def add(self, subject: str, token: str, function: str) -> None:
+        if subject not in self._by_subject and len(self._by_subject) >= _MAX_REMEMBERED:
+            del self._by_subject[next(iter(self._by_subject))]
+        functions = self._by_subject.setdefault(subject, {})
+        if len(functions) < 2:
+            functions[token] = function
+
+    def function_of_another(self, subject: str, token: str) -> str | None:
+        """Return the function of a process with another token that has reported this, if there is one."""
+        functions = self._by_subject.get(subject, {})
+        return next((function for other, function in functions.items() if other != token), None)
+
+
+class PoolFindings:
+    """The reports of one pool's processes so far. Jobs end in any order, so their order does not count."""
+
+    def __init__(self) -> None:
+        self._readers = _Processes()  # by variable
+        self._changers = _Processes()  # by variable
+        self._drawers = _Processes()  # by the digest of a generator's state
+        self._setters: dict[str, str] = {}  # the name of a function, by setting
+
+    def take(self, function: str, reports: Sequence[tuple[str, str]]) -> Iterator[Difference]:
+        """Yield the differences that one job shows, given its findings with the text after each."""
+        for finding, text in reports:
+            token, *words = (word[:_MAX_WORD] for word in text.split(" "))
+            if finding == pool_state.START:
+                yield from self._take_start(function, token, words)
+            elif finding == pool_state.CHANGE and len(words) == 1:
+                yield from self._take_change(function, token, *words)
+            elif finding == pool_state.DRAW and len(words) == 2:
+                yield from self._take_draw(function, token, *words)
+        if any(finding == pool_state.START for finding, _ in reports):
+            settings = {text[:_MAX_WORD] for finding, text in reports if finding == pool_state.SETTING}
+            yield from self._take_settings(function, settings)
+
+    def _take_start(self, function: str, token: str, variables: list[str]) -> Iterator[Difference]:
+        for variable in variables:
+            self._readers.add(variable, token, function)
+            if self._changers.function_of_another(variable, token) is not None:
+                yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, function, variable)
+
+    def _take_change(self, function: str, token: str, variable: str) -> Iterator[Difference]:
+        self._changers.add(variable, token, function)
+        reader = self._readers.function_of_another(variable, token)
+        if reader is not None:
+            yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, reader, variable)
+
+    def _take_draw(self, function: str, token: str, generator: str, digest: str) -> Iterator[Difference]:
+        self._drawers.add(digest, token, function)
+        if self._drawers.function_of_another(digest, token) is not None:
+            yield Difference(pool_state.DRAW, _SAME_NUMBERS, function, generator)
+
+    def _take_settings(self, function: str, settings: set[str]) -> Iterator[Difference]:
+        """Compare with earlier jobs only: many functions make settings, and few mean them for later ones."""
+        for setting, setter in self._setters.items():
+            if setter != function and setting not in settings:
+                yield Difference((pool_state.SETTING, setting), _LOST_SETTING, function, setting)
+        for setting in settings:
+            if len(self._setters) < _MAX_REMEMBERED:
+                self._setters.setdefault(setting, function)

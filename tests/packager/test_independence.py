@@ -31,7 +31,7 @@ def look() -> "dict[str, Any]":
         "ciphers": len(context.get_ciphers()) > 1,
         "python": subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()[0],
         "own": sys.executable,
-        "numba_caches_at_home": os.environ["NUMBA_CACHE_DIR"] == os.path.expanduser("~"),  # noqa: PTH111
+        "numba_caches_at_home": os.environ["NUMBA_CACHE_DIR"] == os.path.expanduser("~/numba"),  # noqa: PTH111
     }
 
 

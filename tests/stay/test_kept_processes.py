@@ -194,7 +194,7 @@ def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it
         first, second = (
             master.submit(kept_tasks.read_and_change, "input.txt").result(SOON) for _ in range(2)
         )
-    assert first == second == (first[0], "original")
+    assert first[1] == second[1] == "original"
     assert "pymw_arguments" not in caplog.text
 
 

@@ -52,7 +52,7 @@ SETTINGS = [
     ("v = str(decimal.Decimal(1) / 7); use_five_digits()", "decimal"),
     ("v = os.environ.get('MARK'); os.environ['MARK'] = 'set'", "os.environ"),
     ("v = time.localtime(0).tm_hour; os.environ['TZ'] = 'XYZ-5'; time.tzset()", "os.environ"),
-    ("v = os.path.isfile('helper.py'); os.makedirs('a', exist_ok=True); os.chdir('a')", "os.chdir"),
+    ("v = os.path.isfile('helper.py'); os.chdir(os.environ['TMPDIR'])", "os.chdir"),
     ("v = numpy.seterr(divide='raise')['divide']", "numpy.seterr"),
     ("v = str(numpy.ones(1) / 3); numpy.set_printoptions(precision=2)", "(numpy)"),
     ("v = sys.getrecursionlimit(); sys.setrecursionlimit(2000)", "sys.setrecursionlimit"),

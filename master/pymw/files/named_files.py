@@ -15,7 +15,7 @@ import itertools
 import os
 import re
 import threading
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -32,6 +32,7 @@ from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, parcels, strings, used_paths
 from pymw.files.file_names import last_link
 from pymw.files.guesses import Consent
+from pymw.files.input_versions import InputVersions
 from pymw.files.originals import Originals
 from pymw.files.parcels import Parcel
 from pymw.files.publishing import Outgoing
@@ -51,6 +52,8 @@ from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
 
 Task = Future[Any]
+
+_INPUT_VERSION = f"{bundle.FILES}__pycache__/pymw_input_version"  # a member that only tells bundles apart
 
 
 class Interface(Protocol):
@@ -173,6 +176,8 @@ class NamedFiles:
     _recent_readings   the last files that were read, which serve again while their stamps are the same
     _folders_of_map    in a map, the folders that arguments name, which are not even listed again
     _waiting_parcels   the parcels of unfinished calls, so that calls with equal files share one
+
+    It also has the InputVersions of each function, by its name. A map checks them once.
     """
 
     def __init__(self, interface: Interface) -> None:
@@ -186,11 +191,14 @@ class NamedFiles:
         self._waiting_parcels: WeakValueDictionary[str, Parcel] = WeakValueDictionary()  # by key
         self._recent_readings: deque[_Reading] = deque(maxlen=4 * parcels.MAX_SEPARATE)
         self._folders_of_map: dict[tuple[NamedPath, frozenset[str]], _Reading] | None = None
+        self._input_versions: defaultdict[str, InputVersions] = defaultdict(InputVersions)
+        self._has_checked_inputs = False
 
     def for_many_calls(self) -> NamedFiles:
         """Return the same for a map, which reads folders and the function's files only once."""
         other = copy.copy(self)
         other._folders_of_map = {}
+        other._has_checked_inputs = False
         return other
 
     def expect(
@@ -242,7 +250,9 @@ class NamedFiles:
             if in_place:
                 task.originals = tuple(reading.originals for reading in readings if reading.originals)
             else:
-                task.bundle = self._bundle(code, function, shared, of_call)
+                task.bundle = self._bundle(
+                    code, function, shared, of_call, self._input_version(task, of_call)
+                )
                 self._add_parcels(task, self._parcels_of(of_call))
                 self._expect_outputs(task, uses, search)
                 held = function.in_objects | strings.in_library_objects(arguments)
@@ -420,19 +430,33 @@ class NamedFiles:
         # A folder of links would give a warning for each.
         self._warnings.warn(terminal.visible(message), topic=link.parent)
 
+    def _input_version(self, task: Task, of_call: list[_Reading]) -> int:
+        """Return a number that keeps a call out of processes that have had other versions of its files."""
+        if not (self._interface.has_runtimes and (task.work.shares_jobs or task.options.keep_process)):
+            return 0
+        versions = self._input_versions[task.work.name]
+        if not self._has_checked_inputs:
+            versions.check()
+            self._has_checked_inputs = self._folders_of_map is not None
+        for reading in of_call:
+            if reading.parcel is not None:
+                versions.add(reading.parcel)
+        return versions.number
+
     def _bundle(
-        self, code: CodeBundle, function: _Function, shared: _Shared, of_call: list[_Reading]
+        self, code: CodeBundle, function: _Function, shared: _Shared, of_call: list[_Reading], version: int
     ) -> CodeBundle:
         """Return the code bundle with the function's files, and with the call's large ones."""
         with_large = [reading for reading in of_call if reading.large]
-        key = code.digest, shared.reading.key, shared.names, *(reading.key for reading in with_large)
+        key = code.digest, version, shared.reading.key, shared.names, *(reading.key for reading in with_large)
         if key not in function.bundles:
             files = dict(shared.files)
             for reading in with_large:
                 files.update(reading.large)
             if len(function.bundles) > parcels.MAX_SEPARATE:
                 function.bundles = {}
-            function.bundles[key] = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
+            larger = _with_files(code, files, has_own_folder=self._interface.has_runtimes)
+            function.bundles[key] = larger.changed({_INPUT_VERSION: b"%d" % version}) if version else larger
         return function.bundles[key]
 
     def _parcels_of(self, of_call: list[_Reading]) -> list[Parcel]:

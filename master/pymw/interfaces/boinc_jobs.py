@@ -10,6 +10,7 @@ import threading
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
+from typing import Any
 
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
@@ -311,7 +312,7 @@ class JobMaker:
             agreement=agreements.to_text(agreement),
             live=live,
             most=demand.disk,
-            keep=batch_of(name) if self._may_keep_process(task, demand) else "",
+            **self._facts_for_keeping(task, demand, batch_of(name)),
             **task.options.for_worker(),
         )
         return Job(
@@ -357,9 +358,13 @@ class JobMaker:
         """Return the maximum size of a task's result file in bytes."""
         return (options.max_result or self.demand.max_nbytes) + _OVERHEAD
 
-    def _may_keep_process(self, task: Task, demand: Demand) -> bool:
-        """Return False also for results that are compared: each computer has run other jobs before."""
-        return demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
+    def _facts_for_keeping(self, task: Task, demand: Demand, program: str) -> dict[str, Any]:
+        """Return the arguments of `arguments_file` that let a job share a process, if it may.
+
+        One whose results are compared may not: each computer has run other jobs before.
+        """
+        may_keep = demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
+        return {"keep": program, "map_name": task.work.map_name} if may_keep else {}
 
     def _learned_seconds(
         self, task: Task, bundle: CodeBundle, estimated: float | None, longest: float

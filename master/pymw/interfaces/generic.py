@@ -389,6 +389,7 @@ class GenericInterface(Interface):
             call,
             live=Live(output=task.options.live_output),
             keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
+            map_name=task.work.map_name,
             **task.options.for_worker(),
         )
         (slot / names.ARGUMENTS).write_bytes(arguments)

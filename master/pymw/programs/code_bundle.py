@@ -340,12 +340,13 @@ class CodeBundle:
         timeout: float | None = None,
         gpu: tuple[str, int] | None = None,
         keep: str = "",
+        map_name: str = "",
     ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
         The arguments are those of pymw_worker.formats.arguments.pack.
         """
-        options = run, compress, network, agreement, live, outputs, most, timeout, gpu, keep
+        options = run, compress, network, agreement, live, outputs, most, timeout, gpu, keep, map_name
         return bytes(arguments.pack(self.digest, task, pickle, *options))
 
     def arguments(
@@ -522,9 +523,9 @@ def _for_older_workers(data: bytes, program: Program, needed: Modules, workers: 
     imported = [statement.module for statement in program.imports]
     if older_workers.pickle_needs_more(imported) or older_workers.source_needs_more(needed.shipped.values()):
         data = older_workers.with_pickle(data)
-    if not workers.is_private:
     if workers.restarts_pool:
         data = older_workers.with_pool_state(data)
+    if not workers.is_private:
         data = older_workers.with_state(data)
     return data
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import pickle
 import threading
 from collections import OrderedDict
@@ -61,6 +62,7 @@ class UserFunction:
         function: The callable; a SeveralCalls for the tasks of a `map`.
         name: Its name, for messages.
         shares_jobs: Whether an interface may put several of its tasks into one job.
+        map_name: Tells the map that it is for from all others; "" if it is for single calls.
     """
 
     def __init__(
@@ -75,6 +77,7 @@ class UserFunction:
         self.function = function
         self.name = shown_name(function)
         self.shares_jobs = shares_jobs
+        self.map_name = os.urandom(8).hex() if isinstance(bundles, MapBundles) else ""
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
 

@@ -10,6 +10,7 @@ _YES = "yes"
 _TIMEOUT = "timeout"
 _DISK = "disk"
 _KEEP = "keep"
+_MAP = "map"
 _WITH_OUTPUT = " output"
 _ARGUMENTS = "arguments"
 _OUTPUTS = "outputs"  # a member, so that older workers, which would lose the files, refuse the task
@@ -65,6 +66,7 @@ def pack(
     timeout=None,
     gpu=None,
     keep="",
+    map_name="",
 ):
     """Return the bytes of an arguments file. See Arguments and container.pack for the other parameters.
 
@@ -74,6 +76,7 @@ def pack(
         timeout: seconds that the task may run; None for no limit.
         gpu: as the function `gpu` returns it.
         keep: likewise.
+        map_name: as `map_of` returns it; it is written only with `keep`.
     """
     facts = {"bundle": bundle, "task": task}
     if run:
@@ -88,6 +91,8 @@ def pack(
         facts[_DISK] = "%d" % most
     if keep:
         facts[_KEEP] = keep
+    if keep and map_name:
+        facts[_MAP] = map_name
     if live:
         facts["live"] = "%d%s" % (live.period, _WITH_OUTPUT if live.output else "")
     members = {_ARGUMENTS: pickle}
@@ -175,6 +180,14 @@ def keep(path):
     """Return the name of the task's program if the task may share a process with other jobs; otherwise ""."""
     try:
         return container.read(path, KIND).facts.get(_KEEP, "")
+    except FormatError:
+        return ""  # the task will not run at all
+
+
+def map_of(path):
+    """Return a name that only the jobs of one map have, if they may share a process; otherwise ""."""
+    try:
+        return container.read(path, KIND).facts.get(_MAP, "")
     except FormatError:
         return ""  # the task will not run at all
 

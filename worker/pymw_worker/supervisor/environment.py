@@ -71,7 +71,6 @@ _HOMES = (
     "XDG_CONFIG_HOME",
     "XDG_DATA_HOME",
     "XDG_STATE_HOME",
-    "NUMBA_CACHE_DIR",  # it would write beside a package, which the launcher treats as damage to the runtime
 )
 
 # Paths of the distributions' certificates. An embedded Python looks only at Debian's path.
@@ -150,6 +149,8 @@ def variables(inherited, slot, scratch, has_client, processors):
             result["OPENSSL_CONF"] = os.devnull
         for name in _HOMES:
             result[name] = scratch
+        # It would write beside a package, which the launcher treats as damage to the runtime.
+        result["NUMBA_CACHE_DIR"] = os.path.join(scratch, "numba")
         # Packages that volunteers have installed for their own user stay importable.
         user_base = getattr(sys.modules.get("site"), "USER_BASE", None)
         if user_base:

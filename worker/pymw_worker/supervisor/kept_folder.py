@@ -13,6 +13,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.formats import digests
 from pymw_worker.supervisor import workspace
 from pymw_worker.system import durable, paths
+from pymw_worker.task_process import keeping
 
 if os.name == "nt":
     from pymw_worker.windows import sandbox
@@ -35,6 +36,7 @@ class KeptFolder(object):
         process: its KeptProcess, or None.
         bundle: the digest of that process's code bundle.
         surroundings: a value that is equal for the jobs that the process can run.
+        last_map: the name of the map to which the process's last job belongs; "" for none.
         starter: of its processes, as environment.Starter; None until there is one.
         has_job: whether the files are those of a job that has not ended.
         disk: the bytes of its files after the last job.
@@ -46,6 +48,7 @@ class KeptFolder(object):
         self.path = slot.path(name)
         self.inputs = os.path.splitext(self.path)[0] + names.KEPT_INPUTS
         self.process = self.bundle = self.surroundings = self.starter = None
+        self.last_map = ""
         self.has_job = False
         self.disk = 0
         self._has_client = slot.has_client
@@ -94,6 +97,11 @@ class KeptFolder(object):
     def is_whole(self):
         """Return whether the task has left its folders in place."""
         return all([os.path.isdir(self._path_of(name)) for name in (names.TASK_FOLDER, names.SCRATCH)])
+
+    def may_serve(self, map_name):
+        """Return whether the process may run a job of this map, as far as the files of its calls decide."""
+        is_same_map = bool(map_name) and map_name == self.last_map
+        return is_same_map or not os.path.lexists(self._path_of(keeping.LEFT_FILES))
 
     def copy_settings(self, slot):
         """Copy the files that a task itself reads in the Slot of its job. Raises EnvironmentError."""

@@ -6,7 +6,7 @@ from pymw_worker import names
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle as bundles
 from pymw_worker.formats import outcome
-from pymw_worker.formats.arguments import ask_for_network
+from pymw_worker.formats.arguments import ask_for_network, map_of
 from pymw_worker.supervisor import kept_process, workspace
 from pymw_worker.supervisor.kept_folder import Mismatch
 from pymw_worker.supervisor.python_process import PythonProcess
@@ -63,8 +63,11 @@ class KeptRunner(PythonProcess):
         folder = self._folder
         launch.variables.update(_UNBUFFERED_FORTRAN)
         surroundings = _surroundings(launch, arguments)
+        map_name = map_of(arguments)
+        is_valid = surroundings == folder.surroundings and folder.may_serve(map_name)
+        folder.last_map = map_name
         if folder.process is not None:
-            if surroundings == folder.surroundings and self._continue(bundle, arguments):
+            if is_valid and self._continue(bundle, arguments):
                 return folder.process
             folder.empty()
             return None

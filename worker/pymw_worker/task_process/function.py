@@ -9,7 +9,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
 from pymw_worker.formats import arguments, bundle
 from pymw_worker.system import durable, paths
-from pymw_worker.task_process import in_wasi, leaving, lookups
+from pymw_worker.task_process import in_wasi, leaving, left_files, lookups
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
@@ -32,6 +32,7 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
         raise Unloadable("the arguments were made for another code bundle")
     check(code)
     code.unpack(folder)
+    left_files.note_unpacked()
     if code.large():
         from pymw_worker.task_process import large_files
 
@@ -47,6 +48,7 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     _loaders[:] = [loader]
     function = _functions[code.digest] = load_function(code, loader, main.__dict__)
     args, kwargs = load_call(task_arguments.pickle)
+    left_files.accept()
     return function, args, kwargs
 
 
@@ -65,6 +67,7 @@ def load_next(bundle_path, arguments_path, folder):
         args, kwargs = load_call(task_arguments.pickle)
     finally:
         os.chdir(current)
+    left_files.accept()
     return _functions[task_arguments.bundle], args, kwargs
 
 

@@ -4,7 +4,8 @@ After a job, the process writes a mark to stdout and stderr, which ends the job'
 pauses it, and either kills it later, or resumes it with the file names.NEXT_JOB in its slot. So no further
 pipe is needed, and it does not matter how the process was started.
 
-A process that is not fit for another job writes no mark, and ends like any other.
+A process that is not fit for another job writes no mark, and ends like any other. One that is fit
+only for the other jobs of its map says so by the file LEFT_FILES.
 """
 
 import os
@@ -18,7 +19,9 @@ from time import sleep
 from pymw_worker import checkpoint, names
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
-from pymw_worker.task_process import leaving
+from pymw_worker.task_process import leaving, left_files
+
+LEFT_FILES = "pymw_left_files"
 
 _POLL_PERIOD = 0.002  # seconds; the process polls only until the supervisor has paused it
 _MOST_POLLS = 30000  # they are counted, because the clock keeps running during the pause
@@ -61,6 +64,7 @@ class Keeping(object):
         self._pipes = [dup(1), dup(2)]  # the task may redirect or close the originals
         self._identities = self._identities_now()
         self._first_counts = None
+        self._files = left_files.Watch(slot)
 
     def next_job(self):
         """End the present job, whose outcome is written; return the NextJob, or None to end the process."""
@@ -71,12 +75,15 @@ class Keeping(object):
             _flush_streams_of_c()
             peak = "%d" % _peak_memory()
             durable.write_in_place(os.path.join(self._slot, names.PEAK_MEMORY), peak.encode("ascii"))
+            if self._files.have_calls_left_files():
+                durable.write_in_place(os.path.join(self._slot, LEFT_FILES), "".encode("ascii"))
             for pipe in self._pipes:
                 write(pipe, self._mark)
             job = self._await_job()
             if job is not None:
                 checkpoint.begin_job(job.checkpoint)
                 progress_file.begin_job()
+                self._files.begin_job(job.checkpoint)
             return job
         except Exception:  # the task has broken something, which must not cost it its outcome
             return None

@@ -17,6 +17,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.boinc.protocol import job_names
 from pymw.dispatching import displays
 from pymw.dispatching.dispatcher import Dispatcher, Match
+from pymw.dispatching.time_left import TaskSource
 from pymw.errors import FunctionError, warn
 from pymw.files.named_files import ModulesNeedValues, NamedFiles, calls_of_map
 from pymw.files.returning import implied_outputs
@@ -24,6 +25,7 @@ from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.task_folder import ImpliedOutputs
 from pymw.future import Future
 from pymw.interfaces import registry
+from pymw.maps import leaving
 from pymw.maps.chunking import MEASURED, CallSource, Chunking
 from pymw.maps.map_loop import LatestLoop
 from pymw.maps.map_piece import Tasks
@@ -140,6 +142,8 @@ class Master(concurrent.futures.Executor):
             return Dispatcher(interface, match, OutputFiles(self._files_to or Path(FOLDER)))
         runs = interrupts.import_module("pymw.runs.run")  # SQLite is only for runs
         dispatcher: Dispatcher = runs.RunDispatcher(interface, match, self._run, self._files_to)
+        if dispatcher.can_detach:
+            leaving.watch_program_end(dispatcher.sources)
         return dispatcher
 
     def options(self, **changes: Unpack[TaskOptions]) -> Master:
@@ -363,7 +367,7 @@ class Master(concurrent.futures.Executor):
             many = self.for_many_calls(shares_jobs=is_automatic)
             tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
-        self._dispatcher.sources.add(calls)
+        self.add_source(calls)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 
@@ -402,6 +406,10 @@ class Master(concurrent.futures.Executor):
         other._named_files = self._named_files.for_many_calls()
         other._functions = self._functions.for_many_calls(shares_jobs)
         return other
+
+    def add_source(self, source: TaskSource) -> None:
+        """Follow something that submits many calls little by little, as `map` does."""
+        self._dispatcher.sources.add(source)
 
     def keep(self, name: str, text: str) -> None:
         """Keep a text in the run, if there is one. Raises RunError."""
@@ -479,7 +487,10 @@ class Master(concurrent.futures.Executor):
             self.cancel()
         if wait or cancel_futures:
             try:
-                self.wait()
+                if any(mapping.is_interrupted for mapping in list(self._maps)):
+                    leaving.wait_except_for_interrupted(list(self._maps), self._dispatcher)
+                else:
+                    self.wait()
             finally:
                 self._close()
         else:
@@ -491,7 +502,8 @@ class Master(concurrent.futures.Executor):
         """Close the interface without waiting. Volunteers' jobs of a run continue, other tasks are stopped.
 
         The same program, started again, finds the jobs and their values. The end of the program and an
-        exception in the `with` block do this as well; `cancel` withdraws the jobs.
+        exception in the `with` block do this as well, but any exception except Ctrl-C first withdraws those
+        calls of maps that no computer has taken. `cancel` withdraws all jobs.
         """
         if self._dispatcher.can_detach:
             for mapping in list(self._maps):
@@ -509,5 +521,9 @@ class Master(concurrent.futures.Executor):
     ) -> None:
         if kind is None:
             self.shutdown()
-        else:
+            return
+        try:
+            if self._dispatcher.can_detach:
+                leaving.by_exception(self._dispatcher.sources, kind)
+        finally:
             self.detach()

@@ -166,4 +166,5 @@ def test_the_end_of_a_program_leaves_its_jobs(project: Project, run: Path) -> No
     )
     assert withdrawn.stdout.startswith(f"{TASKS} tasks cancelled")
     assert project.counts().workunits == 0
-    assert done.stderr.count("\n") == 1 and "withdraw them with `pymw cancel " in done.stderr
+    (last,) = [line for line in done.stderr.splitlines() if "you may now stop" not in line]
+    assert "withdraw them with `pymw cancel " in last

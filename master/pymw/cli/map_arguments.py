@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 import os
 import re
 import sys
@@ -33,10 +34,7 @@ def split(words: Sequence[str], encoding: str) -> tuple[list[str], list[Iterable
     (_, *program), *sources = parts
     if not program:
         raise ArgumentError("name the program to run: pymw map -- ./sim --x {1} ::: 1 2 3")
-    return program, [
-        values if mark == ":::" else itertools.chain(*[_list(name, encoding) for name in values])
-        for mark, *values in sources
-    ]
+    return program, [values if mark == ":::" else _lists(values, encoding) for mark, *values in sources]
 
 
 def combinations(sources: list[Iterable[str]], level: int = 0) -> Iterator[tuple[str, ...]]:
@@ -48,6 +46,17 @@ def combinations(sources: list[Iterable[str]], level: int = 0) -> Iterator[tuple
     for value in values:
         for others in combinations(sources, level + 1):
             yield value, *others
+
+
+def count(sources: Sequence[Iterable[str]]) -> int | None:
+    """Return the number of combinations; None if a source is standard input."""
+    lengths = [len(source) for source in sources if isinstance(source, list)]
+    return math.prod(lengths) if len(lengths) == len(sources) else None
+
+
+def _lists(names: Sequence[str], encoding: str) -> Iterable[str]:
+    values = itertools.chain(*[_list(name, encoding) for name in names])
+    return values if "-" in names else list(values)
 
 
 def _list(name: str, encoding: str) -> Iterable[str]:

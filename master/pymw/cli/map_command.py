@@ -24,11 +24,13 @@ from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
 from pymw.errors import ArgumentError
 from pymw.files import parcels
-from pymw.future import Future
+from pymw.future import PENDING, Future
 from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
 from pymw.master import Master
 from pymw.programs.command import Command, FileName, is_file, is_folder
+from pymw.tasks import dependence
+from pymw.tasks.dependence import Dependence
 
 DESCRIPTION = """\
 Runs a program once for each value after `:::`. With several `:::`, it runs once for each combination. In the
@@ -52,7 +54,7 @@ exit status: 0 success; 1 some tasks failed; 2 the command could not run; 130 in
 
 Call = dict[str, str]  # the arguments by their fields: "1", "2", or the names of columns
 
-_MAX_TASKS = 100_000  # unfinished ones: standard input may be endless
+_MAX_TASKS = dependence.MOST_CALLS  # unfinished ones: standard input may be endless
 _MAX_BYTES = 1 << 27  # of their arguments, which hold the contents of files
 _OF_PARALLEL = re.compile(r"(?<!\$)\{(\d*[./]+|#|%)\}")  # GNU parallel's fields that this command lacks
 
@@ -146,7 +148,7 @@ def _map(options: argparse.Namespace) -> int:
         inputs = Inputs(master, words, program.named())
         program.inputs = inputs.of_line
         tasks = _Tasks(master, interface, program, options, inputs, printer)
-        tasks.run(calls)
+        tasks.run(calls, len(calls) if isinstance(calls, list) else map_arguments.count(sources))
     if inputs.changed:
         first, *others = inputs.changed
         command.complain(
@@ -185,14 +187,36 @@ class _Tasks:
         self._events: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._asked = threading.Semaphore(0)
         self._open: dict[int, tuple[Call, int]] = {}  # with the bytes of its arguments, by number
+        self._unfinished: set[Future[Any]] = set()
         self._bytes = 0
+        self._total: int | None = None  # of the calls; unknown until standard input has ended
 
-    def run(self, calls: Iterable[Call]) -> None:
-        """Run all calls. Raises ArgumentError, RunError, OSError."""
+    def tasks_to_come(self) -> int | None:
+        """Return how many calls are not submitted; None if that is not known."""
+        return None if self._total is None else self._total - self.submitted
+
+    def dependence(self) -> Dependence:
+        """Return the calls that are not submitted, and why they are not submitted now."""
+        left = self.tasks_to_come()
+        if left is None:
+            return Dependence(0, ("standard input has not ended",))
+        return Dependence(left, (dependence.TOO_MANY,) if len(self._open) + left > _MAX_TASKS else ())
+
+    def withdraw(self) -> None:
+        """Give up the calls that no computer has taken."""
+        self._total = self.submitted
+        for task in self._unfinished.copy():
+            task.stop((PENDING,))
+
+    def run(self, calls: Iterable[Call], total: int | None) -> None:
+        """Run all calls, whose number may be unknown. Raises ArgumentError, RunError, OSError."""
+        self._total = total
+        self._master.add_source(self)
         threading.Thread(target=self._read, args=(calls,), name="pymw arguments", daemon=True).start()
         try:
             self._serve()
             if self._open:  # after --halt
+                self._total = self.submitted
                 self._master.cancel()
         finally:
             # Also after Ctrl-C: a task that has changed its files here must not be repeated.
@@ -219,6 +243,8 @@ class _Tasks:
                 elif has_more := event is not None:
                     has_asked = False
                     self._submit(event)
+                else:
+                    self._total = self.submitted
 
     def _read(self, calls: Iterable[Call]) -> None:
         try:
@@ -249,6 +275,7 @@ class _Tasks:
         size += sum(parcel.size for parcel in parcels.of(packed))
         self._open[self.submitted] = call, size
         self._bytes += size
+        self._unfinished.add(task)
         task.add_done_callback(partial(self._hold, self.submitted, call))
 
     def _argument(self, value: str) -> str:
@@ -258,6 +285,7 @@ class _Tasks:
 
     def _hold(self, number: int, call: Call, task: Any) -> None:
         assert isinstance(task, Future)
+        self._unfinished.discard(task)
         try:
             if not task.cancelled():
                 self._printer.hold(task, number, call)

@@ -5,10 +5,11 @@ from __future__ import annotations
 import time
 import weakref
 from collections import deque
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol
 
 from pymw.boinc.protocol.waiting_reasons import Share
+from pymw.tasks.dependence import Dependence
 
 _RESOLUTION = 200  # the most samples that are kept
 _LONGEST_STEP = 30.0  # seconds between two looks; in a longer gap the program was stopped, as by Ctrl+Z
@@ -19,6 +20,12 @@ class TaskSource(Protocol):
 
     def tasks_to_come(self) -> int | None:
         """Return about how many tasks it will still submit; None if that is not known."""
+
+    def dependence(self) -> Dependence:
+        """Return the calls that it has not submitted, and why it does not submit them now."""
+
+    def withdraw(self) -> None:
+        """Submit no more, and cancel the tasks that no computer has taken."""
 
 
 class TaskSources:
@@ -32,12 +39,15 @@ class TaskSources:
         """Add a source."""
         self._references.add(weakref.ref(source, self._references.discard))
 
+    def __iter__(self) -> Iterator[TaskSource]:
+        sources = [reference() for reference in self._references.copy()]
+        return (source for source in sources if source is not None)
+
     def tasks_to_come(self) -> int | None:
         """Return about how many tasks will still be submitted; None if a source does not know it."""
         total = 0
-        for reference in self._references.copy():
-            source = reference()
-            tasks = 0 if source is None else source.tasks_to_come()
+        for source in self:
+            tasks = source.tasks_to_come()
             if tasks is None:
                 return None
             total += tasks

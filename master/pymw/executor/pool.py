@@ -165,7 +165,7 @@ class Pool(multiprocessing.pool.Pool):
             chunksize = max(1, math.ceil(len(items) / (_CHUNKS_PER_WORKER * self.size)))
         # Programs compute len(items) // processes, and multiprocessing then returns a list of None.
         chunksize = max(1, checks.whole("chunksize", chunksize, None))
-        feeder = self._executor.feeder(func, map(as_arguments, items), chunksize)
+        feeder = self._executor.feeder(func, map(as_arguments, items), len(items), chunksize)
         result = MapResult[T](self, self._handler, callback, error_callback)
         if is_async:
             feeder.start(result, first_here=True)
@@ -191,10 +191,11 @@ class Pool(multiprocessing.pool.Pool):
         self._check_running()
         if checks.whole("chunksize", chunksize, None) < 1:
             raise ValueError(f"Chunksize must be 1+, not {chunksize}")
-        feeder = self._executor.feeder(func, map(_single_argument, iterable), chunksize)
+        length = len(iterable) if isinstance(iterable, Sized) else None
+        feeder = self._executor.feeder(func, map(_single_argument, iterable), length, chunksize)
         iterator = kind(self, self._handler)
         # A generator may wait for something that the caller does next.
-        feeder.start(iterator, first_here=isinstance(iterable, Sized))
+        feeder.start(iterator, first_here=length is not None)
         return iterator
 
     def close(self) -> None:
@@ -236,7 +237,7 @@ class Pool(multiprocessing.pool.Pool):
         if kind is not None and self._executor.can_detach:  # volunteers' jobs of a run continue
             self._state = TERMINATE
             self._handler.stop()
-            self._executor.detach()
+            self._executor.__exit__(kind, error, frames)
         self.terminate()
 
     def __repr__(self) -> str:

@@ -33,8 +33,10 @@ class PoolExecutor(Executor):
         """Whether its tasks can continue after the program has ended."""
         return self._dispatcher.can_detach
 
-    def feeder(self, fn: Callable[..., Any], calls: Iterable[tuple[Any, ...]], chunksize: int) -> Feeder:
-        """Return what submits these calls, with the function and its variables as they are now.
+    def feeder(
+        self, fn: Callable[..., Any], calls: Iterable[tuple[Any, ...]], length: int | None, chunksize: int
+    ) -> Feeder:
+        """Return what submits `length` calls (None: unknown), with the function's variables as they are now.
 
         Where several calls should not be one task, `chunksize` is ignored. For volunteers, a size that suits
         this computer is far too small, and the interface combines calls itself.
@@ -49,7 +51,10 @@ class PoolExecutor(Executor):
             with suppress(FunctionError):
                 work = many._functions.get(tasks.chunk or self._as_sent(fn, self._options), self._options)
                 self._interface.prepare(work, ([],) if tasks.chunk else (), {})
-        return Feeder(tasks, calls, chunksize, self._interface.chunk_width or self._interface.width)
+        width = self._interface.chunk_width or self._interface.width
+        feeder = Feeder(tasks, calls, length, chunksize, width, self.can_detach)
+        self.add_source(feeder)
+        return feeder
 
     def start_workers(self) -> list[WorkerHandle] | None:
         """Start all processes, and return them; None if they are not ours. Raises FunctionError."""

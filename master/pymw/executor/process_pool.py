@@ -263,7 +263,7 @@ class Executor(Master, ProcessPoolExecutor):
             mapping.leave()
         error = InterfaceError("the program has killed the executor's workers")
         for task in reversed(self._dispatcher.tasks()):  # or a waiting one would take the place of another
-            self._dispatcher.drop(task)
+            self._dispatcher.postpone(task)
             self._dispatcher.settle([(task, None, error, Ending(ending.REFUSED, finished=time.time()))])
         self._close()
 

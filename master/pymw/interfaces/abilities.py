@@ -25,6 +25,7 @@ from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
+from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
     from pymw.boinc.protocol.abilities import Overview
 
 Task = Future[Any]
+# Gives an interface new jobs (the second list) in the place of old ones; raises if the old ones stay.
+Replace = Callable[[list[Task], list[Task]], None]
 
 
 class TakesCalls:
@@ -123,6 +126,12 @@ class CombinesCalls:
     """Minimum seconds of a job if starting one costs seconds: Master.map combines calls to reach it.
 
     0 if each task is a separate job.
+    """
+
+    repack: Callable[[Replace], None] | None = None
+    """Lets the master exchange waiting jobs for better ones; set before `open` if it hands over in advance.
+
+    Call it after jobs have ended, in the thread that reports ends: no job may end during the exchange.
     """
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
@@ -234,6 +243,13 @@ class OutlivesProgram(ABC):
                 started that work.
         """
         return []
+
+    def dependence(self) -> Dependence | None:
+        """Return what the tasks that it was given still need the program for; None if it cannot tell.
+
+        If they need nothing, the user is told that the program may be stopped. It must be cheap.
+        """
+        return None
 
     @abstractmethod
     def close(self) -> None:

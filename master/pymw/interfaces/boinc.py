@@ -51,16 +51,17 @@ from pymw.interfaces.packing.job import comparing
 from pymw.programs.code_bundle import CodeBundle
 from pymw.results.worker_files import Outputs
 from pymw.tasks import agreement as agreements
-from pymw.tasks import ending
+from pymw.tasks import dependence, ending
 from pymw.tasks.agreement import Agreement, Function
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
+from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 __all__ = ["BOINCInterface", "Manager"]  # noqa: F822  __getattr__ finds Manager
 
-_MAX_JOBS = 10_000  # jobs of one master at a time in the project, so that priorities still matter
+_MAX_JOBS = 10_000  # in the project at a time, of a master without a run, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
 _STATUS_SECONDS = 2.0  # seconds between checks of who works on what
 _HEARTBEAT_SECONDS = 10.0  # between two signs to an embedded project that the program still runs
@@ -240,7 +241,20 @@ class BOINCInterface(Interface):
 
     def room(self) -> int:
         """Return how many more jobs the project can have."""
-        return 0 if self._backend.is_full() else _MAX_JOBS - len(self._names) - len(self._held)
+        most = dependence.MOST_CALLS if self.has_run else _MAX_JOBS
+        return 0 if self._backend.is_full() else most - len(self._names) - len(self._held)
+
+    def dependence(self) -> Dependence:
+        with self._lock:
+            platforms = next(reversed(self._platforms.values()), ())
+        applies = {
+            dependence.DISK_FULL: self._backend.is_full(),
+            dependence.TOO_MANY: len(self._names) >= dependence.MOST_CALLS,
+            dependence.PACKAGES: len(self._held),
+            dependence.COMPARES: self._names and self._functions and self.compares_results(),
+        }
+        reasons = tuple(reason for reason, is_so in applies.items() if is_so)
+        return Dependence(len(self._held), reasons, platforms)
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if the task can never get its packages."""
@@ -321,7 +335,8 @@ class BOINCInterface(Interface):
             if not self._closing.is_set():
                 self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
 
-    def _start(self, tasks: list[Task]) -> None:
+    def _start(self, tasks: list[Task], replaces: bool = False) -> None:
+        """Submit jobs. If they replace others, a run keeps the old names until they have arrived."""
         tasks_by_name: dict[str, Task] = {}
         jobs: dict[str, Job] = {}
         for task in tasks:
@@ -329,13 +344,18 @@ class BOINCInterface(Interface):
             name = f"{self._batch}_{self._last_number}"
             if (job := self._make(name, task)) is not None:
                 tasks_by_name[name], jobs[name] = task, job
-        self.listener.note([(task, name) for name, task in tasks_by_name.items()])
+        handles = [(task, name) for name, task in tasks_by_name.items()]
+        if not replaces:
+            self.listener.note(handles)
         # Add them before submitting, because a job may end before `submit` returns.
         self._submitting = tasks_by_name.keys()
         self._add(tasks_by_name)
-        self._platforms.update((name, job.platforms) for name, job in jobs.items() if job.platforms)
+        with self._lock:
+            self._platforms.update((name, job.platforms) for name, job in jobs.items() if job.platforms)
         try:
             self._submit(jobs, tasks_by_name, self._batch)
+            if replaces:
+                self.listener.note(handles)
         except (PyMWError, OSError) as error:
             for task in tasks_by_name.values():  # the project may have some of the jobs
                 self.cancel(task)
@@ -343,7 +363,7 @@ class BOINCInterface(Interface):
                 raise
             refusal = Ending(ending.REFUSED, error=error)
             self.listener.ended([(tasks_by_name[name], refusal) for name in error.jobs])
-            self._start([task for name, task in tasks_by_name.items() if name not in error.jobs])
+            self._start([task for name, task in tasks_by_name.items() if name not in error.jobs], replaces)
         finally:
             self._submitting = frozenset()
         self._release_blobs()
@@ -435,10 +455,10 @@ class BOINCInterface(Interface):
             return
         try:
             with self._lock:
-                waiting = {task: name for name, task in self._tasks.items() if not task.running()}
-            with self._jobs.environments.updated(list(waiting)) as outdated:
+                waiting = [task for task in self._tasks.values() if not task.running()]
+            with self._jobs.environments.updated(waiting) as outdated:
                 if outdated:
-                    self._replace({waiting[task]: task for task in outdated})
+                    self._replace(list(outdated))
             stranded = [name for name, reason in reasons.items() if reason.needs_other_computers]
             if old := self._lacking_platforms(stranded):
                 self._replace(old)
@@ -447,15 +467,13 @@ class BOINCInterface(Interface):
         finally:
             self._making.release()
 
-    def _lacking_platforms(self, names: Sequence[str]) -> dict[str, Task]:
+    def _lacking_platforms(self, names: Sequence[str]) -> list[Task]:
         """Return the tasks of those jobs whose replacements could go to more platforms."""
         with self._lock:
             self._platforms = {name: had for name, had in self._platforms.items() if name in self._tasks}
             tasks = {name: self._tasks[name] for name in names if name in self._platforms}
         platforms_now = self._jobs.environments.platforms
-        return {
-            name: task for name, task in tasks.items() if platforms_now(task) - set(self._platforms[name])
-        }
+        return [task for name, task in tasks.items() if platforms_now(task) - set(self._platforms[name])]
 
     def _submit_with_more_packages(self) -> None:
         """Replace waiting jobs that would fail for lack of a package which their tasks have got since."""
@@ -463,22 +481,30 @@ class BOINCInterface(Interface):
             return
         try:
             with self._lock:
-                tasks = {name: self._tasks[name] for name in self._outdated & self._tasks.keys()}
+                tasks = [task for name, task in self._tasks.items() if name in self._outdated]
                 self._outdated.clear()
-            self._replace({name: task for name, task in tasks.items() if not task.running()})
+            self._replace([task for task in tasks if not task.running()])
         except (PyMWError, OSError) as error:  # then each of them fails once, and is submitted again
             log.warning("waiting tasks cannot get their new packages yet: %s", error)
         finally:
             self._making.release()
 
-    def _replace(self, old: Mapping[str, Task]) -> None:
-        """Submit new jobs for the tasks of these jobs. If that fails, the tasks keep their old ones."""
-        with self._lock:
-            for name, task in old.items():
-                self._tasks.pop(name, None)
-                self._names.pop(task, None)
+    def _submit_better_jobs(self) -> None:
+        if self.repack is None or not self._making.acquire(blocking=False):
+            return
         try:
-            self._start(list(old.values()))
+            self.repack(self._replace)
+        finally:
+            self._making.release()
+
+    def _replace(self, tasks: list[Task], new: list[Task] | None = None) -> None:
+        """Replace the jobs of tasks by new ones, for the same or for `new` tasks. On failure they stay."""
+        with self._lock:
+            old = {self._names.pop(task): task for task in tasks if task in self._names}
+            for name in old:
+                self._tasks.pop(name, None)
+        try:
+            self._start(list(old.values()) if new is None else new, replaces=True)
         except BaseException:
             self._add(old)
             raise
@@ -491,7 +517,7 @@ class BOINCInterface(Interface):
         adopted = {name: task for task, name in tasks if name in existing}
         # Include the batches of unknown jobs: the earlier program may have been killed while submitting them.
         self._batches.update(batch_of(name) for _, name in tasks if name)
-        self._add(adopted)
+        self._record(adopted)  # also those of cancelled tasks: the run saves their values, if they have any
         # The thread that collects results has skipped the ends of these jobs.
         finished = self._backend.finished_jobs(sorted(existing))
         for job in finished:
@@ -594,6 +620,12 @@ class BOINCInterface(Interface):
         return Live(self.message_seconds if self._backend.takes_messages else 0, task.options.live_output)
 
     def _add(self, tasks: Mapping[str, Task]) -> None:
+        self._record(tasks)
+        for task in tasks.values():
+            if task.cancelled():  # while its job had no name here
+                self.cancel(task)
+
+    def _record(self, tasks: Mapping[str, Task]) -> None:
         with self._lock:
             if self._error is not None:  # `_fail` has ended the others, and would miss these
                 raise self._error
@@ -602,9 +634,6 @@ class BOINCInterface(Interface):
                     self._functions[name] = comparing(agree, task), self._jobs.limit(task.options)
             self._tasks.update(tasks)
             self._names.update((task, name) for name, task in tasks.items())
-        for task in tasks.values():
-            if task.cancelled():  # while its job had no name here
-                self.cancel(task)
 
     # The thread that collects results.
 
@@ -616,7 +645,9 @@ class BOINCInterface(Interface):
                 if not self._backend.is_full():
                     self._cancel_jobs()
                     self._compare()
-                self._report(self._backend.poll(_POLL_SECONDS))
+                if finished := self._backend.poll(_POLL_SECONDS):
+                    self._report(finished)
+                    self._submit_better_jobs()
                 if time.monotonic() >= next_status:
                     self._submit_lost()
                     self._report_started()
@@ -629,7 +660,8 @@ class BOINCInterface(Interface):
                     self._tell_progress()
                     self._advise()
                     self._collected.release(self.run_leftovers)
-                    next_status = time.monotonic() + _STATUS_SECONDS
+                    # These steps look at every job.
+                    next_status = time.monotonic() + _STATUS_SECONDS * max(1, len(names) / _MAX_JOBS)
             except PyMWError as error:
                 if not self._backend.may_recover(error):
                     self._fail(error)

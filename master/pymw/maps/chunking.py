@@ -14,18 +14,20 @@ from pymw.maps.waiting_arguments import WaitingArguments
 from pymw.programs.changes import immutable
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.large_data.stored_data import Store
+from pymw.tasks.dependence import MOST_CALLS
 from pymw.tasks.pace import Pace
 
 Arguments = tuple[Any, ...]
 
 MEASURED = 0  # as a chunk size: the best one is measured
 MOST_AT_ONCE = 1_000_000  # calls that an Executor reads at once: a generator may be endless
+BYTES_AT_ONCE = 1 << 30  # of their arguments; also of those that a run hands over to a project
 _ENOUGH = 0.05  # seconds of work in a task, which make its overhead (some 0.3 ms) negligible
 _MAX_CHUNK = 4096  # calls in a task
 _ROUNDS = 4  # tasks that remain for each worker, so that all of them end at about the same time
 _AHEAD = 1 << 27  # bytes of arguments and values that have not been read yet
 _TASK, _CALL = 1000, 100  # bytes that a task and a value take besides their content
-_TASKS = 100_000  # that may wait if it is unknown how many run at once
+_TASKS = MOST_CALLS  # that may wait if it is unknown how many run at once
 _FEW_TASKS = 1000  # the same for iterables without a length, which may be endless
 _SPARE = 16  # tasks for each worker that may run ahead for such iterables
 
@@ -146,6 +148,7 @@ class Chunking:
         in_chunks: Whether a task is a chunk of calls.
         learns: Whether the chunk size is measured.
         is_free: Set while the program waits for the whole map, and not for the values that it reads.
+        hands_over: Set if the tasks outlive the program, so that as many as possible should be submitted.
     """
 
     def __init__(
@@ -163,13 +166,14 @@ class Chunking:
         self.in_chunks = chunksize != 1
         self.learns = chunksize == MEASURED
         self.buffersize = buffersize
-        self.is_free = False
+        self.is_free = self.hands_over = False
         self._size = chunksize or 1
         self._width = max(1, width)
         self._is_eager = eager or not width
         self._most = _TASKS if self._is_eager else 2 * self._width
         self._running = 0
         self._unread = 0  # bytes
+        self._arguments = 0  # those of them that are the arguments of unfinished tasks
         self._pace = Pace(memory=0)  # the calls of a map often get longer or shorter along its arguments
         loop = loop or MapLoop()
         self._least_size = loop.tiny_calls()
@@ -179,6 +183,10 @@ class Chunking:
     def is_idle(self) -> bool:
         """Whether all submitted tasks have ended."""
         return not self._running
+
+    def are_too_many(self, calls: int) -> bool:
+        """Return whether this many more calls cannot be submitted before others have ended."""
+        return self._running + math.ceil(calls / self._size) > self._most
 
     def has_room(self, unread: int, has_length: bool) -> bool:
         """Return whether to submit another task while some are unread."""
@@ -190,6 +198,8 @@ class Chunking:
             return True
         if not has_length and unread >= (_FEW_TASKS if self._is_eager else _SPARE * self._width):
             return False
+        if self.hands_over:
+            return self._arguments < BYTES_AT_ONCE and self._unread - self._arguments < _AHEAD
         return self._unread + self._running * self._pace.size * self._size < _AHEAD
 
     def size(self, left: int | None, taken: int) -> int:
@@ -214,6 +224,7 @@ class Chunking:
         """Record a submitted task, whose arguments take `weight` bytes until it ends."""
         self._running += 1
         self._unread += weight
+        self._arguments += weight
 
     def end(self, calls: int, weight: int, size: int, seconds: float | None) -> int:
         """Record the end of a task; return the bytes that it takes until it is read.
@@ -225,6 +236,7 @@ class Chunking:
             seconds: The run time of each call, if known.
         """
         self._running -= 1
+        self._arguments -= weight
         if not self.learns and not self._is_eager:
             self._most = min(_TASKS, self._most + 1)
         self._pace.note(calls, calls * (seconds or 0.0), size)

@@ -21,14 +21,16 @@ from functools import partial
 from itertools import islice
 from typing import Protocol
 
-from pymw.maps.chunking import Arguments
+from pymw.maps.chunking import BYTES_AT_ONCE, Arguments
 from pymw.maps.map_piece import Outcomes, Piece, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.system import interrupts
+from pymw.tasks import dependence
+from pymw.tasks.dependence import Dependence
 
 _MAX_BYTES = 1 << 27  # of the arguments of unfinished tasks
 _TASKS_PER_WORKER = 1000  # unfinished ones: enough for a worker's batches of very short tasks
-_MAX_TASKS = 100_000  # if the number of workers is unknown
+_MAX_TASKS = dependence.MOST_CALLS  # if the number of workers is unknown
 
 
 class Receiver(Protocol):
@@ -44,17 +46,33 @@ class Receiver(Protocol):
 class Feeder:
     """Submits the calls of one map, and passes on how they end."""
 
-    def __init__(self, tasks: Tasks, calls: Iterable[Arguments], chunksize: int, width: int) -> None:
-        """Prepare tasks of `chunksize` calls for `width` workers (0 if unknown)."""
+    def __init__(
+        self,
+        tasks: Tasks,
+        calls: Iterable[Arguments],
+        length: int | None,
+        chunksize: int,
+        width: int,
+        can_detach: bool,
+    ) -> None:
+        """Prepare tasks of `chunksize` calls for `width` workers (0 if unknown).
+
+        Args:
+            length: The number of calls; None if it is unknown.
+            can_detach: Whether the tasks outlive the program, so that as many as possible are submitted.
+        """
         self._tasks = tasks
         self._calls = iter(calls)
+        self._left = length
         self._chunksize = chunksize
+        self._most_bytes = BYTES_AT_ONCE if can_detach else _MAX_BYTES
         self._least_tasks = 2 * max(1, width)  # so that no worker is idle, however large the arguments
         self._most_tasks = _TASKS_PER_WORKER * width or _MAX_TASKS
         self._submitted = 0  # pieces
-        self._is_over = False
+        self._is_over = self._is_withdrawn = False
         self._changed = interrupts.Condition(threading.RLock())
-        self._unfinished_tasks = self._unfinished_bytes = 0
+        self._unfinished: dict[Piece, None] = {}
+        self._unfinished_bytes = 0
 
     def run(self, receiver: Receiver) -> None:
         """Submit all calls in this thread."""
@@ -82,18 +100,47 @@ class Feeder:
             raise
         receiver.expect(self._submitted)
 
+    def tasks_to_come(self) -> int | None:
+        """Return how many tasks will still be submitted; None if that is not known."""
+        if self._is_over:
+            return 0
+        return None if self._left is None else -(-self._left // self._chunksize)
+
+    def dependence(self) -> Dependence:
+        """Return the calls that are not submitted, and why they are not submitted now."""
+        left = self._left
+        if self._is_over or self._is_withdrawn or left == 0:
+            return Dependence()
+        if left is None:
+            return Dependence(0, (dependence.NO_LENGTH,))
+        if len(self._unfinished) + left > self._most_tasks:
+            return Dependence(left, (dependence.TOO_MANY,))
+        return Dependence(left, () if self._has_room() else (dependence.TOO_LARGE,))
+
+    def withdraw(self) -> None:
+        """Submit no more, and cancel the calls that no computer has taken."""
+        with self._changed:
+            self._is_withdrawn = True
+            pieces = list(self._unfinished)
+        for piece in reversed(pieces):
+            piece.withdraw()
+
     def _has_room(self) -> bool:
-        if self._unfinished_tasks < self._least_tasks:
+        if len(self._unfinished) < self._least_tasks:
             return True
-        return self._unfinished_tasks < self._most_tasks and self._unfinished_bytes < _MAX_BYTES
+        return len(self._unfinished) < self._most_tasks and self._unfinished_bytes < self._most_bytes
 
     def _submit_next(self, receiver: Receiver) -> None:
         """Submit a piece. An exception of the iterable, or a closed master, is the map's last outcome."""
         number = self._submitted
         try:
+            if self._is_withdrawn:
+                raise CancelledError
             # Each is packed before the next one is read: a generator may change what it has yielded.
             calls = [self._packed(call) for call in islice(self._calls, self._chunksize)]
             self._is_over = len(calls) < self._chunksize
+            if self._left is not None:
+                self._left -= len(calls)
             if not calls:
                 return
             piece = Piece(self._tasks, calls, partial(self._pass_on, receiver, number))
@@ -106,7 +153,7 @@ class Feeder:
             return
         with interrupts.delayed:
             with self._changed:
-                self._unfinished_tasks += 1
+                self._unfinished[piece] = None
                 self._unfinished_bytes += _bytes_of(piece)
             self._submitted += 1
             piece.listen()
@@ -116,7 +163,7 @@ class Feeder:
 
     def _pass_on(self, receiver: Receiver, number: int, piece: Piece) -> None:
         with self._changed:
-            self._unfinished_tasks -= 1
+            del self._unfinished[piece]
             self._unfinished_bytes -= _bytes_of(piece)
             self._changed.notify_all()
         try:

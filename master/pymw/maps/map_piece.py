@@ -15,7 +15,7 @@ from pymw_worker.wrappers.calls import load
 from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
 from pymw.files.returning import file_hints
-from pymw.future import Future
+from pymw.future import PENDING, Future
 from pymw.interfaces.packing import job
 from pymw.maps.chunking import Arguments
 from pymw.programs.bundles.several_calls import SeveralCalls
@@ -165,6 +165,15 @@ class Piece:
         """Cancel the tasks."""
         for future in self._futures:
             future.cancel()
+
+    def tasks(self) -> list[Future[Any]]:
+        """Return the tasks that were submitted."""
+        return [future for future in self._futures if isinstance(future, Future)]
+
+    def withdraw(self) -> None:
+        """Cancel the tasks that no worker has."""
+        for task in self.tasks():
+            task.stop((PENDING,))
 
     def result_size(self) -> int:
         """Return the approximate size of the values in bytes."""

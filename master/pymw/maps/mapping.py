@@ -14,12 +14,14 @@ from pathlib import Path
 from typing import Any
 
 from pymw.errors import NotFinished
-from pymw.maps.chunking import MOST_AT_ONCE, CallSource, Chunking
+from pymw.future import Future
+from pymw.maps.chunking import BYTES_AT_ONCE, MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
 from pymw.system import interrupts
+from pymw.tasks import dependence
+from pymw.tasks.dependence import Dependence
 
 _BREAK_DELAY = 2.0  # seconds in which a program that ends closes its master
-_BYTES_AT_ONCE = 1 << 30
 
 
 class Submission(Enum):
@@ -33,7 +35,7 @@ class Submission(Enum):
 class Reading(Enum):
     """What the program does with the iterator of a map's values.
 
-    NOT_RETURNED -> UNREAD -> BEGUN -> LEFT
+    NOT_RETURNED -> UNREAD -> BEGUN -> LEFT or INTERRUPTED
                            -> DROPPED
     """
 
@@ -42,6 +44,7 @@ class Reading(Enum):
     DROPPED = auto()  # it was collected as garbage before its first value: all calls are still made
     BEGUN = auto()
     LEFT = auto()  # before its end, and the map waits to see whether the program ends, too
+    INTERRUPTED = auto()  # by Ctrl-C, and its tasks outlive the program: they stay unless the program goes on
 
 
 class Map:
@@ -76,9 +79,11 @@ class Map:
         self._chunking = chunking
         self._unfinished = unfinished
         self._can_detach = can_detach
+        chunking.hands_over = can_detach and source.any_thread
         self._ordered = ordered
         self._pieces: dict[Piece, None] = {}  # not read yet
         self._turns: deque[Piece] = deque()  # the same in the order of reading, as far as that is known
+        self._running: dict[Piece, None] = {}  # not ended yet, whether or not their values will be read
         self._awaited: Piece | None = None  # by the reader
         # The reader may be collected as garbage by a thread that has the lock, and stops us then.
         self._lock = threading.RLock()
@@ -98,13 +103,26 @@ class Map:
     @property
     def _has_reader(self) -> bool:
         """Whether the program has asked for a value."""
-        return self._reading in (Reading.BEGUN, Reading.LEFT)
+        return self._reading in (Reading.BEGUN, Reading.LEFT, Reading.INTERRUPTED)
+
+    @property
+    def is_left(self) -> bool:
+        """Whether the program has just left its loop over the values, perhaps by an exception."""
+        return self._reading is Reading.LEFT
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether Ctrl-C has ended the map for the program, while its tasks continue in a project."""
+        return self._reading is Reading.INTERRUPTED and not self._tasks.is_stopped
 
     def start(self, end: float | None, at_once: bool = False) -> Iterator[Any]:
         """Submit the first calls, or all that fit into memory, and return the values.
 
         Waiting for a value raises TimeoutError after `end`. Raises what is wrong with these calls.
         """
+        for earlier in list(self._unfinished) if self._can_detach else ():
+            if earlier.is_interrupted:  # as in a notebook, whose cell is run again
+                earlier.stop()
         if self._chunking.buffersize is None and not self._source.endless:
             self._unfinished.add(self)
         try:
@@ -113,8 +131,11 @@ class Map:
             self._feed()
             if self._error is not None:
                 raise self._error
-        except BaseException:  # also Ctrl-C: the values will not be read
-            self.stop()
+        except BaseException as error:  # the values will not be read
+            if self._can_detach and isinstance(error, KeyboardInterrupt):
+                self._keep_tasks(Reading.INTERRUPTED)
+            else:
+                self.stop()
             raise
         self._reading = Reading.UNREAD
         values = self._values(end)
@@ -126,7 +147,7 @@ class Map:
 
         While the values are being read, calls of a possibly endless iterable are submitted only as needed.
         """
-        if self._reading is Reading.LEFT:
+        if self.is_left or self.is_interrupted:
             self.stop()
         self._chunking.is_free = True
         try:
@@ -171,6 +192,34 @@ class Map:
             for piece in pieces:
                 piece.cancel()
 
+    def withdraw(self) -> None:
+        """Submit no more, and cancel the calls that no computer has taken."""
+        self.leave()
+        self._tasks.is_stopped = True
+        with self._lock:
+            pieces = list(self._running)
+        for piece in reversed(pieces):  # or later calls would be handed over in the place of earlier ones
+            piece.withdraw()
+
+    def unfinished_tasks(self) -> list[Future[Any]]:
+        """Return the submitted tasks whose pieces have not ended."""
+        with self._lock:
+            return [task for piece in self._running for task in piece.tasks()]
+
+    def dependence(self) -> Dependence:
+        """Return the calls that are not submitted, and why they are not submitted now."""
+        if self._source.is_over or self._error is not None or self._tasks.is_stopped:
+            return Dependence()
+        left, chunking = self._source.left, self._chunking
+        if chunking.buffersize is not None:
+            return Dependence(left or 0, (dependence.BUFFERED,))
+        if left is None:
+            return Dependence(0, (dependence.NO_LENGTH,))
+        if chunking.are_too_many(left):
+            return Dependence(left, (dependence.TOO_MANY,))
+        has_room = chunking.has_room(len(self._pieces) or len(self._running), has_length=True)
+        return Dependence(left, () if has_room else (dependence.TOO_LARGE,))
+
     def tasks_to_come(self) -> int | None:
         """Return about how many tasks will still be submitted; None if that is not known."""
         if not self._is_open:
@@ -206,7 +255,7 @@ class Map:
 
     def _submit_all(self) -> None:
         size, stored = 0, set[int]()
-        while self._is_open and self._source.taken < MOST_AT_ONCE and size < _BYTES_AT_ONCE:
+        while self._is_open and self._source.taken < MOST_AT_ONCE and size < BYTES_AT_ONCE:
             if (piece := self._submit_next()) is not None:
                 size += piece.sent + sum(more for number, more in piece.stored if number not in stored)
                 stored.update(number for number, _ in piece.stored)
@@ -236,6 +285,7 @@ class Map:
         with self._lock:
             if piece is not None:
                 self._chunking.begin(piece.weight)
+                self._running[piece] = None
                 if self._reading is not Reading.DROPPED:
                     self._pieces[piece] = None
                     if self._ordered:
@@ -258,6 +308,7 @@ class Map:
         with self._lock:
             piece.weight = self._chunking.end(piece.size, piece.weight, size, piece.seconds)
             piece.is_over = True
+            self._running.pop(piece, None)
             self._let_go()
             if not self._ordered and piece in self._pieces:
                 self._turns.append(piece)
@@ -275,6 +326,7 @@ class Map:
 
     def _values(self, end: float | None) -> Iterator[Any]:
         self._reading = Reading.BEGUN
+        how = Reading.LEFT
         try:
             while (values := self._next(end)) is not None:
                 if len(values) == 1:
@@ -282,27 +334,35 @@ class Map:
                     continue
                 # Each leaves the list before it is handed out, so that only the reader keeps it.
                 yield from map(list.pop, repeat(values, len(values)))
+        except KeyboardInterrupt:
+            how = Reading.INTERRUPTED
+            raise
         finally:
             with interrupts.delayed:
                 interrupts.delayed.finalizer()
-                self._end_reading()
+                self._end_reading(how)
 
-    def _end_reading(self) -> None:
+    def _end_reading(self, how: Reading) -> None:
         """Cancel the calls whose values were not read.
 
-        Python does not tell whether the reader has left its loop by `break`, or by an exception that ends the
+        Python does not tell whether the reader has left its loop by `break`, or by a Ctrl-C that ends the
         program, after which tasks should continue if they can. So this waits a little to find out.
         """
         self._reader = None  # it refers to this object: together they would keep the master open
         if not self._can_detach or not (self._pieces or self._awaited):
             self.stop()
             return
-        self._reading = Reading.LEFT
+        self._keep_tasks(how)
+        if how is Reading.LEFT:
+            timer = threading.Timer(_BREAK_DELAY, self.stop)
+            timer.daemon = True
+            timer.start()
+
+    def _keep_tasks(self, how: Reading) -> None:
+        """Submit no more, and leave it to the master what becomes of the tasks."""
+        self._reading = how
         self.leave()
         self._unfinished.add(self)
-        timer = threading.Timer(_BREAK_DELAY, self.stop)
-        timer.daemon = True
-        timer.start()
 
     def _next(self, end: float | None) -> list[Any] | None:
         """Return the values of the next piece, the last one first.

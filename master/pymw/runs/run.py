@@ -12,6 +12,7 @@ import logging
 import threading
 import time
 from contextlib import suppress
+from dataclasses import replace
 from os import PathLike
 from pathlib import Path
 from typing import Any
@@ -30,18 +31,18 @@ from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
-from pymw.runs import live_account, record, run_folder, store, unkeyed
+from pymw.runs import live_account, promise, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.leftovers import StoredLeftovers
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
 from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import interrupts
-from pymw.tasks import ending
+from pymw.tasks import dependence, ending
 from pymw.tasks.declarations import Interfaces
+from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
-from pymw.terminal import typed
 
 log = logging.getLogger("pymw")
 
@@ -71,7 +72,9 @@ class RunDispatcher(Dispatcher):
         """
         self._adopts = type(interface).adopt is not Interface.adopt
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
-        self._is_leaving = False
+        self._is_leaving = self._has_retries = False
+        self._promise = promise.Promise(self._store)
+        self._adopting: frozenset[Task] = frozenset()  # tasks whose jobs the interface is looking for
         self._warnings = WarnOnce()
         self._naming = threading.Lock()
         self._equal: dict[bytes, int] = {}  # how often each call was submitted
@@ -177,6 +180,7 @@ class RunDispatcher(Dispatcher):
         """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""
         if self._recorder.error and not self._closing:
             raise RunError(str(self._recorder.error))
+        self._has_retries = self._has_retries or bool(task.options.retries)
         record = task.record
         stored = None if self._store.empty or self._closing else self._store.find(record.key)
         if stored is None:
@@ -270,21 +274,47 @@ class RunDispatcher(Dispatcher):
         """Return the interface's handles of its unfinished work, including that of earlier programs."""
         with suppress(RunError):  # the last known handles stay valid
             self._recorder.flush()
-        left = self._store.left()
-        if left:
-            log.warning(
-                "%d tasks of the run %s continue without this program: start it again for their values, or "
-                "withdraw them with `pymw cancel %s`",
-                len(left),
-                self._store.folder,
-                typed(self._store.folder),
-            )
-        return left
+        left = self._store.handles()
+        of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks() or Dependence()
+        if self.is_program:
+            self._promise.save(of_maps, of_tasks)
+        # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
+        waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
+        needs = of_maps + replace(of_tasks, calls=waiting)
+        if message := promise.farewell(self._store.folder, len(left), needs):
+            log.warning("%s", message)
+        return list(left.values())
+
+    def _dependence_of_maps(self) -> Dependence:
+        return sum((source.dependence() for source in self.sources), Dependence())
+
+    def _dependence_of_tasks(self) -> Dependence | None:
+        """Return what the submitted tasks need the program for; None if the interface cannot tell."""
+        with self._lock:
+            queued, unfinished = len(self._queue), self._open
+        if (of_interface := self._interface.dependence()) is None:
+            return None
+        reasons = [dependence.RETRIES] if self._has_retries else []
+        if self._repairer and self._repairer.holds_any():
+            reasons.append(dependence.PACKAGES)
+        return Dependence(queued, tuple(reasons)) + of_interface if unfinished else Dependence()
+
+    def _rest(self, wakeups: int) -> None:
+        """Look at the promise first: only now is no task on its way to the interface."""
+        if self._adopts and self.is_program and not self._closing and self._promise.is_due():
+            # In the order in which calls move, so that none is missed.
+            of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks()
+            if of_tasks is not None:
+                self._promise.look(of_maps, of_tasks, self.counts["submitted"], self._open)
+        super()._rest(wakeups)
 
     # Called by futures and the interface.
 
     def abandon(self, task: Task) -> None:
         """Stop working on a cancelled task. The same program started again runs it."""
+        if task in self._adopting:  # its job may have finished: `announce` saves the value, or drops it
+            self._count({(task.work.name, "cancelled"): 1})
+            return
         super().abandon(task)
         record = task.record
         if task.attempts and not (self._is_leaving if self._adopts else record.handle):
@@ -311,11 +341,27 @@ class RunDispatcher(Dispatcher):
                 earlier.append((task, record.handle))
                 record.handed = False  # another attempt counts as another start
         # The others are recorded as handed over already, and may have ended by now.
-        adopted = set(self._interface.adopt(earlier)) if earlier else set()
-        fresh = [task for task in tasks if task not in adopted]
+        adopted = self._adopt(earlier) if earlier else set()
+        fresh = [task for task in tasks if task not in adopted and not task.cancelled()]
         if fresh:
             self._recorder.hand_over([(task.record, 1) for task in fresh])
         return fresh
+
+    def _adopt(self, earlier: list[tuple[Task, str]]) -> set[Task]:
+        """Return the tasks that the interface has found again. It reports finished ones, even if cancelled.
+
+        A program may leave its map at the first value, and that must not discard the work of a night.
+        """
+        self._adopting = frozenset(task for task, _ in earlier)
+        try:
+            return set(self._interface.adopt(earlier))
+        finally:
+            tasks, self._adopting = self._adopting, frozenset()
+            with self._lock:
+                cancelled = [task for task in tasks if task.cancelled() and task in self._running]
+            if not self._is_leaving:
+                for task in cancelled:
+                    self.postpone(task)
 
     def keep(self, settled: list[Settled]) -> None:
         """Save how tasks have ended; they are settled after that."""

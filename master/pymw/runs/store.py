@@ -26,6 +26,7 @@ from pymw.tasks.ending import Ending
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
 STATES = {WAITING: "waiting", HANDED: "running", FINISHED: "finished", FAILED: "failed"}
+NEEDS_PROGRAM = "needs program"  # the setting with the last program's Dependence, as JSON
 LARGEST = 1_000_000_000 - 65_536  # bytes of a row: SQLite's own limit, minus some space for the other columns
 
 _SCHEMA = f"""
@@ -206,6 +207,7 @@ class Store:
         if begun:
             self.set("abandoned", json.dumps([*json.loads(self.setting("abandoned") or "[]"), *begun]))
         write(f"DELETE FROM tasks WHERE {gone}")
+        write("DELETE FROM settings WHERE name = ?", (NEEDS_PROGRAM,))
         write("COMMIT")
 
     def by_source(self, source: bytes) -> tuple[bytes, str] | None:
@@ -273,9 +275,11 @@ class Store:
 
     def left(self) -> list[str]:
         """Return the interface's handles of tasks that have not ended. Raises RunError."""
-        return [
-            row[0] for row in self._rows(f"SELECT handle FROM tasks WHERE state = {HANDED} AND handle > ''")
-        ]
+        return list(self.handles().values())
+
+    def handles(self) -> dict[int, str]:
+        """Return the same by the tasks' numbers. Raises RunError."""
+        return dict(self._rows(f"SELECT number, handle FROM tasks WHERE state = {HANDED} AND handle > ''"))
 
     def has_files_in(self, folder: Path) -> bool:
         """Return whether a task has output files in this folder. Raises RunError."""

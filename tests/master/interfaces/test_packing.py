@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 import pickle
 import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from itertools import chain
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -17,7 +19,7 @@ import pytest
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob as Job
-from pymw.interfaces.packing.job import each_agrees
+from pymw.interfaces.packing.job import calls_of, each_agrees
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -122,6 +124,7 @@ class FakeVolunteer(Interface):
 def worker(monkeypatch: pytest.MonkeyPatch) -> None:
     """The file that is sent to a volunteer's worker."""
     monkeypatch.setitem(sys.modules, "pymw_calls", calls)
+    monkeypatch.setattr(sys, "meta_path", list(sys.meta_path))  # each job's loader adds to it
 
 
 @contextmanager
@@ -299,9 +302,9 @@ def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_
 
     def jobs_after(seconds: float) -> int:
         group._quiet_since = time.monotonic() - seconds
-        while tasks := group.next(Limits(seconds=600, processors=2)):
+        while taken := group.next(Limits(seconds=600, processors=2)):
             job = object()
-            group.note_sent(job, len(tasks))  # type: ignore[arg-type]
+            group.note_sent(job, len(taken.tasks), taken.planned)  # type: ignore[arg-type]
             group.note_taken(job)  # type: ignore[arg-type]
         return len(group.sent)
 
@@ -466,6 +469,77 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
         assert list(third.map(square, range(500))) == [x * x for x in range(500)]
         assert third.status()["submitted"] == 500
     master.cancel()
+
+
+def replacing(interface: FakeVolunteer) -> Callable[[list[Task], list[Task]], None]:
+    def replace(old: list[Task], new: list[Task]) -> None:
+        for job in old:
+            del interface.sent[job]
+        interface.start(new)
+
+    return replace
+
+
+def refuse(old: list[Task], new: list[Task]) -> None:
+    raise pymw.ProjectError("the network is down")
+
+
+def sent_calls(interface: FakeVolunteer) -> list[list[int]]:
+    """The arguments of the calls in each job, in the project's order."""
+    return [[pickle.loads(task.call)[0][0] for task in calls_of(job)] for job in list(interface.sent)]
+
+
+def finish_first(interface: FakeVolunteer, jobs: int) -> None:
+    for job in list(interface.sent)[:jobs]:
+        del interface.sent[job]
+        interface.listener.ended([(job, interface.compute(job))])
+
+
+@pytest.fixture
+def prompt(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in ("_MEASURING", "_QUIET", "_LEAST_PAUSE", "_PAUSE_PER_JOB"):
+        monkeypatch.setattr(f"pymw.interfaces.packing.advance.{name}", 0)
+    monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", math.inf)
+
+
+@pytest.mark.parametrize(("first", "later"), [(1, 20), (20, 1)], ids=["longer", "shorter"])
+@pytest.mark.usefixtures("prompt")
+def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_path, first, later) -> None:
+    interface = Lasting({})
+    interface.seconds, interface.job_seconds = first, 20
+    with pymw.Master(interface, run=tmp_path / "run") as master:
+        mapped = master.map(square, range(600))
+        wait_for(lambda: len(interface.sent) == 10 and master._dispatcher.state()["waiting"] == 0)
+        assert sent_calls(interface) == [[x] for x in range(10)], "no job can give calls back"
+        finish_first(interface, 1)
+        wait_for(lambda: sum(map(len, sent_calls(interface))) == 599, "all calls")
+        assert {pickle.loads(job.call)[0][1] for job in interface.sent if isinstance(job, Job)} <= {None}
+        wait_for(lambda: interface.listener._starting is None)
+        before = sent_calls(interface)
+        interface.repack(replacing(interface))
+        assert sent_calls(interface) == before, "the pace is the same"
+
+        interface.seconds = later
+        finish_first(interface, 11 if first < later else 50)
+        before = sent_calls(interface)
+        interface.repack(replacing(interface))
+        after = sent_calls(interface)
+        assert after[:10] == before[:10], "computers may be taking these"
+        assert sorted(chain(*after)) == sorted(chain(*before))
+        for _ in range(3):
+            interface.repack(replacing(interface))
+        after = sent_calls(interface)
+        assert list(chain(*after)) == list(chain(*before))
+        assert len(after[10]) == 1 if first < later else len(after[10]) > 10
+
+        interface.seconds = first
+        finish_first(interface, 10 if first > later else 90)
+        before = sent_calls(interface)
+        interface.repack(refuse)
+        assert sent_calls(interface) == before
+        interface.finish(master)
+        assert list(mapped) == [x * x for x in range(600)]
+    assert sum(interface.sizes) == 600
 
 
 def _copy(job: Task) -> Task:

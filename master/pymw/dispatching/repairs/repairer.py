@@ -102,6 +102,10 @@ class Repairer:
         """Return whether a task's attempt has ended, although the dispatcher has not been told yet."""
         return task in self._held
 
+    def holds_any(self) -> bool:
+        """Return whether tasks wait for a package that they have lacked."""
+        return bool(self._held)
+
     def close(self) -> None:
         """Stop working on the held tasks."""
         self._closing.set()

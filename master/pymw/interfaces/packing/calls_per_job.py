@@ -71,6 +71,18 @@ class Limits:
     max_input: int = 0
     turn: float = math.inf
 
+    @property
+    def enough_jobs(self) -> int:
+        """How many jobs must wait for a computer, so that every computer that asks gets work."""
+        return _FOR_OTHERS + _UNTAKEN * self.processors
+
+
+class Calls(NamedTuple):
+    """The tasks for a job, and how many were planned: fewer may have been left, or have fitted."""
+
+    tasks: list[Task]
+    planned: int
+
 
 class _Cost(NamedTuple):
     """The cost of a finished job."""
@@ -86,12 +98,14 @@ class Sizes:
         cost: The seconds that a job takes besides its calls.
         has_failed: Whether a job with several calls has failed.
         may_stop: Whether a job may return before making all of its calls.
+        first_end: The time.monotonic() at which the first job has ended; infinite before.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
         self.cost = USUAL_COST
         self.has_failed = False
         self.may_stop = may_stop
+        self.first_end = math.inf
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
         self._costs: deque[float] = deque(maxlen=_MEASURED)
         self._recent: deque[_Cost] = deque(maxlen=_COMPARED)
@@ -114,13 +128,20 @@ class Sizes:
         share = math.ceil(waiting / (_PARTS * processors))
         worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
         wanted = max(share, worthwhile, pace.calls_in(_SHORTEST * self.cost))
+        return min(wanted, self.largest(limits))
+
+    def largest(self, limits: Limits) -> int:
+        """Return the number of calls for a job while very many wait; one until a job has ended."""
+        pace = self.pace
+        if not pace.seconds:
+            return 1
         if_shared = max(limits.turn, _LONGEST_IF_SHARED * statistics.median_low(self._recurring_costs))
         longest = min(limits.seconds, _LONGEST * self.cost, if_shared)
         most = min(self._most, pace.calls_in(longest))
         most = min(most, max(pace.most, pace.calls_in(_SHORT)))
         if limits.max_result:
             most = min(most, int(limits.max_result / 2 / max(1.0, pace.size)))
-        return max(1, min(wanted, most))
+        return max(1, most)
 
     def note(
         self, calls: int, seconds: float, call_seconds: float | None, size: int, computer: str = ""
@@ -132,6 +153,7 @@ class Sizes:
             call_seconds: The part of it in its calls; None if its worker does not say.
         """
         seconds = max(_LEAST_SECONDS, seconds or USUAL_COST)
+        self.first_end = min(self.first_end, time.monotonic())
         self._fastest = min(self._fastest, seconds)
         if call_seconds is None:  # a job cannot cost more than the shortest has taken
             self._costs.append(self._fastest)
@@ -165,7 +187,8 @@ class Group:
         of_calls: The function's own bundle, which its calls have while they are not a job.
         waiting: The calls that are not in a job yet; some may have been cancelled.
         sent: The unfinished jobs, with their numbers of calls.
-        untaken: The jobs that no computer has taken.
+        untaken: The jobs that no computer has taken, oldest first, with their planned numbers of calls.
+        made, last_call: The time.monotonic() at which its first and its latest call have arrived.
         speed: The computers' speed, relative to a typical one.
     """
 
@@ -175,12 +198,12 @@ class Group:
         self.options = options
         self.waiting: deque[Task] = deque()
         self.sent: dict[Task, int] = {}
-        self.untaken: set[Task] = set()
+        self.untaken: dict[Task, int] = {}
         self.sizes = sizes
         self.speed = 1.0
         self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
         self._sent_calls = 0
-        self._made = self._last_call = time.monotonic()
+        self.made = self.last_call = time.monotonic()
         self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
         self._of_jobs: CodeBundle | None = None
@@ -188,18 +211,18 @@ class Group:
     def add(self, task: Task) -> None:
         """Add a waiting call."""
         self.waiting.append(task)
-        self._last_call = time.monotonic()
+        self.last_call = time.monotonic()
 
     def filling_seconds(self) -> float:
         """Return how long to wait for more calls before the first job; never more than a job costs."""
         if self._has_begun:
             return 0.0
-        until = min(self._last_call + min(_FILLING, self.sizes.cost / 4), self._made + _MAX_FILLING)
+        until = min(self.last_call + min(_FILLING, self.sizes.cost / 4), self.made + _MAX_FILLING)
         return max(0.0, until - time.monotonic())
 
-    def has_more(self) -> bool:
-        """Return whether there are calls that are not in a job."""
-        return bool(self.waiting or self._failed)
+    def without_job(self) -> int:
+        """Return the number of calls that are not in a job."""
+        return len(self.waiting) + sum(map(len, self._failed))
 
     def bundle(self) -> CodeBundle:
         """Return the bundle of all its jobs, so that a computer can serve them with one process."""
@@ -207,37 +230,26 @@ class Group:
             self._of_jobs = several_calls.making_one_or_several(self.of_calls)
         return self._of_jobs
 
-    def next(self, limits: Limits) -> list[Task]:
-        """Take the calls for the next job; none if there are enough jobs. Call `note_sent` for the job."""
+    def next(self, limits: Limits) -> Calls | None:
+        """Take the calls for the next job; None if there are enough jobs. Call `note_sent` for the job."""
         self._has_begun = True
-        enough = _FOR_OTHERS + _UNTAKEN * limits.processors
+        enough = limits.enough_jobs
         if len(self.untaken) >= enough:
-            return []
+            return None
         if not self.sizes.pace.seconds and len(self.sent) >= enough * self._growth_if_long():
-            return []
+            return None
+        return self.take(limits)
+
+    def take(self, limits: Limits) -> Calls | None:
+        """Take the calls for the next job, however many jobs there are; None if no call waits."""
         while self._failed:
             if tasks := [task for task in self._failed.popleft() if not task.done()]:
-                return tasks
-        calls = self.sizes.next(limits, len(self.waiting), len(self.waiting) + self._sent_calls)
-        return self._take(calls, min(_ARGUMENTS, limits.max_input or _ARGUMENTS) - _FRAME)
+                return Calls(tasks, len(tasks))
+        return take_fitting(self.waiting, self.size(limits, len(self.waiting)), limits)
 
-    def _take(self, calls: int, nbytes: int) -> list[Task]:
-        """Take the next calls, as far as they fit into `nbytes`; the first always."""
-        taken: list[Task] = []
-        size = 0
-        files, data = parcels.Load(), blob_files.Load()
-        while self.waiting and len(taken) < calls:
-            task = self.waiting.popleft()
-            if task.done():
-                continue
-            size += len(task.call or b"") + _CALL_FRAME
-            files.add(task.call)
-            data.add(task.call)
-            if taken and size + files.size + data.size > nbytes:
-                self.waiting.appendleft(task)
-                break
-            taken.append(task)
-        return taken
+    def size(self, limits: Limits, calls: int) -> int:
+        """Return the best number of calls for a job, if this many are left for it and all later ones."""
+        return self.sizes.next(limits, calls, max(calls, len(self.waiting) + self._sent_calls))
 
     def _growth_if_long(self) -> int:
         periods = max(0.0, time.monotonic() - self._quiet_since) / _LONG_CALLS
@@ -252,11 +264,11 @@ class Group:
         sizes = self.sizes
         return max(_PATIENCE * sizes.cost, 2 * calls * sizes.pace.seconds) if sizes.may_stop else None
 
-    def note_sent(self, job: Task, calls: int) -> None:
+    def note_sent(self, job: Task, calls: int, planned: int) -> None:
         """Record a new job."""
         self.sent[job] = calls
         self._sent_calls += calls
-        self.untaken.add(job)
+        self.untaken[job] = planned
 
     def give_back(self, tasks: list[Task]) -> None:
         """Return calls to the queue for which a job had no time."""
@@ -264,13 +276,13 @@ class Group:
 
     def note_taken(self, job: Task) -> None:
         """Record that a computer has a job."""
-        self.untaken.discard(job)
+        self.untaken.pop(job, None)
         self._quiet_since = min(self._quiet_since, time.monotonic())
 
     def note_end(self, job: Task) -> None:
         """Record that a job has ended, or is no longer needed."""
         self._sent_calls -= self.sent.pop(job, 0)
-        self.untaken.discard(job)
+        self.untaken.pop(job, None)
         self._quiet_since = time.monotonic()
 
     def take_all(self) -> list[Task]:
@@ -290,3 +302,23 @@ class Group:
         rest = iter(tasks)
         while piece := list(islice(rest, -(-len(tasks) // _PIECES))):
             self._failed.append(piece)
+
+
+def take_fitting(waiting: deque[Task], most: int, limits: Limits) -> Calls | None:
+    """Take the first calls, as far as they fit into a job, but at least one; None if none waits."""
+    nbytes = min(_ARGUMENTS, limits.max_input or _ARGUMENTS) - _FRAME
+    taken: list[Task] = []
+    size = 0
+    files, data = parcels.Load(), blob_files.Load()
+    while waiting and len(taken) < most:
+        task = waiting.popleft()
+        if task.done():
+            continue
+        size += len(task.call or b"") + _CALL_FRAME
+        files.add(task.call)
+        data.add(task.call)
+        if taken and size + files.size + data.size > nbytes:
+            waiting.appendleft(task)
+            break
+        taken.append(task)
+    return Calls(taken, most) if taken else None

@@ -90,6 +90,11 @@ class PackedJob(Future[Any]):
         return ends
 
 
+def calls_of(job: Task) -> list[Task]:
+    """Return the tasks whose calls a job makes; a single task is its own job."""
+    return list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
+
+
 def comparing(agree: Callable[[Any, Any], bool], task: Task) -> Callable[[Any, Any], bool]:
     """Return a function that compares the results of a task, given the user's function for one call's."""
     return (

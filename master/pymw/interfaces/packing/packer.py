@@ -2,6 +2,9 @@
 
 The master sees a separate task for each call. So each one fails, is cancelled, counted, retried and saved in
 a run separately. calls_per_job.py decides how many calls a job gets.
+
+If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, because
+only the program could send their remaining calls out again.
 """
 
 from __future__ import annotations
@@ -23,15 +26,18 @@ from pymw_worker.errors import Unloadable
 from pymw.boinc.protocol.backend import LimitExceeded
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
+from pymw.errors import ArgumentError, InterfaceError, PyMWError, ResultsDisagree
 from pymw.files import parcels
+from pymw.interfaces.abilities import Replace
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
-from pymw.interfaces.packing.job import PackedJob
+from pymw.interfaces.packing.advance import PORTION, Reserve
+from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
+from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
+from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -49,13 +55,15 @@ log = logging.getLogger("pymw")
 class Packer(Interface):
     """An interface that passes its tasks to another one, and combines calls of a map into jobs.
 
-    It sends jobs only in the master's thread, which asks for room or for work after each event.
+    It sends jobs in the master's thread, which asks for room or for work after each event. Only `_repack`
+    runs in the interface's.
     """
 
     def __init__(self, interface: Interface, to_keep: bool) -> None:
         """Wrap the interface that runs the jobs. With `to_keep`, each value is needed as bytes, for a run."""
         self._interface = interface
         self._to_keep = to_keep
+        self._outlives = to_keep and type(interface).adopt is not Interface.adopt
         self.must_start_early = interface.must_start_early
         self.origin = interface.origin
         self.preparation = interface.preparation
@@ -66,6 +74,8 @@ class Packer(Interface):
         # By function, and the digest of its bundle. The groups of one list differ in their options.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
         self._groups = weakref.WeakKeyDictionary()
+        self._reserves: weakref.WeakKeyDictionary[Group, Reserve] = weakref.WeakKeyDictionary()
+        self._starting: Group | None = None  # whose newest jobs the interface does not have yet
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
         self._single: deque[Task] = deque()  # waiting for a separate job, the most urgent first
         self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
@@ -82,6 +92,8 @@ class Packer(Interface):
             self._interface.hash_seed = self.hash_seed
         self._interface.function_counts = self.function_counts
         self._interface.run_leftovers = self.run_leftovers
+        if self._outlives:
+            self._interface.repack = self._repack
         self._interface.open(self)
 
     def room(self) -> int:
@@ -153,6 +165,13 @@ class Packer(Interface):
             job.options = of_calls
         self._interface.renew(list(options))
 
+    def dependence(self) -> Dependence | None:
+        """Add the calls without a job to what the interface says."""
+        of_jobs = self._interface.dependence()
+        with self._lock:
+            calls = len(self._single) + sum(group.without_job() for group in self._all_groups())
+        return of_jobs and of_jobs + Dependence(calls)
+
     def close(self) -> None:
         self._interface.close()
 
@@ -206,7 +225,7 @@ class Packer(Interface):
             if group is not None:
                 group.note_taken(task)
                 self._note_computer(worker, 0)
-            tasks = list(task.tasks.values()) if isinstance(task, PackedJob) else [task]
+            tasks = calls_of(task)
         if isinstance(task, PackedJob):
             task.run(worker)
         wanted = [self.listener.started(each, worker) for each in tasks]
@@ -219,7 +238,7 @@ class Packer(Interface):
         for job, end in reports:
             with self._lock:
                 group = self._groups_of.get(job)
-                tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
+                tasks = calls_of(job)
                 for task in tasks:
                     task.worker = job.worker
                 self._forget(job)
@@ -263,9 +282,11 @@ class Packer(Interface):
         for group in groups:
             if group.options.job_key == task.options.job_key:
                 return group
-        may_stop = not self._interface.compares_results()
+        may_stop = not (self._outlives or self._interface.compares_results())
         sizes = self._sizes_of(task.bundle.unbound_digest, may_stop)
         groups.append(Group(task.bundle, task.options, sizes))
+        if self._outlives:
+            self._reserves[groups[-1]] = Reserve()
         return groups[-1]
 
     def _sizes_of(self, digest: str, may_stop: bool) -> Sizes:
@@ -286,16 +307,29 @@ class Packer(Interface):
         group = self._groups_of.pop(job, None)
         if group is not None:
             group.note_end(job)
-        tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
-        for task in tasks:
+        for task in calls_of(job):
             self._jobs.pop(task, None)
 
-    def _enter(self, group: Group, tasks: dict[int, Task]) -> Task:
-        """Return a new job for these tasks; a single task is its own job."""
+    def _new_job(self, group: Group, calls: Calls) -> Task:
+        """Return a new job for these calls; a single task is its own job."""
+        tasks = dict(enumerate(calls.tasks))
         job = PackedJob(tasks, each=group.sizes.pace.seconds * group.speed) if len(tasks) > 1 else tasks[0]
+        self._enter(group, job, calls.planned)
+        return job
+
+    def _enter(self, group: Group, job: Task, planned: int) -> None:
+        """Record a job that the interface has or gets, and that no computer has taken."""
+        tasks = job.tasks if isinstance(job, PackedJob) else {0: job}
         self._groups_of[job] = group
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
-        return job
+        group.note_sent(job, len(tasks), planned)
+
+    def _next_calls(self, group: Group, limits: Limits) -> Calls | None:
+        """Take the calls for a job that computers need soon, or else for one in advance."""
+        calls = group.next(limits)
+        if calls is None and group in self._reserves:
+            return self._reserves[group].next(group, limits)
+        return calls
 
     def _adopt(self, handle: str, tasks: dict[int, Task]) -> PackedJob | None:
         """Return a job of an earlier program; None if it was found before, and has got these tasks too."""
@@ -311,11 +345,14 @@ class Packer(Interface):
     def _send(self) -> bool:
         """Without the lock: give the interface a suitable number of jobs.
 
-        Returns whether to check again at once, because more calls of a map are arriving.
+        Returns whether to check again at once, because more calls of a map are arriving or are due.
         """
         room = self._room()
+        is_in_portions = self._outlives and room > PORTION
+        if is_in_portions:
+            room = PORTION
         with self._lock:
-            groups = [group for group in self._all_groups() if group.has_more()]
+            groups = [group for group in self._all_groups() if group.without_job()]
             filling = {group: seconds for group in groups if (seconds := group.filling_seconds())}
             single = [self._single.popleft() for _ in range(min(room, len(self._single)))]
         if single := [task for task in single if not task.done()]:
@@ -327,15 +364,53 @@ class Packer(Interface):
             limits = self._limits(group.options)
             jobs: list[Task] = []
             with self._lock:
-                while len(jobs) < room and (tasks := group.next(limits)):
-                    jobs.append(self._enter(group, dict(enumerate(tasks))))
-                    group.note_sent(jobs[-1], len(tasks))
+                while len(jobs) < room and (calls := self._next_calls(group, limits)):
+                    jobs.append(self._new_job(group, calls))
+                self._starting = group if jobs else None
             if jobs:
                 room -= len(jobs)
                 self._start(group, jobs)
+                self._starting = None
         if filling:
             time.sleep(min(filling.values()))
-        return bool(filling)
+        return bool(filling) or (is_in_portions and not room)
+
+    def _repack(self, replace: Replace) -> None:
+        """Without the lock: exchange a portion of the jobs in advance whose sizes have turned out wrong."""
+        with self._lock:
+            reserves = [(group, reserve) for group, reserve in self._reserves.items() if group.untaken]
+        for group, reserve in reserves:
+            limits = self._limits(group.options)
+            with self._lock:
+                if group is self._starting:
+                    continue
+                outdated, better = reserve.better(group, limits)
+                old = {job: group.untaken.get(job, 1) for job in outdated}
+                for job in old:
+                    self._forget(job)
+                    job.bundle = group.of_calls
+                new = [self._new_job(group, calls) for calls in better]
+            if old:
+                self._exchange(group, old, new, replace)
+
+    def _exchange(self, group: Group, old: dict[Task, int], new: list[Task], replace: Replace) -> None:
+        """Without the lock: give the interface new jobs for old ones, which come with their planned sizes."""
+        try:
+            for job in new:
+                self._complete(group, job)
+            replace(list(old), new)
+        except (PyMWError, OSError) as error:
+            log.info("waiting jobs cannot be replaced by better ones now: %s", error)
+            with self._lock:
+                for job in new:
+                    self._forget(job)
+                for job, planned in old.items():
+                    job.bundle = group.bundle()
+                    self._enter(group, job, planned)
+            new = list(old)
+        for task in [task for job in new for task in calls_of(job) if task.cancelled()]:
+            self.cancel(task)  # the interface has not had its job then
+        self._cancel_empty(new)
 
     def _limits(self, options: Options) -> Limits:
         """Without the lock: return what the interface allows for jobs with these options."""
@@ -371,8 +446,7 @@ class Packer(Interface):
                 self._start_batch(group, batch)
                 batch, size = [], 0
             batch.append(job)
-            tasks = list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
-            size += sum(parcel.size for task in tasks for parcel in parcels.of(task.call))
+            size += sum(parcel.size for task in calls_of(job) for parcel in parcels.of(task.call))
         self._start_batch(group, batch)
 
     def _start_batch(self, group: Group | None, jobs: list[Task]) -> None:
@@ -385,8 +459,12 @@ class Packer(Interface):
         except Exception as error:
             self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
             return
+        self._cancel_empty(jobs)
+
+    def _cancel_empty(self, jobs: list[Task]) -> None:
+        """Without the lock: cancel the jobs whose calls were cancelled before the interface received them."""
         for job in jobs:
-            if isinstance(job, PackedJob) and not job.tasks:  # cancelled before the interface received it
+            if isinstance(job, PackedJob) and not job.tasks:
                 self._interface.cancel(job)
 
     def _complete(self, group: Group, job: Task) -> None:

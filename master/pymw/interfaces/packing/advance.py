@@ -1,0 +1,88 @@
+"""Decides when the calls of a run go to the project in advance, and which of these jobs are made again.
+
+Without a run, a call gets its job only shortly before a computer needs it, so the job's size follows the
+latest measurements. In a run the project must have all calls, because the program may go away at any time.
+The jobs beyond those that computers need soon are the *reserve*. While the program is there, it replaces the
+reserve if the measurements have changed much.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from itertools import islice
+
+from pymw.interfaces.base import Task
+from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, take_fitting
+from pymw.interfaces.packing.job import calls_of
+
+PORTION = 200  # jobs that are made together; the program can stop between two portions
+
+_MEASURING = 2.0  # seconds after the first value: a computer's first calls are slower than the others
+_WITHOUT_VALUE = 60.0  # seconds after which the calls count as long
+_QUIET = 1.0  # seconds without a new call, after which the waiting ones count as the last
+# A job is replaced if its size differs from the best one by these factors. Long jobs do more harm.
+_TOO_LONG, _TOO_SHORT = 2, 4
+_LEAST_PAUSE, _PAUSE_PER_JOB = 2.0, 0.02  # seconds between two reviews: ten times as long as replacing takes
+_MOST_REPLACED = 10 * PORTION  # jobs at a time
+
+
+class Reserve:
+    """The jobs of one group that are made in advance. Callers must hold the group's lock."""
+
+    def __init__(self) -> None:
+        self._outdated: deque[Task] = deque()
+        self._outdated_calls = 0
+        self._last_review = 0.0
+
+    def next(self, group: Group, limits: Limits) -> Calls | None:
+        """Take the calls for the next job in advance; None if it is too early."""
+        now = time.monotonic()
+        if now < min(group.sizes.first_end + _MEASURING, group.made + _WITHOUT_VALUE):
+            return None
+        # Jobs shrink towards the end, and the end is not in sight while calls keep arriving.
+        is_arriving = now - group.last_call < _QUIET
+        if is_arriving and group.size(limits, len(group.waiting)) < group.sizes.largest(limits):
+            return None
+        return group.take(limits)
+
+    def better(self, group: Group, limits: Limits) -> tuple[list[Task], list[Calls]]:
+        """Return a portion of the jobs that should be replaced, and the calls for each of the new ones."""
+        if not self._outdated:
+            self._review(group, limits)
+        size = group.size(limits, self._outdated_calls + len(group.waiting))
+        old, calls = self._take_outdated(group, size)
+        new = []
+        while calls:
+            size = group.size(limits, len(calls) + self._outdated_calls + len(group.waiting))
+            if fitting := take_fitting(calls, size, limits):
+                new.append(fitting)
+        return old, new
+
+    def _take_outdated(self, group: Group, size: int) -> tuple[list[Task], deque[Task]]:
+        """Take jobs with enough calls for a portion of new jobs of this size; return these calls, too."""
+        old, calls = list[Task](), deque[Task]()
+        while self._outdated and len(calls) < size * PORTION and len(old) < max(size, _MOST_REPLACED):
+            job = self._outdated.popleft()
+            self._outdated_calls -= len(calls_of(job))
+            if job in group.untaken:
+                old.append(job)
+                calls += calls_of(job)
+        return old, calls
+
+    def _review(self, group: Group, limits: Limits) -> None:
+        """Find the first job of a wrong size. All later ones are outdated too, so that the order is kept."""
+        now = time.monotonic()
+        if now - self._last_review < max(_LEAST_PAUSE, _PAUSE_PER_JOB * len(group.untaken)):
+            return
+        self._last_review = now
+        reserve = list(islice(group.untaken, limits.enough_jobs, None))
+        calls = sum(len(calls_of(job)) for job in reserve)
+        self._outdated_calls = 0
+        for position, job in enumerate(reserve):
+            size, best = len(calls_of(job)), group.size(limits, calls + len(group.waiting))
+            # A job whose arguments have limited its size would not grow, so its plan counts.
+            if size >= _TOO_LONG * best or group.untaken[job] * _TOO_SHORT <= min(best, calls):
+                self._outdated, self._outdated_calls = deque(reserve[position:]), calls
+                return
+            calls -= size

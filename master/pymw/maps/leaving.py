@@ -1,0 +1,51 @@
+"""Decides what becomes of the calls in a project when a program with a run leaves its maps.
+
+After Ctrl-C they stay, so that the user can go home. After `break` or any other exception, those that no
+computer has taken are withdrawn: a typo must not cost volunteers a night.
+"""
+
+from __future__ import annotations
+
+import concurrent.futures
+import sys
+from collections.abc import Collection
+from functools import partial
+
+from pymw.dispatching.dispatcher import Dispatcher
+from pymw.dispatching.time_left import TaskSources
+from pymw.maps.mapping import Map
+from pymw.system import program_end
+
+
+def by_exception(sources: TaskSources, kind: type[BaseException]) -> None:
+    """Withdraw the calls of all maps, unless the exception is Ctrl-C."""
+    if not issubclass(kind, KeyboardInterrupt):
+        for source in sources:
+            source.withdraw()
+
+
+def watch_program_end(sources: TaskSources) -> None:
+    """Apply the rule also if the program ends without having closed its master."""
+    program_end.add_cleanup(partial(_at_program_end, sources))
+
+
+def _at_program_end(sources: TaskSources) -> None:
+    # An interactive session or a notebook remembers exceptions that it has long survived.
+    is_interactive = hasattr(sys, "ps1")
+    if not is_interactive and (kind := getattr(sys, "last_type", None)):
+        by_exception(sources, kind)
+        return
+    for source in sources:
+        if isinstance(source, Map) and source.is_left:
+            source.stop()
+
+
+def wait_except_for_interrupted(maps: Collection[Map], dispatcher: Dispatcher) -> None:
+    """Wait for all tasks except those of the maps that Ctrl-C has ended."""
+    staying = set()
+    for each in maps:
+        if each.is_interrupted:
+            staying.update(each.unfinished_tasks())
+        else:
+            each.finish()
+    concurrent.futures.wait(set(dispatcher.tasks()) - staying)

@@ -1,0 +1,241 @@
+"""A run hands all its calls to the project, says if it may be stopped, and takes them back after errors."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import textwrap
+from collections.abc import Callable
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.interfaces.boinc import BOINCInterface
+from pymw.maps.mapping import Map
+from pymw_server.embedded.project import Project
+
+from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.embedded.volunteering import work_on_all
+from tests.support.soak import more
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+CALLS = 100
+PROMISE = "you may now stop this program"
+NEEDED = "finishes only while this program is running: "
+NewClient = Callable[..., FakeVolunteer]
+
+
+def square(x: int) -> int:
+    return x * x
+
+
+@pytest.fixture(autouse=True)
+def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", 0.3)
+    monkeypatch.setattr("pymw.interfaces.packing.advance._QUIET", 0.1)
+    monkeypatch.setattr("pymw.runs.promise._STEADY", 0.1)
+    monkeypatch.setattr("pymw.runs.promise._PERIOD", 0.1)
+
+
+@pytest.fixture
+def run(tmp_path: Path) -> Path:
+    return tmp_path / "sweep"
+
+
+def open_calls(project: Project) -> int:
+    with project._reading() as db:
+        query = "SELECT total(calls) FROM workunit WHERE canonical IS NULL AND error_mask = 0"
+        return int(db.execute(query).fetchone()[0])
+
+
+@contextmanager
+def ended_by(kind: type[BaseException], master):
+    with pytest.raises(kind), master:
+        yield master
+        raise kind
+
+
+def opened(project: Project, run: Path, **options) -> pymw.Master:
+    return pymw.Master("boinc", project.folder, run=run, portable=True, **options)
+
+
+def by_map(project: Project, run: Path):
+    master = opened(project, run)
+    return master, master.map(square, range(CALLS))
+
+
+def by_chunks(project: Project, run: Path):
+    master = opened(project, run)
+    return master, master.map(square, range(2 * CALLS), chunksize=2)
+
+
+def by_pool(project: Project, run: Path):
+    pool = pymw.Pool(interface="boinc", project=project.folder, run=run, portable=True)
+    return pool, pool.map_async(square, range(CALLS))
+
+
+def by_executor(project: Project, run: Path):
+    executor = pymw.Executor(interface="boinc", project=project.folder, run=run, portable=True)
+    return executor, executor.map(square, iter(range(CALLS)))
+
+
+@pytest.mark.parametrize("begin", [by_map, by_pool, *more(by_chunks, by_executor)])
+@pytest.mark.parametrize(("kind", "left"), [(KeyboardInterrupt, CALLS), (NameError, 0)])
+def test_without_any_value_all_calls_are_handed_over_and_only_ctrl_c_leaves_them(
+    begin, kind, left, project: Project, run: Path, caplog
+) -> None:
+    master, _values = begin(project, run)
+    with ended_by(kind, master):
+        wait_for(lambda: PROMISE in caplog.text, "the promise")
+        assert open_calls(project) == CALLS
+    assert open_calls(project) == left
+    assert caplog.text.count(PROMISE) == 1 and f"all {CALLS} unfinished calls" in caplog.text
+    assert ("continue without this program" in caplog.text) == bool(left)
+    assert "for the next start" not in caplog.text
+
+
+def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Path, caplog, monkeypatch):
+    monkeypatch.setattr("pymw.interfaces.boinc._MAX_JOBS", 10)
+    with ended_by(NameError, opened(project, run)) as master:
+        for number in range(30):
+            master.submit(square, number)
+        wait_for(lambda: PROMISE in caplog.text and open_calls(project) == 30, "the promise")
+    assert open_calls(project) == 30, "an error withdraws only the calls of maps"
+
+
+def test_a_program_that_is_stopped_early_says_how_many_calls_wait(project: Project, run, caplog, monkeypatch):
+    monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", 3600)
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.map(square, range(CALLS))
+        wait_for(lambda: open_calls(project))
+    left = open_calls(project)
+    assert left < CALLS and PROMISE not in caplog.text
+    assert f"{left} tasks of the run" in caplog.text
+    assert f"{CALLS - left} calls wait for the next start" in caplog.text
+
+
+def comparing(project: Project, run: Path) -> pymw.Master:
+    interface = BOINCInterface(project.folder)
+    interface.set_boinc_args(target_nresults=2, min_quorum=2)
+    return pymw.Master(interface, run=run, agreement=lambda first, second: first == second)
+
+
+@pytest.mark.parametrize(
+    ("reason", "make", "calls", "how"),
+    [
+        ("buffersize=", opened, range(20), {"buffersize": 3}),
+        ("an iterable without a length", opened, iter(range(10**9)), {}),
+        ("a project gets at most", opened, range(10**9), {}),
+        ("the arguments or the unread values", opened, [bytes(5000)] * 25, {}),
+        ("retries=", lambda *where: opened(*where, retries=1), range(3), {}),
+        ("the function of agreement=", comparing, range(3), {}),
+    ],
+    ids=["buffersize", "generator", "many", "large", "retries", "agreement"],
+)
+def test_what_needs_the_program_is_said_in_place_of_the_promise(
+    reason, make, calls, how, project: Project, run: Path, caplog, monkeypatch
+) -> None:
+    monkeypatch.setattr("pymw.maps.chunking._TASKS", 30)
+    monkeypatch.setattr("pymw.maps.chunking.BYTES_AT_ONCE", 20_000)
+    with ended_by(KeyboardInterrupt, make(project, run)) as master:
+        master.map(square, calls, **how)
+        wait_for(lambda: NEEDED + reason in caplog.text, "the reason", tell=lambda: caplog.text)
+    assert PROMISE not in caplog.text and caplog.text.count(NEEDED) == 1
+    assert f"The run still needs this program: {reason}" in caplog.text
+
+
+@pytest.fixture
+def ctrl_c_while_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(Map, "_wait_for", interrupt)
+    monkeypatch.setattr("pymw.maps.mapping._BREAK_DELAY", 0)
+
+
+@pytest.mark.usefixtures("ctrl_c_while_waiting")
+def test_a_program_that_catches_ctrl_c_leaves_its_calls_unless_it_maps_again(project: Project, run: Path):
+    with opened(project, run) as master:
+        for calls in (7, 5):
+            values = master.map(square, range(calls))
+            wait_for(lambda calls=calls: open_calls(project) == calls, "only the calls of this map")
+            with suppress(KeyboardInterrupt):
+                next(values)
+    assert open_calls(project) == 5
+
+
+@pytest.mark.parametrize(
+    ("ending", "is_left"),
+    [("break", False), ("raise NameError", False), ("raise KeyboardInterrupt", True)],
+)
+def test_the_rule_holds_without_a_with_block(
+    ending: str, is_left: bool, project: Project, run: Path, new_client: NewClient, tmp_path: Path
+) -> None:
+    program = f"""
+    import pymw
+    master = pymw.Master("boinc", {str(project.folder)!r}, run={str(run)!r}, portable=True)
+    def square(x):
+        return x * x
+    for _ in master.map(square, range(5), ordered=False):
+        {ending}
+    """
+    (tmp_path / "sweep.py").write_text(textwrap.dedent(program), encoding="utf-8")
+    with subprocess.Popen([sys.executable, tmp_path / "sweep.py"]) as process:
+        try:
+            wait_for(lambda: open_calls(project) == 5, "the calls")
+            computed = work_on_all(project, new_client(), tmp_path, 0)
+            process.wait(60)
+        finally:
+            process.kill()
+    assert open_calls(project) == (5 - computed if is_left else 0)
+
+
+def test_terminating_a_pool_withdraws_its_calls(project: Project, run: Path, caplog) -> None:
+    with pymw.Pool(interface="boinc", project=project.folder, run=run, portable=True) as pool:
+        pool.imap(square, range(5))
+        wait_for(lambda: open_calls(project) == 5)
+    assert project.counts().workunits == 0 and "continue without" not in caplog.text
+
+
+def test_leaving_a_map_at_the_next_start_keeps_what_was_computed(
+    project: Project, run: Path, new_client: NewClient, tmp_path: Path, monkeypatch
+) -> None:
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.map(square, range(3))
+        wait_for(lambda: open_calls(project) == 3)
+    client = new_client()
+    while work_on_all(project, client, tmp_path, 0):
+        pass
+    adopt = BOINCInterface.adopt
+    with opened(project, run) as master:
+
+        def adopt_while_cancelled(interface, tasks):
+            master.cancel()
+            return adopt(interface, tasks)
+
+        monkeypatch.setattr(BOINCInterface, "adopt", adopt_while_cancelled)
+        master.map(square, range(3))
+    monkeypatch.setattr(BOINCInterface, "adopt", adopt)
+    with opened(project, run) as master:
+        assert list(master.map(square, range(3), timeout=60)) == [0, 1, 4]
+
+
+def test_pymw_map_hands_over_when_its_input_has_ended(project: Project, run: Path) -> None:
+    quick = "from pymw.interfaces.packing import advance; advance._WITHOUT_VALUE = 1"
+    program = f"{quick}; from pymw.cli import main; main.main()"
+    words = ["map", "-i", "boinc", "-p", project.folder, "--run", run, "--", "echo", "{}", "::::", "-"]
+    pipes = {"stdin": subprocess.PIPE, "stderr": subprocess.PIPE, "text": True}
+    with subprocess.Popen([sys.executable, "-c", program, *words], **pipes) as command:
+        try:
+            print(*range(CALLS), sep="\n", file=command.stdin, flush=True)
+            assert any(NEEDED + "standard input has not ended" in line for line in command.stderr)
+            command.stdin.close()
+            assert any(PROMISE in line for line in command.stderr)
+        finally:
+            command.kill()
+    assert open_calls(project) == CALLS

@@ -21,6 +21,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_worker import names
 
+from tests.embedded.command import run
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.soak import more, rounds
@@ -125,6 +126,15 @@ def test_damage_is_found_by_backup_restore_and_doctor(layout, tmp_path, kind):
         backup.restore(tmp_path / "damaged.tar", tmp_path / "restored")
     assert not (tmp_path / "restored").exists()
     assert backup.restore(archive, tmp_path / "restored") == []
+
+
+@pytest.mark.slow
+def test_a_damaged_project_can_be_saved_and_restored_on_request(layout, tmp_path):
+    zero(with_content(layout, b"value of finished"))
+    archive, restored = tmp_path / "lab.tar", tmp_path / "restored"
+    assert "no backup is written" in run("backup", layout.folder, archive, status=2)
+    assert "warning: " in run("backup", layout.folder, archive, "--allow-damage")
+    assert "the result of finished, is damaged" in run("restore", archive, restored, "--allow-damage")
 
 
 @pytest.mark.parametrize("name", ["code_sign_private", *more("task.pem")])

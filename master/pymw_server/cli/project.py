@@ -34,7 +34,8 @@ Runs the project's server until Ctrl-C or SIGTERM. It builds the app versions (t
 to run tasks) in the background: for this computer's platform at once, and for another when the first computer
 needs it. After an upgrade of PyMW, it builds them again. It adds none once you have built one yourself.""",
     "backup": """\
-Writes the project into one file, even while the server is running.
+Writes the project into one file, even while the server is running. It verifies the copy before that replaces
+an older file.
 The file contains all of the project's keys, so keep it private.""",
     "restore": "Restores a project into a new directory, from a file that the command backup has written.",
     "redirect": """\
@@ -252,6 +253,9 @@ def _add_moves(actions: Any) -> None:
         type=user_path,
         help="the tar archive to write; it is compressed if its name ends with .gz",
     )
+    backup.add_argument(
+        "--allow-damage", action="store_true", help="copy a damaged project too, but only into a new file"
+    )
     restore = actions.add_parser(
         "restore", help="restore a project from a backup", description=_DESCRIPTIONS["restore"]
     )
@@ -264,6 +268,9 @@ def _add_moves(actions: Any) -> None:
         "--copy",
         action="store_true",
         help="make a second project beside the original, without its computers; needs --url",
+    )
+    restore.add_argument(
+        "--allow-damage", action="store_true", help="restore a project that was damaged when it was copied"
     )
     restore.set_defaults(command=partial(_run, "restore"))
     redirect = actions.add_parser(

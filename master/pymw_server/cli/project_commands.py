@@ -62,7 +62,9 @@ def _print_for_scripts(project: Project) -> None:
 def backup(options: argparse.Namespace) -> int:
     """Write a backup."""
     with Project.open(options.folder) as project:
-        backups.write(Layout(project.folder), options.file)
+        damage = backups.write(Layout(project.folder), options.file, allow_damage=options.allow_damage)
+    for each in damage:
+        print(f"warning: {each.text}")
     print(f"{options.file}: a backup of {options.folder}. It contains the project's keys: keep it private")
     return OK
 
@@ -71,7 +73,12 @@ def restore(options: argparse.Namespace) -> int:
     """Restore a project from a backup."""
     if options.copy and not options.url:
         raise ProjectError("a copy beside the first project needs its own URL: give --url")
-    backups.restore(options.file, options.folder.absolute(), options.url or "", is_copy=options.copy)
+    folder, url = options.folder.absolute(), options.url or ""
+    damage = backups.restore(
+        options.file, folder, url, is_copy=options.copy, allow_damage=options.allow_damage
+    )
+    for each in damage:
+        print(f"warning: {each.text}")
     with Project.open(options.folder) as project:
         print(f"{project.folder}: the project {project.settings.name}, for clients at {project.settings.url}")
     return OK

@@ -12,10 +12,12 @@ class Proxy:
 
     offsets: with which each upload began, as the client said.
     uplink: bytes a second that all connections to the server share; 0 for no limit.
+    largest_body: bytes of a request, above which it answers as nginx does; 0 for no limit.
     may_cut: until it is set, the connection that is to be cut only stalls.
     """
 
-    def __init__(self, target: int, cut: int, blocked: bytes = b"") -> None:
+    def __init__(self, target: int, cut: int, blocked: bytes = b"", largest_body: int = 0) -> None:
+        self.largest_body = largest_body
         self._blocked = blocked  # it ends the connection of a request that begins so
         self.refused = self.uplink = 0
         self._line_free_at, self._line = 0.0, threading.Lock()
@@ -56,6 +58,8 @@ class Proxy:
                 if self._blocked and data.startswith(self._blocked):
                     self.refused += 1
                     break
+                if self._refuses(data, client):
+                    break
                 seen = (seen + data)[-70_000:]
                 size += len(data)
                 if match := re.search(rb"<offset>([0-9]+)</offset>\n<data>\n", seen):
@@ -69,6 +73,17 @@ class Proxy:
             with suppress(OSError):
                 server.shutdown(socket.SHUT_RDWR)
             back.join(10)
+
+    def _refuses(self, data: bytes, client: socket.socket) -> bool:
+        """Answer a request that is too large, and drop the rest of it."""
+        length = re.match(rb"POST .*?\r\ncontent-length: ([0-9]+)\r\n", data, re.IGNORECASE | re.DOTALL)
+        if not length or not 0 < self.largest_body < int(length[1]):
+            return False
+        self.refused += 1
+        client.sendall(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+        while client.recv(65_536):
+            pass
+        return True
 
     def _await_line(self, nbytes: int) -> None:
         if self.uplink:

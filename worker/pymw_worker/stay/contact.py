@@ -102,10 +102,22 @@ class Contact(object):
     def ask(self, ask, patience, attend):
         """Send an Ask, and return the Answer. Raises FormatError; otherwise it is like `insist`."""
         data = ask.pack()
-        reply = self.insist(
-            lambda: self.post(messages.ROUTE, lambda: [data], len(data), attend), patience, attend
-        )
+        try:
+            reply = self.insist(
+                lambda: self.post(messages.ROUTE, lambda: [data], len(data), attend), patience, attend
+            )
+        except Broken:
+            error = sys.exc_info()[1]  # in Python 2, a bare `raise` would repeat a later exception
+            if ask.outputs and len(data) > _LARGE:
+                self.report_failed_delivery(error)
+            raise error
         return messages.read_answer(reply)
+
+    def report_failed_delivery(self, error):
+        """Tell the project why a result cannot be sent. A proxy that has refused it may pass a small Ask."""
+        ask = self.new_ask("", messages.BUSY)
+        ask.stderr = message_of(error)
+        self.say_last(ask)
 
     def insist(self, attempt, patience, attend):
         """Return what a function returns that calls `post`. Raises Broken, Forbidden.

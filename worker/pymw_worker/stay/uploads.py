@@ -2,6 +2,7 @@
 
 import os
 import re
+import sys
 
 from pymw_worker.stay.connection import Broken
 
@@ -33,7 +34,13 @@ def send(contact, path, output, patience, attend):
         )
         return contact.post(ROUTE, lambda: _pieces(path, offset, head), len(head) + size - offset, attend)
 
-    if not _ACCEPTED.search(contact.insist(attempt, patience, attend).decode("latin-1")):
+    try:
+        reply = contact.insist(attempt, patience, attend)
+    except Broken:
+        error = sys.exc_info()[1]
+        contact.report_failed_delivery(error)
+        raise error
+    if not _ACCEPTED.search(reply.decode("latin-1")):
         raise Broken("the project has refused an output file")
 
 

@@ -35,6 +35,12 @@ _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
 )
+REFUSED = "the project has refused its upload: "
+_WHY_UNDELIVERED = (
+    "if a proxy is in front of the project, let it pass large uploads (nginx: client_max_body_size), and "
+    "otherwise check that computer's connection"
+)
+_SECOND_UPLOAD = 10.0  # seconds in which a client delivers what its worker could not
 _ORDINALS = {2: "second", 3: "third"}
 _SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
@@ -123,6 +129,28 @@ class Situation:
 
 
 @dataclass(frozen=True, slots=True)
+class Undelivered:
+    """A result that its computer has finished, and that has not arrived.
+
+    Attributes:
+        since: the unix time at which the project has learned of that.
+        error: of the last transfer; "" if its files are arriving.
+    """
+
+    since: float
+    error: str = ""
+
+    def is_stuck(self, now: float) -> bool:
+        """Return whether a transfer has failed, and no other attempt has made up for that at once."""
+        return bool(self.error) and now - self.since >= _SECOND_UPLOAD
+
+    @property
+    def explanation(self) -> str:
+        """The error, with its likeliest cause unless the project has refused the upload itself."""
+        return self.error if self.error.startswith(REFUSED) else f"{self.error}; {_WHY_UNDELIVERED}"
+
+
+@dataclass(frozen=True, slots=True)
 class Holder:
     """A computer that has a task, with unix times; `suspended` is since when, if at all.
 
@@ -134,6 +162,7 @@ class Holder:
         is_silent: whether it has missed several requests, though perhaps not for long.
         is_displaced: whether it does not run there, although none of the project's tasks is in its way.
         is_copy: whether it got the task because another computer is late with it.
+        undelivered: None unless it has finished the task.
     """
 
     computer: int
@@ -148,6 +177,7 @@ class Holder:
     is_displaced: bool = False
     is_copy: bool = False
     is_pausing: bool = False
+    undelivered: Undelivered | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -306,6 +336,9 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
     # Of several computers, the one that is furthest, or else the most recently seen.
     ordered = sorted(holders, key=lambda each: (each.progress, each.last_request), reverse=True)
     reasons = [_of_holder(project, holder, now) for holder in ordered]
+    # A copy that is running would meet the same proxy.
+    if undelivered := next((each for each in reasons if each.kind == "undelivered"), None):
+        return replace(undelivered, is_running=any(each.is_running for each in reasons))
     reason = max(reasons, key=lambda each: (bool(each.is_running), not each.is_fixable))
     if len(holders) == 1 or not holders[-1].is_copy:
         return reason
@@ -323,6 +356,8 @@ def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Re
 
 def _trouble(holder: Holder) -> str:
     """Return why a computer is late with a task, in words that follow its name."""
+    if holder.undelivered is not None:
+        return "has not delivered its result"
     if holder.is_silent:
         return "is silent"
     if holder.paused is not None or holder.suspended is not None:
@@ -337,6 +372,12 @@ def _of_holder(project: Situation, holder: Holder, now: float) -> Reason:
     if now - holder.last_request > project.silence:
         silence = duration(now - holder.last_request)
         return Reason("vanished", f"{name} has it and was not heard of for {silence}; {deadline}", True)
+    if holder.undelivered is not None:
+        if not holder.undelivered.is_stuck(now):
+            return Reason("uploading", f"{name} has finished it, and is uploading its result")
+        since, explanation = moment(holder.undelivered.since, now), holder.undelivered.explanation
+        text = f"finished on {name}, but not delivered since {since}: {explanation}; it tries again"
+        return Reason("undelivered", text, True)
     if holder.is_pausing:
         is_running = holder.paused is None and holder.stage in (Stage.HELD, Stage.COMPUTING)
         return Reason("pausing", _PAUSING.format(name=name), True, is_running=is_running)

@@ -8,6 +8,7 @@ import sqlite3
 from collections.abc import AsyncIterator
 from functools import partial
 
+from pymw.boinc.protocol.waiting_reasons import REFUSED
 from pymw.errors import ProjectError
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
@@ -16,6 +17,7 @@ from pymw_server.embedded import upload_secrets
 from pymw_server.embedded.http import request_limits, uploads
 from pymw_server.embedded.http.disk import Disk
 from pymw_server.embedded.http.request_limits import Broken, TooLarge
+from pymw_server.embedded.http.upload_watch import UploadWatch
 from pymw_server.embedded.http.uploads import (
     LATER,
     LONGEST_HEAD,
@@ -46,6 +48,7 @@ class UploadHandler:
         self._reader = reader
         self._secrets = partial(upload_secrets.accepted, layout, reader)
         self._disk = disk
+        self._watch = UploadWatch(files, reader, layout, disk)
 
     async def answer(self, http: Request) -> Response:
         """Receive an upload. A refusal also has the status 200: see _drain."""
@@ -66,6 +69,7 @@ class UploadHandler:
         head, rest, has_data = await _head(body)
         name = uploads.size_query(head)
         if name is not None:
+            self._watch.expect(name)
             # A client skips a file that seems to be here. That of a removed job would only be dropped.
             is_wanted = removal.is_output(self._reader, name)
             return uploads.reply(OK, size=self._files.size(name) if is_wanted else _LARGER_THAN_ANY)
@@ -77,8 +81,12 @@ class UploadHandler:
                 await _receive(upload, rest, body, self._disk)
             else:
                 await _drain(body, longest)
+        except (UploadRefused, Broken, TooLarge, OSError) as error:
+            await self._watch.end(upload.head.name, _in_words(error))
+            raise
         finally:
             upload.end()
+        await self._watch.end(upload.head.name)
         return uploads.reply(OK)
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
@@ -87,6 +95,15 @@ class UploadHandler:
         if not has_data:
             raise UploadRefused(NEVER, "Missing <data> tag")
         return announced
+
+
+def _in_words(error: Exception) -> str:
+    """Return why an upload has failed, for the project's owner."""
+    if isinstance(error, Broken):
+        return f"its upload has broken off ({error})"
+    if isinstance(error, OSError):
+        return f"{REFUSED}the server cannot write the file ({error.strerror})"
+    return f"{REFUSED}{error}"
 
 
 async def _head(body: AsyncIterator[bytes]) -> tuple[bytes, bytes, bool]:

@@ -32,6 +32,7 @@ log = logging.getLogger("pymw.server")
 _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
+_COARSEST_TIME = 1.0  # seconds by which a file's time may be rounded down
 _REMEMBERED = 50_000  # digests of the latest files, which clients are about to report
 _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
 _LONGEST_PROBLEM = 300  # characters
@@ -167,6 +168,13 @@ class Uploads:
             files.sync_folder(path.parent)  # the client deletes its copy after this answer
             return size
         return max(0, _size(_part_of(path)) - 1)
+
+    def has_grown(self, name: str, since: float) -> bool:
+        """Return whether bytes of an incomplete file have arrived after this unix time."""
+        try:
+            return _part_of(self._layout.upload(name)).stat().st_mtime >= since - _COARSEST_TIME
+        except OSError:
+            return False
 
     def begin(self, head: UploadHead) -> Upload:
         """Begin an upload. The caller must call its `end`. Raises UploadRefused."""

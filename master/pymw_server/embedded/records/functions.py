@@ -9,6 +9,7 @@ jobs that it has adopted, and both are shown as one.
 from __future__ import annotations
 
 import json
+import math
 import sqlite3
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -26,6 +27,7 @@ IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
 AND NOT EXISTS (SELECT 1 FROM suspension WHERE suspension.result = result.id)
 AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = result.id)
+AND NOT EXISTS (SELECT 1 FROM undelivered WHERE undelivered.result = result.id)
 AND {stays.SUSPENDED_SINCE} IS NULL
 AND (SELECT last_rpc FROM host WHERE host.id = result.host AND paused_since IS NULL) >= :since"""
 
@@ -131,7 +133,7 @@ def summaries(db: sqlite3.Connection, since: float, now: float) -> list[Function
     """
     rows = db.execute(_FUNCTIONS, {"expiry": now - LEASE_SECONDS}).fetchall()
     gone = sorted({row["program"] for row in rows if row["is_expired"]})
-    running = _calls(db, _RUNNING, since=since)
+    running = _calls(db, _RUNNING, since=since) if since < math.inf else {}
     left_behind = _calls(db, _OPEN_CALLS, programs=json.dumps(gone)) if gone else {}
     groups = defaultdict(list)
     for row in rows:

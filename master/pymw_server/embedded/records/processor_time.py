@@ -36,12 +36,14 @@ _LEAST_CHARGE = 0.5  # processor seconds; less idle time is collected first
 _SAMPLE = 200  # results in progress, whose programs share idle time
 
 _HOST = "SELECT accounted, idle, period, paused_since, downloading FROM host WHERE id = ?"
-# In the order in which they get processors.
+# In the order in which they get processors. A finished job that cannot be delivered has left its processor.
 _JOBS = f"""
 SELECT id, width, stay, stalled IS NOT NULL
     OR EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
     OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
-FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d} ORDER BY stay = '', started IS NULL, sent"""
+FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d}
+    AND NOT EXISTS (SELECT 1 FROM undelivered WHERE result = result.id AND error != '')
+ORDER BY stay = '', started IS NULL, sent"""
 _STAYING = f"""
 SELECT total(coalesce(json_extract(job, '$.cores'), 1)) FROM stay WHERE host = ? AND {stays.STAYING}"""
 _HOLD = "UPDATE result SET held = held + ?, held_until = ? WHERE id = ?"

@@ -535,6 +535,26 @@ ALTER TABLE stay ADD COLUMN kept REAL NOT NULL DEFAULT 0;
 ALTER TABLE stay ADD COLUMN lent REAL NOT NULL DEFAULT 0;
 ALTER TABLE stay ADD COLUMN claim REAL NOT NULL DEFAULT 0;
 """,
+    # Finished results whose files have not arrived (undelivered.py). A new nonce begins a result again.
+    "undelivered": """
+CREATE TABLE undelivered (
+    result INTEGER NOT NULL, file TEXT NOT NULL, since REAL NOT NULL, error TEXT NOT NULL,
+    PRIMARY KEY (result, file)
+) WITHOUT ROWID;
+CREATE INDEX undelivered_file ON undelivered (file);
+CREATE TRIGGER undelivered_over AFTER UPDATE OF state, nonce ON result BEGIN
+    DELETE FROM undelivered WHERE result = NEW.id;
+END;
+CREATE TRIGGER undelivered_gone AFTER DELETE ON result BEGIN
+    DELETE FROM undelivered WHERE result = OLD.id;
+END;
+""",
+    # The calls of successes besides their first, in periods of `unit` seconds (tallies.py).
+    "further_calls": """
+CREATE TABLE further_calls (
+    unit INTEGER NOT NULL, period INTEGER NOT NULL, calls INTEGER NOT NULL, PRIMARY KEY (unit, period)
+) WITHOUT ROWID;
+""",
 }
 _NAMES = """
 SELECT name FROM sqlite_master UNION ALL

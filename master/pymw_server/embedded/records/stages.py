@@ -26,6 +26,7 @@ SELECT result.id, result.name, result.sent, result.card, result.stage, result.st
     result.remaining, result.stalled, workunit.job, app_version.platform,
     EXISTS (SELECT 1 FROM message WHERE result = result.id) AS has_reported,
     EXISTS (SELECT 1 FROM stay WHERE stay.name = result.name AND stay.started IS NOT NULL) AS is_announced,
+    EXISTS (SELECT 1 FROM undelivered WHERE result = result.id) AS is_finished,
     EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
         OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
 FROM result JOIN workunit ON workunit.id = result.workunit
@@ -71,7 +72,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
             started = now if _starts_again(row, client) else row["started"] or now
         elif stage is Stage.QUEUED and has_place and not row["is_paused"]:  # it should run, and does not
             stalled = row["stalled"] or now - client.attendance.seconds
-        if started is not None or stalled is not None:
+        if (started is not None or stalled is not None) and not row["is_finished"]:
             free[row["card"]] -= 1 if row["card"] else workunit.cores
         remaining = (client.remaining or {}).get(row["name"])
         values = (stage.value, started, _worked(row, client), remaining, stalled)

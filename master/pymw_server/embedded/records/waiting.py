@@ -30,6 +30,7 @@ from pymw_server.embedded.records import (
     problems,
     programs,
     stays,
+    undelivered,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.scheduling import pauses, workload
@@ -109,6 +110,7 @@ def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str
     sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
     return [
         *problems.notices(db, now),
+        *undelivered.warnings(db, now),
         *sentences,
         *signing_key.problems(db, layout),
         *packaging.too_old(db, layout, settings),
@@ -251,6 +253,7 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
         is_displaced=result["stalled"] is not None and not result["stay"],
         is_pausing=bool(result["is_pausing"]),
         is_copy=result["role"] == Role.COPY.value,
+        undelivered=undelivered.of_result(db, result["id"], now),
     )
 
 

@@ -25,6 +25,7 @@ from pymw_server.embedded.records import (
     messages,
     processor_time,
     stays,
+    undelivered,
 )
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.hosts import Host
@@ -130,6 +131,8 @@ class Exchange:
         if ask.state == wire.STARTED:
             return self._note_start(db, worker, now)
         if ask.state == wire.BUSY:
+            if ask.stderr:
+                undelivered.note_worker(db, carrier, ask.stderr, now)
             stays.change(db, carrier, heard=now)
             db.execute(_TRANSFER, (min(max(0.0, now - (carrier.heard or now)), wire.SILENCE), carrier.guest))
             return NOTHING

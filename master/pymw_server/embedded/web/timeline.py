@@ -1,6 +1,6 @@
 """The timeline of computers against time: a bar for each task, in a lane for each processor.
 
-In gaps a processor transfers or waits, and a long bar at the right edge is a straggler.
+In gaps a job is handed over or the processor waits, and a long bar at the right edge is a straggler.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ COLOURS = 5  # style.css has the classes f0 to f4 for functions
 _COMPUTERS = 40  # the most recently seen ones
 _BARS_OF_COMPUTER = 120  # finished tasks; with more, the timeline covers a shorter time
 _MOST_LANES = 64
-_LANE, _LOWEST, _HIGHEST = 7, 14, 96  # pixels: of a lane, and of a row
+# Pixels. The lanes share the drawing's height, within the limits of a lane and of a row.
+_HEIGHT = 320
+_THINNEST_LANE, _THICKEST_LANE = 7, 48
+_LOWEST_ROW, _HIGHEST_ROW = 14, 192
 _SHORTEST, _LONGEST = 60.0, 7 * 86_400.0  # seconds that the timeline covers
 _THINNEST = 1.0  # units, so that the shortest task is visible
 # A straggler has run this many times as long as its function's median, and for this many seconds.
@@ -38,7 +41,9 @@ _DISCARDED = {
 _HOSTS = f"""
 SELECT host.id, host.last_rpc, host.paused_since, max(1, host.processors) AS processors,
     host.domain_name, host.stay_problem, account.name AS account_name,
-    (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held
+    (SELECT count(*) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d}) AS held,
+    (SELECT count(DISTINCT result.id) FROM undelivered CROSS JOIN result ON result.id = undelivered.result
+        WHERE result.host = host.id AND error != '') AS undelivered
 FROM host INDEXED BY host_seen LEFT JOIN account ON account.id = host.account
 WHERE last_rpc >= ? ORDER BY last_rpc DESC LIMIT {_COMPUTERS}"""
 _RESULTS = """
@@ -120,6 +125,7 @@ class Row:
         silence: The seconds since its last request, if it no longer counts as active; otherwise 0.
         pause: The seconds for which it has been suspended; None if it is not.
         stay_problem: Why its workers don't stay; "" if they do, or if that is not known.
+        undelivered: The number of its finished jobs whose upload has failed.
     """
 
     computer: int
@@ -130,11 +136,7 @@ class Row:
     silence: float
     pause: float | None = None
     stay_problem: str = ""
-
-    @property
-    def height(self) -> int:
-        """Its height in pixels."""
-        return min(_HIGHEST, max(_LOWEST, self.lanes * _LANE))
+    undelivered: int = 0
 
     @property
     def state(self) -> str:
@@ -148,7 +150,8 @@ class Row:
         counts = (
             (len(running) - copies, "running"),
             (copies, "copy" if copies == 1 else "copies"),
-            (self.held - len(running), "waiting"),
+            (self.undelivered, "not delivered"),
+            (self.held - len(running) - self.undelivered, "waiting"),
         )
         return ", ".join(f"{count} {word}" for count, word in counts if count > 0) or "idle"
 
@@ -170,6 +173,12 @@ class Timeline:
     def has_more(self) -> bool:
         """Whether there may be more computers than rows."""
         return len(self.rows) == _COMPUTERS
+
+    def height(self, row: Row) -> int:
+        """Return the height of a row in pixels."""
+        share = _HEIGHT // sum(each.lanes for each in self.rows)
+        lane = min(_THICKEST_LANE, max(_THINNEST_LANE, share))
+        return min(_HIGHEST_ROW, max(_LOWEST_ROW, row.lanes * lane))
 
     def x(self, moment: float) -> float:
         """Return the position of a unix time in the drawing."""
@@ -222,7 +231,17 @@ def read(db: sqlite3.Connection, began: float, active_since: float, now: float) 
         name = host["domain_name"] or host["account_name"] or ""
         pause = None if host["paused_since"] is None else max(0.0, now - host["paused_since"])
         rows.append(
-            Row(host["id"], name, lanes, attempts, host["held"], silence, pause, host["stay_problem"])
+            Row(
+                computer=host["id"],
+                name=name,
+                lanes=lanes,
+                attempts=attempts,
+                held=host["held"],
+                silence=silence,
+                pause=pause,
+                stay_problem=host["stay_problem"],
+                undelivered=host["undelivered"],
+            )
         )
     every = [attempt for row in rows for attempt in row.attempts]
     _mark_stragglers(every)

@@ -86,7 +86,7 @@ def test_a_setting_that_no_page_can_show_is_refused(wrong: dict[str, str]) -> No
 def test_the_figures_are_those_of_the_project(full: Site) -> None:
     page = read(full, "/pymw/")
     counts = dict(re.findall(r"<dt>([^<]+)</dt><dd>([^<]+)</dd>", page))
-    assert counts["tasks waiting for a computer"] == "30" and counts["tasks in progress"] == "18"
+    assert counts["tasks waiting or running"] == "48"
     assert counts["results since the project began"] == "528"
     assert page.count("14\N{NO-BREAK SPACE}minutes of work on ") == 5
     assert int(counts["results in the last 24 hours"]) > 100

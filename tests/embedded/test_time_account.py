@@ -230,7 +230,7 @@ def test_the_page_and_the_status_show_the_account(
 
     site.sign_in()
     overview = html.unescape(read(site, f"{OWNER}/overview"))
-    parts = "in calls: 3 s (38%), starting: 1 s (12%), transferring: 2 s (25%), discarded: 2 s (25%)"
+    parts = "in calls: 3 s (38%), starting: 1 s (12%), handing over: 2 s (25%), discarded: 2 s (25%)"
     assert f'aria-label="{parts}"' in overview
     assert "f 1: stopped after 2 s, as it began again on another processor" in overview, "in the timeline"
     reason = "doesn't stay: its workers do not reach the project"
@@ -254,8 +254,8 @@ def test_the_page_and_the_status_show_the_account(
     [
         (3.9, 3.5, 0, ""),
         (3.9, 0.5, 0, "85% to starting its tasks"),
-        (1.0, 0.5, 0, "75% to sending its jobs"),
-        (2.0, 0.5, 0, "50% to sending its jobs"),  # neither is most, but both are the cost of a job
+        (1.0, 0.5, 0, "75% to handing its tasks over"),
+        (2.0, 0.5, 0, "50% to handing its tasks over"),  # neither is most, but both are the cost of a job
         (3.9, 3.5, 5, "to waiting for it to submit tasks"),
     ],
 )
@@ -313,7 +313,7 @@ def test_a_program_is_not_blamed_while_its_jobs_wait_for_a_download(
     clock.wait(2)
     deliver(worker, logged(elapsed=2, call=2), 2)
     assert seconds(project) == TimeShares(calls=10, transferring=60, waiting=4)
-    assert "81% to sending its jobs" in project.advice("sweep")
+    assert "81% to handing its tasks over" in project.advice("sweep")
 
 
 def test_the_log_blames_only_a_computer_that_reports_another_s_task(

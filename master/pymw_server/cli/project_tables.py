@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from pymw.boinc.protocol import waiting_reasons
-from pymw.boinc.protocol.job_names import label_of
+from pymw.boinc.protocol.job_names import label_of, mark_of
 from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
 from pymw.terminal import in_a_line
@@ -73,7 +73,7 @@ def print_time(
     programs: Mapping[str, TimeShares], hosts: Sequence[HostSummary], computers: Mapping[int, TimeShares]
 ) -> None:
     """Print where the time of programs and of these computers went, and why computers don't stay."""
-    named = [(label_of(program) or "–", shares) for program, shares in programs.items()]
+    named = [(_label(program, programs), shares) for program, shares in programs.items()]
     named += [(f"computer {host.id}", computers[host.id]) for host in hosts if computers[host.id].total]
     rows = [
         [name, duration(shares.total), *(f"{fraction:.0%}" for fraction in shares.fractions().values())]
@@ -94,14 +94,20 @@ def layers(large: LargeFiles) -> str:
 
 
 def _print_functions(functions: Sequence[FunctionSummary]) -> None:
-    rows = []
+    rows, batches = [], [each.batch for each in functions[:_FUNCTIONS]]
     for each in functions[:_FUNCTIONS]:
         counts = [f"{getattr(each, state):,}" for state in _STATES]
-        rows.append([each.function or "–", label_of(each.batch) or "–", *counts])
+        rows.append([each.function or "–", _label(each.batch, batches), *counts])
     if rows:
         print_table(["function", "program", *_STATES], rows, set(_STATES))
     if len(functions) > len(rows):
         print(f"and {len(functions) - len(rows)} more functions (--json lists all)")
+
+
+def _label(batch: str, listed: Iterable[str]) -> str:
+    """Return a batch's label, with its mark if another run of the same script is listed."""
+    marks = {mark_of(other) for other in listed if label_of(other) == label_of(batch)}
+    return f"{label_of(batch)} {mark_of(batch)}" if len(marks) > 1 else label_of(batch) or "–"
 
 
 def failures(host: HostSummary) -> str:

@@ -113,6 +113,12 @@ def _words(text: str) -> str:
     return "-".join(spaced.split())[:_LONGEST].strip("-")
 
 
+def mark_of(batch: str) -> str:
+    """Return what tells a batch from others with its label, such as "#3f2a"; "" if it has no label."""
+    match = _LABELLED.fullmatch(batch)
+    return f"#{batch[match.end(1) + 1 :][:4]}" if match else ""
+
+
 def label_of(batch: str) -> str:
     """Return the label of a batch; its name if it has none."""
     match = _LABELLED.fullmatch(batch)

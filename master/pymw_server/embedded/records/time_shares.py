@@ -17,8 +17,8 @@ _ADVICE = {
         "work, or let it import and load less"
     ),
     "transferring": (
-        "sending its jobs and their results. Make arguments and values smaller, submit many calls with "
-        "map, or give each call more work"
+        "handing its tasks over to computers, and their results back. Submit many calls with map, give each "
+        "call more work, or make arguments and values smaller"
     ),
     "waiting": (
         "waiting for it to submit tasks. Submit more of them before you wait for a value, or split the "
@@ -34,6 +34,9 @@ _SUMS = ", ".join(f"total({part})" for part in ("calls", "starting", "transferri
 _OF_PROGRAMS = f"""
 SELECT program, {_SUMS} FROM time_account WHERE host = 0 AND day = 0 AND (:name IS NULL OR program = :name)
 GROUP BY program ORDER BY max(updated) DESC, program LIMIT :most"""
+_BEGINNINGS = """
+SELECT program, began FROM time_account
+WHERE host = 0 AND day = 0 AND program IN (SELECT value FROM json_each(?))"""
 _OF_HOSTS = f"""
 SELECT host, {_SUMS} FROM time_account WHERE host IN (SELECT value FROM json_each(?)) GROUP BY host"""
 # Long tasks count before they end, although their time outside of calls is known only then.
@@ -80,7 +83,12 @@ class TimeShares:
 
 
 PARTS = tuple(field.name for field in fields(TimeShares))
-TIME_TITLES = {part: part for part in PARTS} | {"calls": "in calls", "waiting": "waiting for work"}
+# JSON and metrics keep the key `transferring`, although clients spend little of that time on transfers.
+TIME_TITLES = {part: part for part in PARTS} | {
+    "calls": "in calls",
+    "transferring": "handing over",
+    "waiting": "waiting for work",
+}
 
 
 def of_programs(db: sqlite3.Connection, most: int = -1, name: str | None = None) -> dict[str, TimeShares]:
@@ -92,6 +100,11 @@ def of_programs(db: sqlite3.Connection, most: int = -1, name: str | None = None)
     names = [each for each in names if shares[each].total]
     shown = names if most < 0 else names[:most]
     return {each: shares[each] for each in shown}
+
+
+def beginnings(db: sqlite3.Connection, programs: Collection[str]) -> dict[str, float]:
+    """Return the unix times at which these programs' accounts began, by their names."""
+    return dict(db.execute(_BEGINNINGS, (json.dumps(list(programs)),)).fetchall())
 
 
 def of_computers(db: sqlite3.Connection, computers: Collection[int]) -> dict[int, TimeShares]:

@@ -23,7 +23,15 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_worker.boinc.exit_codes import true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
-from pymw_server.embedded.records import damaged_inputs, functions, hosts, messages, processor_time, sandboxes
+from pymw_server.embedded.records import (
+    damaged_inputs,
+    functions,
+    hosts,
+    messages,
+    processor_time,
+    sandboxes,
+    tallies,
+)
 from pymw_server.embedded.scheduling import paces, volunteer_disk
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.settings import Settings
@@ -246,6 +254,7 @@ def _learn(
         finished_calls = max(digest.calls for digest in arrived)
         calls = finished_calls if 0 < finished_calls < row["calls"] else row["calls"]
         paces.note(db, workunit, host, seconds, calls, memory, now)
+        tallies.note_success(db, calls, now)
 
 
 def _may_differ(

@@ -10,7 +10,7 @@ import unicodedata
 from typing import NamedTuple
 
 from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
-from pymw.boinc.protocol.job_names import label_of
+from pymw.boinc.protocol.job_names import label_of, mark_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw.durations import duration
 from pymw_platforms import BROWSER, all_platforms, load
@@ -95,6 +95,11 @@ def _platform_titles() -> dict[str, str]:
 def batch(name: str, longest: int = 40) -> str:
     """Return a batch's label: the name of its program or run, or else its own."""
     return line(label_of(name), longest)
+
+
+def mark(name: str) -> str:
+    """Return what tells a batch from others with the same label, such as "#3f2a"; "" if it has no label."""
+    return mark_of(name)
 
 
 def task(row: sqlite3.Row) -> str:

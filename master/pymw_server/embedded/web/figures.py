@@ -1,11 +1,12 @@
 """Public figures of a project: how much is done, on what kinds of computers, and what taking part costs.
 
-They contain no personal data.
+They contain no personal data. Tasks and results are counted in calls, of which one job may have many.
 """
 
 from __future__ import annotations
 
 import functools
+import math
 import sqlite3
 from collections import Counter
 from collections.abc import Sequence
@@ -17,10 +18,9 @@ from pymw_packager import launcher_config, names
 from pymw_packager.errors import PackagerError
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, tallies
+from pymw_server.embedded.records import app_versions, functions, tallies
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.schema import HOUR
-from pymw_server.embedded.records.tallies import Tally
 from pymw_server.embedded.scheduling import volunteer_disk
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import display, listings, plots
@@ -135,6 +135,7 @@ class Figures:
 
     Attributes:
         at: The unix time of the snapshot.
+        unfinished: How many tasks wait or run. Telling these apart would read every result in progress.
         active: How many computers were seen in the last day.
         day: How many results came in the last day.
         total: How many ever came, including those that programs have fetched and removed.
@@ -144,7 +145,7 @@ class Figures:
     """
 
     at: float
-    tally: Tally
+    unfinished: int
     plot: plots.Plot
     active: int
     day: int
@@ -152,12 +153,6 @@ class Figures:
     platforms: list[tuple[str, int]]
     top: list[TopComputer]
     latest: list[Latest]
-
-    @property
-    def copies(self) -> bool:
-        """Whether unfinished tasks are computed more than once."""
-        unfinished = self.tally.workunits - self.tally.succeeded - self.tally.failed
-        return self.tally.unsent + self.tally.in_progress > unfinished
 
 
 def active(db: sqlite3.Connection, now: float, seconds: float = DAY) -> int:
@@ -176,7 +171,7 @@ def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict
     row = next((row for row in unfinished if _runs_in_browsers(db, row["batch"])), None)
     return {
         "connected": active(db, now, connected_seconds(settings)),
-        "results": tallies.totals(db)[0],
+        "results": tallies.values(db),
         "credit": db.execute("SELECT total(credit) FROM host WHERE credit > 0").fetchone()[0],
         "work": row
         and {"name": display.batch(row["batch"]), "ended": row["calls_ended"], "calls": row["calls"]},
@@ -197,11 +192,11 @@ def read(db: sqlite3.Connection, account_names: bool, now: float) -> Figures:
     """Return the current figures."""
     return Figures(
         at=now,
-        tally=tallies.tally(db),
+        unfinished=sum(function.waiting for function in functions.summaries(db, math.inf, now)),
         plot=plots.read(db, now),
         active=active(db, now),
         day=results_of_day(db, now),
-        total=tallies.totals(db)[0],
+        total=tallies.values(db),
         platforms=_platforms(db, now),
         top=[
             TopComputer(

@@ -67,6 +67,35 @@ with pymw.Pool(2, load, interface="boinc", project=sys.argv[1]) as pool:
     for _ in range(6):
         print(*pool.map(predict, range(8)))
 """
+# Each round changes an input, and a file that its calls leave. The initializer seeds, and leaves its folder.
+IN_ROUNDS = """
+import functools, os, random, sys, tempfile
+from pathlib import Path
+import pymw
+
+def prepare():
+    random.seed(42)
+    os.chdir(tempfile.mkdtemp())
+
+@functools.cache
+def opened(path):
+    return open(path)
+
+def read(path):
+    opened(path).seek(0)
+    return opened(path).read()
+
+def kernel(scale):
+    path = Path(tempfile.gettempdir(), "kernel")
+    if not path.exists():
+        path.write_text(str(scale))
+    return path.read_text() + random.choice(["", ""])
+
+with pymw.Pool(2, prepare, interface="boinc", project=sys.argv[1], files=True) as pool:
+    for number in (1, 1, 2, 3):
+        Path("rate.txt").write_text(str(number))
+        print(*set(pool.map(read, [os.path.abspath("rate.txt")] * 4) + pool.map(kernel, [number] * 4)))
+"""
 
 
 def meddle(seed, nbytes):
@@ -132,6 +161,14 @@ def test_an_initializer_runs_once_in_each_process_over_several_maps(staying_lab:
     assert all(value.endswith(":1") for values in maps for value in values)
     # Either worker may get a whole map, and both stays may end meanwhile. That still makes fewer than six.
     assert any(set(one) & set(other) for one, other in itertools.combinations(maps, 2)), maps
+
+
+def test_later_maps_get_changed_files_and_a_seed_gets_a_warning(staying_lab: Lab, tmp_path: Path) -> None:
+    (tmp_path / "rounds.py").write_text(IN_ROUNDS)
+    command = [sys.executable, "rounds.py", str(staying_lab.project.folder)]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=SECONDS, check=False)
+    assert done.stdout.splitlines() == ["1", "1", "2", "3"], done.stderr
+    assert done.stderr.count("so calls repeat the same numbers") == 1
 
 
 def begin_stays(lab: Lab, function: Callable[..., object], *args: object) -> None:

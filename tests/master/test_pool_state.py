@@ -2,12 +2,15 @@
 
 import random
 import sys
+import threading
 import types
 import warnings
 
+import numpy
 import pymw
 import pytest
 from pymw.dispatching.pool_findings import PoolFindings
+from pymw.executor.initargs import FirstValues
 from pymw_worker.task_process import pool_state
 
 from tests.support.soak import more
@@ -142,7 +145,9 @@ def unrelated(x):
             ("", "weight = {'w': 1}", "weight['w'] = x", "weight['w']", "script.weight"),
             ("", "weight = numpy.ones(9000)", "weight[5] = x", "weight[5]", "script.weight"),
             ("", "weight = itertools.count(1)", "return next(weight)", "next(weight)", "script.weight"),
+            ("", "weight = (n for n in range(1, 9))", "return next(weight)", "next(weight)", "script.weight"),
             ("class Box: w = 0", "Box.w = 1", "Box.w = x", "Box.w", "script.Box.w"),
+            ("weight = 1", None, "weight = x", "weight", "script.weight"),
             ("", "pass", "os.environ['W'] = '2'", "int(os.getenv('W', 1))", "os.environ"),
         ),
     ],
@@ -185,11 +190,35 @@ def count_runs(_):
 
 
 @pytest.mark.slow
+def test_tasks_have_the_initargs_of_the_pool_s_creation(program):
+    script = program(CONFIGURED)
+    settings = {"rate": [1]}
+    with pymw.Pool(1, script.init, (settings, script.SHARED), interface="generic") as pool:
+        settings["rate"][0] = 2
+        assert pool.map(script.task, [0]) == [(1, "loaded")]
+        settings["rate"] = [3]
+        assert pool.apply(script.task) == (1, "loaded")
+
+
+@pytest.mark.slow
 def test_the_initializer_does_not_run_again_for_a_call_that_gets_one_of_its_arguments(program):
     script = program(CONFIGURED.replace("SHARED[", "{}["))
     settings = {"rate": [1]}
     with pymw.Pool(1, script.init, (settings, {}), interface="generic") as pool:
         assert pool.map(script.count_runs, [settings] * 3, chunksize=3) == [1, 1, 1]
+
+
+def test_first_values_are_the_originals_until_these_change():
+    lock = threading.Lock()
+    values = [numpy.zeros(3), types.SimpleNamespace(lock=lock, rates=[1], module=sys), {1}, print, [4]]
+    first = FirstValues(values)
+    values[0][1] = 1
+    values[1].rates.append(2)
+    values[2].clear()
+    array, holder, numbers, function, unchanged = first.now()
+    assert (array.tolist(), numbers, function) == ([0, 0, 0], {1}, print)
+    assert vars(holder) == {"lock": lock, "rates": [1], "module": sys}
+    assert unchanged is values[4]
 
 
 def test_a_change_is_found_whichever_job_ends_first():

@@ -1,12 +1,17 @@
-"""Seeded programs give the same maps to kept and to new processes: equal values, or a warning."""
+"""Seeded programs give the same maps to kept and to new processes: equal values, or a warning.
+
+Programs for a pool are compared with multiprocessing.Pool, too.
+"""
 
 import json
+import os
 import random
 import subprocess
 import sys
 
 import pytest
 
+from tests.master.programs import write
 from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
@@ -130,3 +135,151 @@ def test_kept_and_new_processes_give_equal_values_or_a_warning(tmp_path, seed):
                 assert value == of_new_process or is_excused, (statement, warnings, source)
     first, second, third, fourth = (set(pids) for _, _, _, pids, _ in maps[:4])
     assert (first, second) == (third, fourth), "the processes were not kept"
+
+
+OPTICS = """
+import atexit, pathlib, shutil
+def glass():
+    return pathlib.Path(__file__).with_name("glass.txt").read_text()
+def clean_up_at_exit(folder):
+    atexit.register(shutil.rmtree, folder, True)
+"""
+POOL_HEAD = """
+import atexit, functools, json, multiprocessing, os, random, shutil, sqlite3, tempfile, warnings
+from pathlib import Path
+import pymw
+import optics
+
+@functools.lru_cache
+def connect(path):
+    return sqlite3.connect(path)
+
+def kernel(scale):
+    path = Path(tempfile.gettempdir(), "kernels", "3.txt")
+    if not path.exists():
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(str(scale))
+    return path.read_text()
+
+def set_weight(x):
+    global weight
+    weight = x
+
+def prepare(given):
+    global settings, weight, rng, work
+    settings, weight, rng, work = given, 1, random.Random(7), tempfile.TemporaryDirectory()
+    random.seed(42)
+    Path(work.name, "model").write_text("loaded")
+
+def insert():
+    with sqlite3.connect("lab.db") as database:
+        database.execute("CREATE TABLE IF NOT EXISTS rows (x)")
+        database.execute("INSERT INTO rows VALUES (1)")
+
+def write(x, path, scale):
+    with open(f"out/{x}.txt", "w") as file:
+        file.write(str(scale))
+    optics.clean_up_at_exit("out")
+    return [], 0
+"""
+# The statements of each function, with the words of the warning that excuses another value than a Pool's.
+# The first function keeps its process until an input changes, and needs no warning.
+POOL_TASKS = {
+    "reading": [
+        ("v = settings['rate']", None),
+        ("v = connect(path).execute('SELECT count(*) FROM rows').fetchone()[0]", None),
+        ("v = optics.glass()", None),
+        ("v = Path(work.name, 'model').read_text()", None),
+        ("v = random.Random(x).random()", None),
+        ("v = atexit.register(abs, x)(x)", None),
+    ],
+    "drawing": [
+        ("v = random.random()", "the same numbers"),
+        ("v = rng.random()", "the same numbers"),
+        ("v = weight; set_weight(v + x)", "weight"),
+        ("v = kernel(scale)", None),
+        ("v = optics.glass()", None),
+    ],
+}
+POOL_CHANGES = [
+    "insert()",
+    "given['rate'] += 1",
+    "Path('optics/glass.txt').write_text(str(random.random()))",
+    "scale += 1; shutil.rmtree(Path(tempfile.gettempdir(), 'kernels'), True)",
+]
+POOL_TAIL = """
+def compare(function):
+    results = {}
+    for kind, pool in pools.items():
+        pairs = pool.starmap(function, [(x, "lab.db", scale) for x in range(2)])
+        outputs = {path.name: path.read_text() for path in Path("out").iterdir()}
+        for name in outputs:
+            Path("out", name).unlink()
+        warned[kind] += [str(warning.message) for warning in caught]
+        caught.clear()
+        values, pids = zip(*pairs)
+        results[kind] = dict(values=values, pids=pids, outputs=outputs, warnings=warned[kind])
+    print(json.dumps([function.__name__, results]))
+
+def keeping():
+    interface = pymw.GenericInterface(1)
+    interface.job_seconds = 0.001
+    return interface
+
+insert()
+given, scale, warned = {"rate": 1}, 1, {"pool": [], "kept": [], "new": []}
+with warnings.catch_warnings(record=True) as caught:
+    warnings.simplefilter("always", UserWarning)
+    pools = {
+        "pool": multiprocessing.get_context("fork").Pool(1, prepare, (given,)),
+        "kept": pymw.Pool(1, prepare, (given,), interface=keeping(), files=True),
+        "new": pymw.Pool(1, prepare, (given,), interface="generic", files=True),
+    }
+"""
+
+
+def program_with_pools(chance, tasks, changes):
+    """Return the source of a program that gives its maps to three pools, and makes changes in between."""
+    source = POOL_HEAD
+    for name, statements in tasks.items():
+        body = "".join(f"    {statement}; values.append(v)\n" for statement, _ in statements)
+        source += f"\ndef {name}(x, path, scale):\n    values = []\n{body}    return values, os.getpid()\n"
+    steps = ["compare(reading)"] * 2 + ["compare(drawing)"]
+    for change in changes:
+        steps += [change, *chance.sample(["compare(reading)", "compare(drawing)"], 2)]
+    steps += ["compare(write)", "for pool in pools.values(): pool.terminate()"]
+    return source + POOL_TAIL + "".join(f"    {step}\n" for step in steps)
+
+
+@pytest.mark.parametrize("seed", range(rounds(1, 30)))
+def test_kept_and_new_processes_give_the_values_of_a_pool_or_a_warning(tmp_path, seed):
+    chance = random.Random(seed)
+    if seed == 0:  # new bundles would hide what a kept process has, so the package's data change last
+        tasks, changes = POOL_TASKS, ["; ".join([*POOL_CHANGES[:2], POOL_CHANGES[3]]), POOL_CHANGES[2]]
+    else:
+        tasks = {name: chance.sample(each, chance.randint(1, len(each))) for name, each in POOL_TASKS.items()}
+        changes = chance.choices(POOL_CHANGES, k=4)
+    source = program_with_pools(chance, tasks, changes)
+    write(tmp_path, {"main.py": source, "optics/__init__.py": OPTICS, "optics/glass.txt": "1.5"})
+    for name in ("out", "temporary"):
+        (tmp_path / name).mkdir()
+    variables = {**os.environ, "TMPDIR": str(tmp_path / "temporary")}
+    done = subprocess.run(
+        [sys.executable, "main.py"], cwd=tmp_path, env=variables, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    maps = [json.loads(line) for line in done.stdout.splitlines()]
+    assert len(maps) == 4 + 2 * len(changes)
+    for name, results in maps:
+        expected = results.pop("pool")
+        for kind, result in results.items():
+            assert result["outputs"] == expected["outputs"], kind
+            warnings = " ".join(result["warnings"])
+            for values, of_pool in zip(result["values"], expected["values"], strict=True):
+                for (statement, excuse), value, right in zip(
+                    tasks.get(name, ()), values, of_pool, strict=True
+                ):
+                    assert value == right or (excuse and excuse in warnings), (kind, statement, source)
+    first, second = (results["kept"] for _, results in maps[:2])
+    assert len({*first["pids"], *second["pids"]}) == 1, "the process was not kept"
+    assert second["warnings"] == []

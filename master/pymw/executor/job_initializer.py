@@ -10,6 +10,7 @@
 The initializer is sent as part of each function. So both share the program's variables, and workers of any
 age can run it. A worker loads a function's closure anew for each call, but the variables of modules only
 once. So the initializer and its arguments are variables of a small module, which is sent by value.
+The keys of stored runs cover that module's text. pymw_worker/task_process/pool_state.py calls it.
 """
 
 from __future__ import annotations
@@ -18,12 +19,17 @@ import itertools
 import linecache
 import sys
 from collections.abc import Callable
+from operator import is_not
 from types import MethodType, ModuleType
 from typing import Any
 from weakref import WeakValueDictionary, finalize
 
+from pymw_worker.task_process.pool_state import PENDING
+
+from pymw.executor.initargs import FirstValues
 from pymw.programs.bundles import partials
 from pymw.programs.graph.program import name_of
+from pymw.programs.graph.variables import INITIALIZER_MODULE
 
 _FILE = "<pymw initializer>"
 _SOURCE = """
@@ -50,10 +56,19 @@ class JobInitializer:
 
     def __init__(self, initializer: Callable[..., object], initargs: tuple[Any, ...]) -> None:
         self._module = _new_module()
-        vars(self._module)["pending"] = [(initializer, initargs)]
+        vars(self._module)[PENDING] = [(initializer, initargs)]
+        self._first_values = FirstValues([initializer, *initargs])  # a method or a partial has data, too
         self.close = finalize(self, sys.modules.pop, self._module.__name__, None)
         # By the identity of the function, which the value keeps alive. The same value has the same bundle.
         self._combined: WeakValueDictionary[tuple[int, ...], Callable[..., Any]] = WeakValueDictionary()
+
+    def undo_changes(self) -> None:
+        """Let later bundles have the initializer's arguments as they were when the pool was created."""
+        pending = vars(self._module)[PENDING]
+        initializer, initargs = pending[0]
+        values = self._first_values.now()
+        if any(map(is_not, values, (initializer, *initargs))):
+            pending[0] = values[0], tuple(values[1:])
 
     def before(self, function: Callable[..., Any]) -> Callable[..., Any]:
         """Return a function that calls the initializer once in each process, and then `function`."""
@@ -70,7 +85,7 @@ class JobInitializer:
 
 def _new_module() -> ModuleType:
     for number in itertools.count(1):
-        module = ModuleType(f"pymw_initializer_{number}")
+        module = ModuleType(f"{INITIALIZER_MODULE}{number}")
         if sys.modules.setdefault(module.__name__, module) is module:
             break
     # Tracebacks show this text, and the wasi runtime compiles it.

@@ -133,18 +133,21 @@ class Executor(Master, ProcessPoolExecutor):
         else:
             self._dispatcher.shows_output = not self._interface.in_process
             self._prepare_jobs(initializer, initargs, max_tasks_per_child)
-        self._describe_pool(has_initializer=initializer is not None)
+        self._describe_pool(initializer is not None, max_workers)
         if callers := replaced_for.get():
             self._stand_for_pool_of(callers, mp_context)
         self._dispatcher.keeps_running = bool(self._interface.chunk_width)
         if not self._dispatcher.can_detach:
             program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
 
-    def _describe_pool(self, has_initializer: bool) -> None:
+    def _describe_pool(self, has_initializer: bool, max_workers: int | None) -> None:
         """Say which of the changes that tasks make are meant to stay in their processes."""
         workers = self._functions.workers
         workers.replaces = self._replaced_pool
-        is_single = isinstance(self._interface, MulticoreInterface) and self._interface.num_workers == 1
+        if isinstance(self._interface, MulticoreInterface):
+            is_single = self._interface.num_workers == 1
+        else:  # with a limit on its tasks, the replaced pool would start afresh, too
+            is_single = workers.restarts_pool and max_workers == 1 and not self._replaces_processes
         workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
 
     def _stand_for_pool_of(self, callers: Mapping[CodeType, str], context: BaseContext | None) -> None:
@@ -200,6 +203,14 @@ class Executor(Master, ProcessPoolExecutor):
             raise FunctionError("an initializer cannot be sent with a command, or with portable=True")
         return self._job_initializer.before(fn)
 
+    def for_many_calls(self, shares_jobs: bool = True) -> Master:
+        self._undo_changes_of_initargs()
+        return super().for_many_calls(shares_jobs)
+
+    def _undo_changes_of_initargs(self) -> None:
+        if self._job_initializer is not None:
+            self._job_initializer.undo_changes()
+
     @property
     def is_usable(self) -> bool:
         """Whether it takes tasks."""
@@ -230,6 +241,7 @@ class Executor(Master, ProcessPoolExecutor):
         """
         if self._failure is not None:
             raise broken_pool.matching(self._failure)
+        self._undo_changes_of_initargs()
         try:
             future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:

@@ -253,6 +253,9 @@ class _Checksum(object):
         is_shared = str(kind.__module__).startswith("multiprocessing")  # writing to it is meant to last
         if is_generator or is_shared or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
             return by_identity
+        if kind is types.GeneratorType and self._attributes is not None:  # it has no pickle, but a position
+            frame = obj.gi_frame
+            return id, (frame and (frame.f_lasti, dict(frame.f_locals)),)
         if issubclass(kind, self._array_type) and not obj.dtype.hasobject:
             return id, (obj.shape, self._of_array(obj))
         try:

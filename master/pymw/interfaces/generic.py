@@ -51,6 +51,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
 _STOPPING = 10.0  # seconds; the worker first asks the task to end
+_WARM = frozenset(names.WARM_LIBRARIES)
 _PROGRAM = "generic"  # its name in the arguments: our workers serve no other one
 
 
@@ -136,6 +137,7 @@ class GenericInterface(Interface):
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have
         self._shared: set[Path] = set()  # files of bundles to which calls have added something
         self._blob_paths: dict[int, set[Path]] = {}  # the data files of each worker's last task
+        self._last_functions: dict[int, str] = {}  # the name of each worker's last function
         self._announcer = publishing.Announcer(is_rehearsal=True)
         self._written: dict[str, _Written] = {}  # by the unbound digest of the task's bundle
         self._started_tasks = 0
@@ -349,6 +351,9 @@ class GenericInterface(Interface):
             options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
         elif not task.options.runtime:
             options += self._path_options()
+        if self._is_worth_warming(task, number):
+            options.append("--warm")
+        self._last_functions[number] = task.work.name
         bundle = folder / task.bundle.unbound_digest
         if not bundle.exists():
             self._write_bundle(bundle, task.bundle.unbound(), task.options, plan)
@@ -367,6 +372,19 @@ class GenericInterface(Interface):
                 resident.run(*options, "--bundle", str(bundle))
         if not is_wanted:  # cancelled in the meantime
             self._ended(number, Ending(ending.LOST))
+
+    def _is_worth_warming(self, task: Task, number: int) -> bool:
+        """Return whether a task should be a fork of a warm process, which has imported numpy and the like.
+
+        A warm process takes longer to start than the worker's own fork, and serves only one function. So
+        it pays only for a function that uses such a library, and that the worker runs again.
+        """
+        assert task.bundle is not None
+        if task.options.runtime or task.options.gpu or may_keep_process(task, bool(self.job_seconds)):
+            return False
+        in_arguments = any(name.encode() in (task.call or b"") for name in _WARM)
+        uses_library = in_arguments or not _WARM.isdisjoint(task.bundle.speaks_of | task.bundle.modules)
+        return uses_library and self._last_functions.get(number) == task.work.name
 
     def _path_options(self) -> list[str]:
         """Return the option for the folders that the program has added: the worker ignores PYTHONPATH."""

@@ -5,6 +5,8 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.files import parcels
+from pymw_packager.private_files import ignore_files
 from pymw_server.embedded.backend import EmbeddedBackend
 
 from tests.support.waiting import wait_for
@@ -28,3 +30,19 @@ def test_each_version_of_a_shared_file_is_staged_once(project, tmp_path, monkeyp
         wait_for(lambda: project.counts().workunits == 8)
         master.cancel()
     assert [sum(version in data for data in staged) for version in versions] == [1, 1]
+
+
+@pytest.mark.slow
+def test_ignore_files_are_asked_once_for_a_file_and_a_new_one_counts_at_once(project, tmp_path, monkeypatch):
+    asked, reason = [], ignore_files.reason
+    monkeypatch.setattr(ignore_files, "reason", lambda *args: asked.append(args[0]) or reason(*args))
+    monkeypatch.chdir(tmp_path)
+    for name in ("public", "private"):
+        Path(f"{name}.dat").write_text(f"the {name} content")
+    with pymw.Master("boinc", project.folder, files=True, environment=False) as master:
+        public = master.submit(size, "public.dat", 0)
+        Path(".pymwignore").write_text("private.dat")
+        private = master.submit(size, "private.dat", 0)
+        assert asked.count("public.dat") == 1
+        assert [len(parcels.of(task.call)) for task in (public, private)] == [1, 0]
+        master.cancel()

@@ -212,7 +212,7 @@ class NamedFiles:
         if not (self._interface.on_volunteers or self._interface.has_runtimes):
             return
         search = Search(written, is_output=is_output)
-        self._publish(_find(search, self._reader.of_map(function, calls, search)))
+        self._publish(_find(search, self._reader.of_map(function, calls, search)), warns=False)
 
     def add_to(
         self,
@@ -371,9 +371,7 @@ class NamedFiles:
         for earlier in (last, *self._recent_readings):
             if earlier is not None and earlier.stamps == stamps:
                 return earlier
-        if is_sent:
-            self._publish(files)
-        sent = self._to_send(files, warns=is_sent)
+        sent = self._publish(files) if is_sent else self._to_send(files, warns=False)
         settings = [path for name, path in sent.items() if name in files.settings]
         reading = _Reading(stamps, modules=named_modules.find((), settings))
         if is_sent:
@@ -389,9 +387,10 @@ class NamedFiles:
         self._recent_readings.append(reading)
         return reading
 
-    def _publish(self, files: _Found) -> None:
-        """Ask the user about guesses, and tell the interface of the files that will leave."""
-        outgoing = files.outgoing(self._to_send(files, warns=False))
+    def _publish(self, files: _Found, warns: bool = True) -> dict[str, Path]:
+        """Ask the user about guesses, and tell the interface of the files that will leave; return those."""
+        sent = self._to_send(files, warns)
+        outgoing = files.outgoing(sent)
         guesses = {name: file for name, file in outgoing.items() if file.is_guess}
         for name in guesses:
             if warning := files.named_by[name].warning:
@@ -399,8 +398,10 @@ class NamedFiles:
                 self._warnings.warn(terminal.visible(warning), topic=re.sub(r"\d+", "", warning))
         if guesses and self._interface.on_volunteers:
             self._consent.ask(guesses)
-            outgoing = files.outgoing(self._to_send(files, warns=False))  # the answer may have kept some here
+            sent = self._to_send(files, warns)  # the answer may have kept some here
+            outgoing = files.outgoing(sent)
         self._interface.will_publish(outgoing)
+        return sent
 
     def _to_send(self, files: _Found, warns: bool = True) -> dict[str, Path]:
         """Return the files except secrets and those that a link leads out to."""

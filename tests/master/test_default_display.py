@@ -169,7 +169,7 @@ def test_the_footer_gives_way_to_the_programs_output_and_leaves_no_trace(monkeyp
     try:
         footer.footer.show("first", ["one"], screen, 24)
         footer.footer.show("second", ["two", "no room"], screen, 4)
-        assert screen.getvalue().endswith("\x1b7\r\none\r\ntwo\x1b8")
+        assert screen.getvalue().endswith("\x1b7\r\n\x1b[Kone\r\n\x1b[Ktwo\x1b8")
         handler.emit(logging.makeLogRecord({"msg": "[bold]logged"}))
         assert screen.getvalue().endswith("\x1b8\x1b[J[bold]logged\n")
     finally:

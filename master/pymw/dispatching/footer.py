@@ -19,7 +19,7 @@ from typing import IO, Any
 
 from pymw import terminal
 
-_ERASE_BELOW = "\x1b[J"
+_ERASE_BELOW, _ERASE_RIGHT = "\x1b[J", "\x1b[K"
 _DOWN = "\x1bD"  # scrolls if necessary, and unlike a newline keeps the column
 _SAVE_CURSOR, _RESTORE_CURSOR = "\x1b7", "\x1b8"
 _FREE_ROWS = 2  # of the screen, for the cursor and the last output
@@ -62,9 +62,11 @@ class _Footer:
         if lines == self._drawn:
             return
         text = _ERASE_BELOW
+        if lines and len(lines) == len(self._drawn):
+            text = _ERASE_RIGHT  # a terminal that gets the text in pieces would flicker
         if lines:
             make_room = f"{_DOWN * len(lines)}\x1b[{len(lines)}A"
-            rows = "".join(f"\r\n{line}" for line in lines)
+            rows = "".join(f"\r\n{_ERASE_RIGHT}{line}" for line in lines)
             text += f"{make_room}{_SAVE_CURSOR}{rows}{_RESTORE_CURSOR}"
         self._drawn = []  # or `_write` would erase them first
         terminal.show(self._screen, text)

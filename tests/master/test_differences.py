@@ -1,5 +1,6 @@
 """What a task was told about files is compared with the program's computer."""
 
+import importlib.metadata
 import logging
 import os
 import random
@@ -147,6 +148,26 @@ def test_generic_names_a_file_of_the_home_without_any_option_and_none_that_is_li
     assert caplog.text == ""
     generic.options(files=False).submit(settings).result(SOON)
     assert "has read ~/.config/lab/settings.ini" in caplog.text
+
+
+def test_a_python_below_the_programs_folder_is_not_taken_for_the_program(tmp_path):
+    """So is that of `serve --compute`. importlib.metadata lists the task's folder, as scipy makes it do."""
+    prefix = Path(importlib.metadata.__file__).parents[1]
+    watch = file_watch.Watch(str(tmp_path), [str(prefix.parent)], None, [str(prefix)])
+    for module, patterns in (("importlib.metadata", set()), ("__main__", {"*"})):
+        exec(
+            "watch.use('listdir', folder, None, None)",
+            {"__name__": module, "watch": watch, "folder": str(tmp_path)},
+        )
+        assert watch._patterns == patterns
+
+
+def test_nobody_is_advised_to_send_a_project_with_its_keys(tmp_path, monkeypatch, caplog):
+    monkeypatch.chdir(tmp_path)
+    for name in ("lab/pymw_project.toml", "table.csv"):
+        Path(name).parent.mkdir(exist_ok=True)
+        Path(name).write_text("1")
+    assert "files=['table.csv']" in told(f"{file_watch.LINE}{file_watch.LISTED} 0 *\n", caplog).warnings
 
 
 def test_generic_names_the_programs_and_packages_that_volunteers_would_not_get(generic, caplog):

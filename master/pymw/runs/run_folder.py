@@ -26,6 +26,7 @@ APPLICATION = int.from_bytes(b"PyMW", "big")  # SQLite's application_id, at byte
 SCHEMA = 1  # SQLite's user_version, at byte 60
 
 _LOCK_TIMEOUT = 0.5  # seconds for which another program's check of the lock may delay us
+IF_NOT_FOUND = "change to the directory in which its program ran, where `pymw runs` lists the runs"
 _CLOSING = (
     "close it with its `shutdown()`, which waits for its tasks, or with its `detach()`, which doesn't; the "
     "run keeps all finished tasks"

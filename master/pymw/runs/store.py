@@ -313,7 +313,7 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
     """
     run_folder.check(folder)
     if not run_folder.is_run(folder):
-        raise RunError(f"cannot find a run in {folder}")
+        raise RunError(f"cannot find a run in {folder.absolute()}: {run_folder.IF_NOT_FOUND}")
     with error_context(folder, "read"):
         try:
             connection, tables = _connect_to_read(folder, "mode=ro")

@@ -152,7 +152,7 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (["status", "nothing"], "cannot find a run in "),
+        (["status", "nothing"], "nothing: change to the directory in which its program ran"),
         (["export", ".."], "a run cannot be named '..'"),
         (["runs", "--folder", "nowhere"], "the directory nowhere does not exist"),
         (["export", "sweep-7", "--output", "nowhere/all.jsonl"], "No such file or directory"),

@@ -294,7 +294,10 @@ class Watch(object):
         if not isinstance(self._folder, str):  # Python 2 on Windows has all other paths as text
             path = path.decode(sys.getfilesystemencoding() or "ascii", "replace")
         path = slashed(path)
-        is_own = below(path, [self._folder] + self._homes) and "-packages/" not in path
+        # Python may be below the program's folder, as that of a client in the project's directory is.
+        inner = [folder for folder in self._ours if below(folder, self._homes) not in (None, ".")]
+        is_in_home = below(path, self._homes) and not below(path, inner)
+        is_own = (below(path, [self._folder]) or is_in_home) and "-packages/" not in path
         return module == "__main__" or not path or bool(is_own)
 
     def _states(self):

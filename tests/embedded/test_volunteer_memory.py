@@ -72,6 +72,16 @@ def volunteer(tmp_path):
         yield lambda processors, lent: Volunteer(server, processors, lent)
 
 
+def test_a_client_gets_only_as_many_short_jobs_as_fit_into_its_memory(volunteer):
+    computer = volunteer(4, 1000 * MB)
+    computer.submit(20, 450 * MB)
+    first, second = computer.fetch()
+    for worker in (first, second) * 3:
+        assert worker.ask(DONE, kept=420 * MB, memory=420 * MB) == JOB
+        assert 450 * MB <= worker.allowance <= 550 * MB
+        assert not computer.fetch()
+
+
 def test_a_client_still_queues_long_jobs_which_it_fits_into_its_memory_itself(volunteer):
     computer = volunteer(4, 1000 * MB)
     computer.submit(6, 450 * MB, seconds=3600)
@@ -83,6 +93,13 @@ def test_a_job_asks_its_client_for_no_more_memory_than_its_own_task_needs(volunt
     computer.submit(1, 100 * MB)
     (worker,) = computer.fetch()
     assert worker.own.secret and float(computer.reply.value("rsc_memory_bound")) == 100 * MB
+
+
+def test_with_memory_for_one_task_the_second_runs_in_the_stay_of_the_first(volunteer):
+    computer = volunteer(2, 600 * MB)
+    computer.submit(2, 450 * MB)
+    (worker,) = computer.fetch()
+    assert worker.ask(DONE, kept=400 * MB, memory=400 * MB) == JOB
 
 
 @pytest.mark.parametrize("kept", [0, 400 * MB])

@@ -427,6 +427,7 @@ class Scheduler:
                 latency=pause + _latency(request, asked.instances),
                 receiver=disk,
                 cards=cards,
+                has_memory=self._carriers.memory_check(db, request, host),
             )
             assigned += (new := self._take(db, wanted, now).assignments)
             if not new and workload.lacking:

@@ -47,6 +47,10 @@ class Reply:
         """Return the contents of all blocks of this name."""
         return re.findall(f"<{tag}>\n(.*?)</{tag}>", self.text, re.DOTALL)
 
+    def sticky_files(self) -> set[str]:
+        """The files that it tells the client to fetch or to keep."""
+        return {Reply(text).value("name") for text in self.blocks("file_info") if "<sticky/>" in text}
+
     def tasks(self) -> list[Task]:
         """The tasks in it."""
         files = {}

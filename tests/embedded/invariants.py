@@ -51,10 +51,23 @@ _BREACHES = {
     "only a stay that goes on has a guest, which was sent to it": """
         SELECT stay.name FROM stay LEFT JOIN result ON result.id = guest WHERE guest IS NOT NULL
             AND (began IS NULL OR ended IS NOT NULL OR result.stay != stay.name)""",
+    "only one worker of a computer claims memory": """
+        SELECT host FROM stay WHERE claim AND ended IS NULL GROUP BY host HAVING count(*) > 1""",
     "a stay has a computer, whose request is known": """
         SELECT name FROM stay WHERE host NOT IN (SELECT id FROM host)
             OR (ended IS NULL AND host NOT IN (SELECT host FROM last_request))""",
 }
+
+_MEMORY = """
+SELECT total(memory * (guest IS NOT NULL)) + total(kept * (name != :name)),
+    (SELECT lent_memory FROM host WHERE id = :host)
+FROM stay WHERE host = :host AND began IS NOT NULL AND ended IS NULL"""
+
+
+def check_new_guest(db: sqlite3.Connection, host: int, carrier: str) -> None:
+    """Raise AssertionError unless a new guest fits beside all that its computer's other workers hold."""
+    held, lent = db.execute(_MEMORY, {"host": host, "name": carrier}).fetchone()
+    assert held <= lent or not lent, f"broken: workers hold {held:.0f} bytes of {lent:.0f}"
 
 
 def check(db: sqlite3.Connection) -> None:

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, stays, submission
+from pymw_server.embedded.records import database, input_files, stays, submission
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
@@ -93,6 +93,9 @@ class ServerCore:
         self._scheduler = Scheduler(self.settings, "key", b"secret", str)
         self._exchange = Exchange(self._scheduler)
 
+    def stage(self, name: str, nbytes: int) -> None:
+        self._step(input_files.record, [input_files.Staged(name, nbytes, "")], 0.0)
+
     def submit(self, workunits: Sequence[Workunit], now: float) -> int:
         return self._step(submission.submit, workunits, now)
 
@@ -110,6 +113,8 @@ class ServerCore:
             return messages.LEAVE, None
         step = self._step(self._exchange.answer, carrier, ask, digests, ask.secret, now)
         guest, self.allowance = step.guest, step.allowance
+        if guest and guest.id != carrier.guest and self._is_checked:
+            invariants.check_new_guest(self.db, carrier.host, carrier.name)
         return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
 
     def look_after_stays(self, now: float) -> None:

@@ -29,7 +29,7 @@ from pymw_worker.stay import lease, messages
 from pymw_worker.stay.messages import Ask
 from pymw_worker.stay.status import LONG
 
-from tests.embedded.fake_volunteer import md5
+from tests.embedded.fake_volunteer import Reply, md5
 from tests.embedded.server_core import KEY, Given, ServerCore, given_in
 
 POLL = 5.0  # seconds that a client takes to notice that it should ask
@@ -56,6 +56,7 @@ class Model:
         speed, benchmark: What it does and what it claims, relative to a typical computer.
         changes: The seconds after the submission from which it is in each mode. It begins by computing.
         availability: The part of the time in which it computes, as its client has measured it.
+        memory, disk: The bytes that it lends, if it is a SmallClient; otherwise 0.
     """
 
     speed: float = 1.0
@@ -63,6 +64,8 @@ class Model:
     processors: int = 1
     changes: Sequence[tuple[float, Mode]] = ()
     availability: float = 1.0
+    memory: float = 0.0
+    disk: float = 0.0
 
 
 @dataclass
@@ -278,6 +281,9 @@ class Client:
         reply = server.answer(self._request(), digests, self._time)
         self._reports, self._spares, self._seqno = [], [], self._seqno + 1
         self._due = self._time + server.settings.next_rpc_delay + POLL
+        self._obey(reply)
+
+    def _obey(self, reply: Reply) -> None:
         if hostid := reply.value("hostid"):
             self._hostid, self._seqno = int(hostid), 0
         for name in reply.names("result_abort"):

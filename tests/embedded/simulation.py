@@ -10,23 +10,28 @@ import heapq
 import math
 import random
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.statuses import State
 from pymw_server.embedded.settings import Settings
 from pymw_worker.stay import messages
 
 from tests.embedded.server_core import INPUTS, Given, ServerCore
 from tests.embedded.simulated_client import POLL, Client, Mode, Model, Task
+from tests.embedded.simulated_room import SmallClient
 
 __all__ = ["BEGIN", "HOUR", "Mode", "Model", "Run", "Simulation", "optimum", "volunteers"]
 
 HOUR = 3600.0
 BEGIN = 1e6  # the time at which the tasks are submitted
 _HORIZON = 60 * 24 * HOUR
+_UNSENT = (
+    f"SELECT name FROM workunit WHERE id IN (SELECT workunit FROM result WHERE state = {State.UNSENT:d})"
+)
 _ROUND = 2.0  # seconds between the server's looks for silent workers
 
 
@@ -138,17 +143,33 @@ class Simulation:
         self._back_at = self._last_round = 0.0
         self._next_tidying = BEGIN
         self._sizes: list[float] = []
+        self._workunits: dict[str, Workunit] = {}
+        self._files: dict[str, int] = {}
         period = self._server.settings.next_rpc_delay
         self._clients = [
-            Client(model, BEGIN, BEGIN - 4 * (period + POLL) + period * number / len(models), self._task)
+            self._client(model, BEGIN - 4 * (period + POLL) + period * number / len(models))
             for number, model in enumerate(models)
         ]
 
-    def run(self, sizes: Sequence[float], programs: Sequence[str] = (), **about) -> Run:
+    def _client(self, model: Model, first: float) -> Client:
+        if model.memory:
+            return SmallClient(model, BEGIN, first, self._task, workunits=self._workunits, sizes=self._files)
+        return Client(model, BEGIN, first, self._task)
+
+    def stage(self, files: Mapping[str, int]) -> None:
+        """Give the project data files of these sizes."""
+        self._files.update(files)
+        for name, nbytes in files.items():
+            self._server.stage(name, nbytes)
+
+    def run(
+        self, sizes: Sequence[float], programs: Sequence[str] = (), needs: Sequence[Mapping] = (), **about
+    ) -> Run:
         """Run tasks that take these seconds on a typical computer.
 
         Args:
             programs: The program of each task, if there are several.
+            needs: For each task, the fields in which its workunit differs from the others.
             about: More of their workunits.
         """
         self._sizes = list(sizes)
@@ -156,6 +177,9 @@ class Simulation:
         workunits = [Workunit(name=f"wu{number}", inputs=INPUTS, **about) for number in range(len(sizes))]
         if programs:
             workunits = [replace(job, batch=name) for job, name in zip(workunits, programs, strict=True)]
+        if needs:
+            workunits = [replace(job, **fields) for job, fields in zip(workunits, needs, strict=True)]
+        self._workunits.update((workunit.name, workunit) for workunit in workunits)
         with closing(self._server):
             ends, db = self._until_the_end(workunits), self._server.db
             roles = Counter(row["role"] for row in db.execute("SELECT role FROM result"))
@@ -182,6 +206,8 @@ class Simulation:
             client = self._clients[number]
             client.advance(now)
             client.act(self._server if self._serve_until(now) else None)
+            if isinstance(client, SmallClient):
+                client.check([row["name"] for row in self._server.db.execute(_UNSENT)])
             for row in self._server.db.execute("SELECT * FROM finished WHERE sequence > ?", (len(ends),)):
                 assert row["workunit"] not in ends
                 ends[row["workunit"]] = now - BEGIN

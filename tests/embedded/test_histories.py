@@ -8,6 +8,7 @@ import hashlib
 import itertools
 import shutil
 import tempfile
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -15,7 +16,7 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
-from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Output, Workunit
+from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Input, Output, Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, submission
@@ -37,6 +38,11 @@ FPOPS = 1e9
 # Run times that are unknown, short, and too long for a guest; with their deadlines.
 LENGTHS = [(UNKNOWN_FPOPS, 100), (FPOPS, 100), (30 * FPOPS, 100), (400 * FPOPS, 1000)]
 HOST = st.integers(0, HOSTS - 1)
+MB = 1_000_000
+# What each computer lends. The first two have no limit.
+MEMORY = [0, 0, 1000 * MB, 900 * MB, 1000 * MB]
+DISK = [0, 0, 1045 * MB, 1005 * MB, 1045 * MB]
+DATA = {f"data_{number}": 20 * MB for number in range(6)}
 VALUE = st.sampled_from("aab")
 
 
@@ -47,12 +53,14 @@ class Job:
     Attributes:
         held: What its worker has: its own result, a guest, or nothing.
         is_lasting: Whether that worker is of this release.
+        kept: The bytes of that worker's paused processes.
     """
 
     host: int
     own: Given
     held: Given | None
     is_lasting: bool
+    kept: float = 0.0
 
 
 class History(RuleBasedStateMachine):
@@ -72,6 +80,10 @@ class History(RuleBasedStateMachine):
         self.requests: list[SchedulerRequest] = []
         self.asks: list[Ask] = []
         self.news: list[int] = []
+        self.workunits: dict[str, Workunit] = {}
+        self.sticky: list[set[str]] = [set() for _ in range(HOSTS)]
+        for name, nbytes in DATA.items():
+            self.server.stage(name, nbytes)
 
     def teardown(self) -> None:
         try:
@@ -99,13 +111,24 @@ class History(RuleBasedStateMachine):
         errors=st.integers(0, 2),
         total=st.integers(3, 6),
         length=st.sampled_from(LENGTHS),
+        memory=st.sampled_from([100 * MB, 450 * MB, 900 * MB]),
+        data=st.lists(st.sampled_from(list(DATA)), max_size=1),
     )
     def submit(
-        self, quorum: int, more: int, errors: int, total: int, length: tuple[float, float] = LENGTHS[0]
+        self,
+        quorum: int,
+        more: int,
+        errors: int,
+        total: int,
+        length: tuple[float, float] = LENGTHS[0],
+        memory: float = 100 * MB,
+        data: Sequence[str] = (),
     ) -> None:
         workunit = Workunit(
             name=f"wu{next(self.names)}",
-            inputs=INPUTS,
+            inputs=(*INPUTS, *(Input(name, "pymw_data_0", sticky=True) for name in data)),
+            memory_bound=memory,
+            disk_bound=1000 * MB,
             outputs=(Output("out"),),
             min_quorum=quorum,
             target_nresults=quorum + more,
@@ -114,6 +137,7 @@ class History(RuleBasedStateMachine):
             rsc_fpops_est=length[0],
             delay_bound=length[1],
         )
+        self.workunits[workunit.name] = workunit
         assert self.server.submit([workunit], self.now) == 1
         assert self.server.submit([workunit], self.now) == 0
 
@@ -129,7 +153,18 @@ class History(RuleBasedStateMachine):
         processors = 1 + host % 2
         request = SchedulerRequest(
             *(KEY, self.hostid[host], self.seqno[host], "7", ("p",), seconds > 0, seconds, 1, "key"),
-            computer=Computer(f"cpid{host}", "", "", processors, FPOPS, 1e9, processors=processors),
+            computer=Computer(
+                f"cpid{host}",
+                "",
+                "",
+                processors,
+                FPOPS,
+                1e9,
+                processors=processors,
+                lent_memory=MEMORY[host],
+                lent_disk=DISK[host] and self.free_disk(host),
+            ),
+            files=sorted(self.sticky[host]),
             reports=list(self.reports[host]),
             others=set(own),
         )
@@ -148,12 +183,23 @@ class History(RuleBasedStateMachine):
             self.hostid[host], self.seqno[host] = int(hostid), 0
         assert reply.names("result_ack") == [report.name for report in request.reports]
         self.reports[host], self.spares[host] = [], []
+        self.sticky[host] |= reply.sticky_files()
+        self.sticky[host] -= set(reply.values("delete_file_info"))
         is_lasting = host != HOSTS - 1
         self.jobs += [
             Job(host, given, given, is_lasting) for given in given_in(reply) if given.name not in own
         ]
         for name in reply.names("result_abort"):
             self.jobs.remove(own[name])
+
+    def workunit_of(self, result: Given) -> Workunit:
+        return self.workunits[result.name.partition("_")[0]]
+
+    def free_disk(self, host: int) -> float:
+        """A client keeps the files that its jobs name, even if it was told to delete them."""
+        named = [self.workunit_of(job.own).inputs for job in self.jobs if job.host == host]
+        files = self.sticky[host] | {file.file for inputs in named for file in inputs}
+        return DISK[host] - sum(DATA.get(name, 0) for name in files)
 
     @precondition(lambda self: self.jobs)
     @rule(data=st.data(), value=VALUE)
@@ -189,6 +235,7 @@ class History(RuleBasedStateMachine):
     def reset(self, host: int) -> None:
         """The volunteer removes the project and adds it again."""
         self.hostid[host], self.seqno[host] = 0, 0
+        self.sticky[host] = set()
         self.jobs = [job for job in self.jobs if job.host != host]
         self.reports[host], self.spares[host] = [], []
 
@@ -205,6 +252,8 @@ class History(RuleBasedStateMachine):
     def deliver(self, job: Job, value: str, lose: bool) -> None:
         if job.held:
             self.upload(job.held, value)
+            if job.is_lasting:
+                job.kept = max(job.kept, self.workunit_of(job.held).memory_bound)
         self.send(job, self.about(job, messages.DONE if job.held else "", left=100), lose)
 
     @precondition(lambda self: self.workers())
@@ -239,6 +288,7 @@ class History(RuleBasedStateMachine):
     def about(self, job: Job, state: str, left: float = 0) -> Ask:
         ask = Ask(job.own.secret, job.held.name if job.held else "", state)
         ask.is_lasting, ask.left, ask.elapsed = job.is_lasting, left, 1.0
+        ask.kept = job.kept
         return ask
 
     def send(self, job: Job, ask: Ask, lose: bool) -> str:
@@ -251,6 +301,9 @@ class History(RuleBasedStateMachine):
         assert not started & self.names_of("SELECT name FROM result WHERE role = 'moved'")
         if not lose:
             job.held = guest
+        if not lose and self.server.allowance is not None:
+            need = self.workunit_of(guest).memory_bound if guest else 0
+            job.kept = job.kept if need + job.kept <= self.server.allowance else 0
         return step
 
     def take_value(self, ask: Ask) -> tuple[str, Given | None]:
@@ -306,6 +359,29 @@ class History(RuleBasedStateMachine):
         news = [row[0] for row in self.server.db.execute("SELECT workunit FROM finished ORDER BY sequence")]
         assert news[: len(self.news)] == self.news
         self.news = news
+
+    @invariant()
+    def no_disk_is_overdrawn(self) -> None:
+        assert all(self.free_disk(host) > 0 for host in range(HOSTS) if DISK[host])
+
+    @rule(host=HOST)
+    def let_workers_give_way(self, host: int) -> None:
+        """When a computer's waiting workers have asked a few times, no guest waits for what they keep."""
+        waiting = [job for job in self.workers() if job.host == host and job.held is None]
+        for job in 3 * waiting:
+            if job.held is None:
+                self.deliver(job, "a", lose=False)
+        if all(job.held is None for job in waiting):
+            names = ", ".join(repr(job.own.name) for job in waiting)
+            keepers = self.names_of(
+                f"SELECT name FROM stay WHERE name IN ({names}) AND ended IS NULL AND kept"
+            )
+            claimants = self.names_of(
+                f"SELECT name FROM stay WHERE name IN ({names}) AND ended IS NULL AND claim"
+            )
+            others = self.names_of(f"""
+                SELECT name FROM stay WHERE host = {self.hostid[host]} AND name NOT IN ({names}) AND kept""")
+            assert others or not claimants or not keepers - claimants
 
     def finish_everything(self) -> None:
         """From any state, all workunits and stays end once the computers behave."""

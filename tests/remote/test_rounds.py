@@ -156,6 +156,8 @@ def test_a_stock_server_is_asked_to_keep_large_data_only_briefly(idle, monkeypat
 class Project:
     """Stages files, and keeps those that another program needs."""
 
+    is_embedded = True
+
     def __init__(self):
         self.files, self.of_others, self.uploads = set(), set(), 0
 
@@ -190,6 +192,24 @@ def test_a_hundred_rounds_leave_few_files_but_all_that_unfinished_jobs_name():
     project.of_others.clear()
     staged.release_unused(())
     assert len(project.files) == 1 + 5
+
+
+@pytest.mark.parametrize(("count", "is_shared", "again"), [(7, True, 1), (30, True, 24), (7, False, 6)])
+def test_arrays_that_are_used_in_turn_stay_once_one_has_come_back(count, is_shared, again):
+    project, uploads = Project(), []
+    staged = StagedBlobs(project)
+    for _ in range(4):
+        for number in range(count):
+            job = f"batch_{len(uploads)}{number}"
+            staged.stage(file_of(number, 800, is_shared), job, "")
+            if staged.has_new:
+                staged.release_unused({job})
+        uploads.append(project.uploads)
+    assert uploads == [count, *[count + again] * 3]
+    for number in range(100, 200):  # the program has moved on
+        staged.stage(file_of(number, 800), "batch_last", "")
+        staged.release_unused(())
+    assert len(project.files) <= count + 1
 
 
 def test_volunteers_keep_data_longer_that_a_program_keeps_using(monkeypatch):

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc.protocol import code_signing, waiting_reasons
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
 from pymw.boinc.protocol.project_facts import Pythons
@@ -303,10 +304,12 @@ class Project:
 
     def stage_all(self, files: Iterable[bytes | Path], kind: str) -> list[str]:
         """Stage many files, which costs less than one by one."""
-        # Half of the reserve: programs have checked the full one, and may finish the submission they began.
-        self._layout.require_room(0, self.settings.disk_reserve / 2)
         contents = list(files)
-        staged = self._store(contents, kind)
+        try:
+            staged = self._store(contents, kind)
+        except DiskFull:
+            self._make_room(contents)
+            staged = self._store(contents, kind)
         with self._writing() as db:
             input_files.record(db, staged, time.time())
         for data, file in zip(contents, staged, strict=True):
@@ -338,6 +341,8 @@ class Project:
         return released
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
+        # Half of the reserve: programs have checked the full one, and may finish the submission they began.
+        self._layout.require_room(0, self.settings.disk_reserve / 2)
         store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
         if len(contents) == 1:  # a thread would only delay it
             return [store(contents[0])]
@@ -346,6 +351,12 @@ class Project:
                 return list(threads.map(store, contents))
         except RuntimeError:  # a program that is ending gets no threads any more
             return list(map(store, contents))
+
+    def _make_room(self, contents: Sequence[bytes | Path]) -> None:
+        """Remove cached inputs until these fit."""
+        with files.error_context(self.folder, "written"), self._writing() as db:
+            nbytes = sum(data.stat().st_size if isinstance(data, Path) else len(data) for data in contents)
+            input_files.give_way(db, self._layout, nbytes, self.settings.disk_reserve, time.time())
 
     def require_room(self) -> None:
         """Raise ProjectError if the project's disk is full, except for its reserve."""

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import re
+import shutil
 import sqlite3
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw.boinc.protocol import jobs
+from pymw.boinc.protocol import job_names, jobs
 from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -33,6 +34,18 @@ WHERE file = ? AND (
     (canonical IS NULL AND error_mask = 0)
     OR EXISTS (SELECT 1 FROM result WHERE result.workunit = workunit.id AND state = {State.IN_PROGRESS:d})
 ) LIMIT 1"""
+
+HEADROOM = 64 << 20  # bytes that cached files leave free besides the reserve: a result of the default limit
+_SUBMISSION = 120.0  # seconds between the staging of a file and the submission of its job, at most
+_WORTH_REMOVING = 1 << 16  # bytes
+_LAST_USE = """(
+SELECT created FROM workunit WHERE id = (SELECT max(workunit) FROM input_use WHERE file = input_file.name))"""
+# The files that a program stages again if it needs them, the least recently used first.
+_CACHED = f"""
+SELECT name FROM input_file
+WHERE ({_IS_LARGE} OR name GLOB '{BLOBS}_*' OR name GLOB '{job_names.REMOTE_PREFIX}bundle_*')
+    AND nbytes >= {_WORTH_REMOVING} AND (created < ? OR created <= {_LAST_USE})
+ORDER BY max(created, coalesce({_LAST_USE}, 0))"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -131,6 +144,23 @@ def drop_finished(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) 
     db.executemany("DELETE FROM input_use WHERE file = ?", [(name,) for name in dropped])
     _remove(db, layout, dropped)
     return dropped
+
+
+def give_way(db: sqlite3.Connection, layout: Layout, nbytes: int, reserve: float, now: float) -> None:
+    """Remove layers and data that no unfinished workunit names, until the disk has room. Raises OSError.
+
+    Call it in a transaction. See `has_room` for `nbytes` and `reserve`.
+    """
+    if has_room(layout, nbytes, reserve):
+        return
+    for row in db.execute(_CACHED, (now - _SUBMISSION,)).fetchall():
+        if drop_finished(db, layout, [row["name"]]) and has_room(layout, nbytes, reserve):
+            return
+
+
+def has_room(layout: Layout, nbytes: int, reserve: float) -> bool:
+    """Return whether a file of this size would leave `reserve` megabytes free. Raises OSError."""
+    return shutil.disk_usage(layout.folder).free - nbytes >= reserve * 1e6
 
 
 def _remove(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) -> None:

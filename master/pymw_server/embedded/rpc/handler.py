@@ -101,13 +101,14 @@ class RemoteHandler:
         ]
 
     async def tidy(self, now: float) -> None:
-        """Remove expired batches. Raises ProjectError."""
+        """Remove expired batches, and cached inputs if the disk is nearly full. Raises ProjectError."""
         removed = False
         while leftovers := await self._writer.run(partial(commands.expire, now=now)):
             await self._remove(leftovers)
             removed = True
         if removed:
             await self.drop_inputs()
+        await self._files.make_room()
 
     async def forget(self, batch: str) -> None:
         """Remove a batch that has ended. Raises ProjectError."""

@@ -16,6 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from pymw.boinc.protocol import job_names
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements
 from pymw.system import files
 from pymw.system.files import NewFile
@@ -132,6 +133,7 @@ class InputFiles:
 
         Raises Refusal, BadRequest, Broken, TooLarge, ProjectError if the disk is full.
         """
+        await self.make_room()
         self._layout.require_room(0, self._reserve)
         names, number = _names(request), 0
         async for part in parts:
@@ -142,6 +144,12 @@ class InputFiles:
         if number != len(names):
             raise Refusal(f"# of uploaded files ({number}) doesn't agree with request ({len(names)})")
         return "<success/>\n"
+
+    async def make_room(self) -> None:
+        """Remove cached inputs while the disk is nearly full, so that no result or job waits for them."""
+        room = (self._layout, input_files.HEADROOM, self._reserve)
+        if not await self._disk.run(lambda: input_files.has_room(*room)):
+            await self._writer.run(lambda db: input_files.give_way(db, *room, time.time()))
 
     def _keep(self, db: sqlite3.Connection, names: Sequence[str]) -> list[int]:
         absent = []
@@ -160,7 +168,11 @@ class InputFiles:
                 nbytes += len(piece)
                 if nbytes > _FILE_BYTES:
                     raise TooLarge(f"an input file is larger than {_FILE_BYTES} bytes")
-                await self._disk.run(partial(self._write, new, piece))
+                try:
+                    await self._disk.run(partial(self._write, new, piece))
+                except DiskFull:
+                    await self.make_room()
+                    await self._disk.run(partial(self._write, new, piece))
             staged = Staged(name, nbytes, md5.hexdigest())
             await self._disk.run(lambda: _keep(new, path, staged))
         finally:

@@ -323,7 +323,7 @@ class Scheduler:
         key = key_delivery.deliver(db, request, host.id, self._key(db), self._urls, now)
         parts.append(key.elements)
         request, about_carriers, staying_cores = self._carriers.note(db, request, host, attended, now)
-        parts += [about_carriers, self._aborts(db, request, host), _unused_files(db, request.files)]
+        parts += [about_carriers, self._aborts(db, request, host), _unused_files(db, host, request.files)]
         if key.is_current:
             parts.append(self._work(db, request, host, pause.minimum, now))
         stages.note(db, host.id, _as_client(request, attended, staying_cores), now)
@@ -362,7 +362,7 @@ class Scheduler:
             return message(text, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
         disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
-        for_guests = self.fetches.take(host.id)
+        for_guests = self.fetches.take(host.id, request.files)
         disk.note_sent([*for_guests, *(assignment.workunit for assignment in assigned)], now)
         assigned = self._carriers.invite(db, assigned, request, host, now)
         # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
@@ -598,10 +598,12 @@ def _useless_tasks(
     return useless, unneeded
 
 
-def _unused_files(db: sqlite3.Connection, names: Sequence[str]) -> str:
+def _unused_files(db: sqlite3.Connection, host: Host, names: Sequence[str]) -> str:
     """Return the elements that make the client delete input files which the project has removed."""
-    removed = db.execute(_REMOVED, (json.dumps(names[:_MAX_TASKS]),))
-    return "".join(element("delete_file_info", row["value"]) for row in removed)
+    removed = [row["value"] for row in db.execute(_REMOVED, (json.dumps(names[:_MAX_TASKS]),))]
+    if removed:  # another program may stage one of them again
+        last_requests.forget_files(db, host.id, removed)
+    return "".join(element("delete_file_info", name) for name in removed)
 
 
 def _sticky_files(

@@ -1,4 +1,6 @@
-"""Keeps track of the layers on a volunteer's computer, and gives their disk space back.
+"""The account of one computer's disk: what it keeps for later jobs gives way to a job that needs the room.
+
+Code bundles and data files go first, and at once (cached_data.py). Layers go only if that is not enough.
 
 A client deletes a layer's archive two weeks after its last use, or when a reply says so. It never deletes the
 folder into which the worker has unpacked it, and counts that folder as used disk space. The worker removes
@@ -13,15 +15,15 @@ idle computer gets a *tidying task*, which does nothing else. That task exists o
 
 from __future__ import annotations
 
-import json
 import sqlite3
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.boinc.protocol.statuses import State
 
+from pymw_server.embedded.scheduling import cached_data
+from pymw_server.embedded.scheduling.cached_data import CachedData
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 
 _TIDYING = "pymw_tidy_"  # a random number follows
@@ -29,16 +31,12 @@ _FILES = "SELECT file, disk, is_damaged, tidying FROM host_file WHERE host = ? O
 _USE = """
 INSERT OR REPLACE INTO host_file (host, file, disk, used)
 SELECT ?, name, max(nbytes, disk), ? FROM input_file WHERE name = ?"""
+_CARRIER = "SELECT 1 FROM stay WHERE host = ? LIMIT 1"
 _DAMAGE = """
 INSERT INTO host_file (host, file, disk, used, is_damaged) VALUES (?, ?, 0, 0, 1)
 ON CONFLICT (host, file) DO UPDATE SET is_damaged = 1"""
-_IN_USE = f"""
-SELECT input_use.file FROM result JOIN input_use ON input_use.workunit = result.workunit
-WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d}"""
-_OF_RESULTS = """
-SELECT input_use.file FROM result JOIN input_use ON input_use.workunit = result.workunit
-WHERE result.name IN (SELECT value FROM json_each(?))"""
 # For queries of the table `host`: the bytes that a task can have there, with the room of our layers.
+# The column lent_disk already includes the room of cached data.
 LENT = "(lent_disk + (SELECT total(disk) FROM host_file WHERE host_file.host = host.id))"
 
 
@@ -72,7 +70,11 @@ def note_damage(db: sqlite3.Connection, host: int, files: Iterable[str]) -> None
 
 
 class VolunteerDisk:
-    """One computer's disk, during one request. Use it in a transaction."""
+    """One computer's disk, during one request. Use it in a transaction.
+
+    Attributes:
+        may_gain_room: Whether the project's jobs, or files that are about to go, take up some of it.
+    """
 
     def __init__(self, db: sqlite3.Connection, host: int, request: SchedulerRequest, can_tidy: bool) -> None:
         """Read what the computer has. `can_tidy` says whether its app version knows tidying tasks."""
@@ -86,11 +88,21 @@ class VolunteerDisk:
         db.executemany("DELETE FROM host_file WHERE host = ? AND tidying = ?", tidied)
         self._files = [HostFile(*row) for row in db.execute(_FILES, (host,))]
         self._damaged = self._still_damaged()
+        self._data = CachedData(db, host, request)
+        has_carriers = db.execute(_CARRIER, (host,)).fetchone() is not None  # which `others` leaves out
+        self.may_gain_room = bool(request.others or request.reports) or has_carriers or self._data.has_removed
+        if self._data.nbytes:
+            db.execute("UPDATE host SET lent_disk = lent_disk + ? WHERE id = ?", (self._data.nbytes, host))
 
-    def present(self, workunit: Workunit) -> int:
-        """Return the part of a workunit's disk_bound that is for layers which the computer has already."""
+    def needed(self, workunit: Workunit) -> float:
+        """Return the bytes that a workunit needs besides the files that the computer has already."""
         inputs = _files_of(workunit) & self._listed
-        return sum(each.disk for each in self._files if each.file in inputs)
+        layers = sum(each.disk for each in self._files if each.file in inputs)
+        return workunit.disk_bound - layers - self._data.present(workunit)
+
+    def available(self, workunit: Workunit) -> float:
+        """Return the bytes that a workunit can have at once, or at least its needs; 0 for no limit."""
+        return self._data.available(workunit, self.needed(workunit))
 
     def must_wait(self, workunit: Workunit) -> bool:
         """Return whether a workunit must wait until files are deleted, which `deletions` then asks for."""
@@ -105,17 +117,24 @@ class VolunteerDisk:
         self._too_large = self._too_large or workunit
         return True
 
-    def note_sent(self, workunits: Iterable[Workunit], now: float) -> None:
+    def make_room(self, workunit: Workunit) -> None:
+        """Choose the cached data that give way to a workunit which the computer gets."""
+        self._data.admit(workunit, self.needed(workunit))
+        self.may_gain_room = True
+
+    def note_sent(self, workunits: Sequence[Workunit], now: float) -> None:
         """Record that the computer gets these workunits, which have only its platform's inputs."""
+        for workunit in workunits:  # also for lost ones, and for guests
+            self.make_room(workunit)
         layers = {each.file for workunit in workunits for each in workunit.inputs if each.is_layer}
         self._db.executemany(_USE, [(self._host, now, file) for file in layers])
 
     def deletions(self) -> Sequence[str]:
         """Return the files that the client must delete: damaged ones, and the oldest if a task needs room."""
-        files = sorted(self._damaged & self._listed)
+        files = sorted((self._damaged & self._listed).union(self._data.evicted))
         if self._too_large is None:
             return files
-        needed = _files_of(self._too_large) | self._in_use()
+        needed = _files_of(self._too_large) | cached_data.in_use(self._db, self._host)
         unneeded = [each for each in self._files if each.file not in needed]
         shortage = self._shortage(self._too_large)
         shortage -= sum(each.disk for each in unneeded if each.file not in self._listed)  # until the tidying
@@ -140,22 +159,19 @@ class VolunteerDisk:
 
     def _shortage(self, workunit: Workunit) -> float:
         """Return the bytes that a workunit needs beyond what the computer lends."""
-        lent = self._request.computer.lent_disk
-        return workunit.disk_bound - self.present(workunit) - lent if lent else 0.0
+        available = self.available(workunit)
+        return self.needed(workunit) - available if available else 0.0
 
     def _still_damaged(self) -> set[str]:
         """Return the damaged files that the client still has; it keeps one while any task names it."""
         damaged = {each.file for each in self._files if each.is_damaged}
         if not damaged:
             return damaged
-        kept = damaged & (self._listed | self._in_use() | self._of_ended_tasks())
+        kept = damaged & (self._listed | cached_data.in_use(self._db, self._host) | self._of_ended_tasks())
         deleted = [(self._host, file) for file in damaged - kept]
         self._db.executemany("DELETE FROM host_file WHERE host = ? AND file = ? AND disk = 0", deleted)
         self._db.executemany("UPDATE host_file SET is_damaged = 0 WHERE host = ? AND file = ?", deleted)
         return kept
-
-    def _in_use(self) -> set[str]:
-        return {row["file"] for row in self._db.execute(_IN_USE, (self._host,))}
 
     def _of_ended_tasks(self) -> set[str]:
         """Return the inputs of the tasks that the client still has, although they may be over here.
@@ -163,7 +179,7 @@ class VolunteerDisk:
         It forgets a reported task only after this reply. A new task in the reply would keep the file.
         """
         names = [report.name for report in self._request.reports] + list(self._request.others or ())
-        return {row["file"] for row in self._db.execute(_OF_RESULTS, (json.dumps(names),))}
+        return cached_data.of_results(self._db, names)
 
 
 def _files_of(workunit: Workunit) -> set[str]:

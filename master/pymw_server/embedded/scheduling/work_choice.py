@@ -15,7 +15,7 @@ import sqlite3
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from itertools import islice
 from typing import NamedTuple
@@ -140,7 +140,7 @@ class WorkRequest:
         estimates: the learned run times and memory of functions on this computer.
         speculation: the expected ends of other computers' tasks.
         latency: the seconds that it takes to start a task and to report it.
-        receiver: for a client, the layers that it has; or else the worker that asks.
+        receiver: for a client, the account of its disk; or else the worker that asks.
         cards: the graphics cards that it is for; None for the processors.
         has_memory: for a client, returns whether it could run these new workunits beside its others.
     """
@@ -163,7 +163,7 @@ class _Choice(Enum):
     """Why a computer does not get a result."""
 
     UNSUITABLE = auto()  # the computer's position in the queue passes it
-    FOR_OTHERS = auto()  # they would finish it sooner, or it would outlast the gap before a reserved one
+    FOR_OTHERS = auto()  # they would finish it sooner, or it would not fit before a reserved one, or not yet
     LATER = auto()  # the computer is too busy or too full now
     NEEDS_ROOM = auto()  # the computer can run it when enough of its stays or tasks have ended
 
@@ -461,6 +461,8 @@ class ResultQueue:
         db.execute(_SEND, (*values, result["id"]))
         if isinstance(receiver, StayingWorker):
             db.execute(_STAY, (receiver.stay, result["id"]))
+        else:
+            receiver.make_room(offer.workunit)
         workunit = offer.workunit.on(version.platform)
         if _is_to_split(db, offer, search.wanted):
             workunit = splitting.marked(workunit)
@@ -481,14 +483,15 @@ def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: 
     """Return why a computer cannot take a result now, though it may have one; None if it can."""
     wanted, workunit = search.wanted, offer.workunit
     if isinstance(wanted.receiver, StayingWorker):
-        if lacking(wanted.request.computer, workunit, present=workunit.disk_bound):
+        if _lacks_more_than_disk(wanted, workunit):
             return _Choice.UNSUITABLE
         fit = wanted.receiver.fits(workunit, offer.version)
         return {Fit.NOW: None, Fit.SOON: _Choice.FOR_OTHERS, Fit.NO: _Choice.NEEDS_ROOM}[fit]
     if _waits_for_disk(wanted, wanted.receiver, workunit):
         return _Choice.LATER
     if _lacks(wanted, wanted.receiver, workunit):
-        return _Choice.UNSUITABLE
+        may_fit_soon = wanted.receiver.may_gain_room and not _lacks_more_than_disk(wanted, workunit)
+        return _Choice.FOR_OTHERS if may_fit_soon else _Choice.UNSUITABLE
     if _has_enough_input(db, wanted.workload, workunit):
         return _Choice.LATER
     # It could not be withdrawn for a task whose turn comes meanwhile (overtaken.py).
@@ -549,8 +552,11 @@ def _version(
 
 def _waits_for_disk(wanted: WorkRequest, disk: VolunteerDisk, workunit: Workunit) -> bool:
     """Return whether a computer can run a workunit once it has deleted some of the project's files."""
-    lacks_more = lacking(wanted.request.computer, workunit, wanted.cards, present=workunit.disk_bound)
-    return not lacks_more and disk.must_wait(workunit)
+    return not _lacks_more_than_disk(wanted, workunit) and disk.must_wait(workunit)
+
+
+def _lacks_more_than_disk(wanted: WorkRequest, workunit: Workunit) -> bool:
+    return bool(lacking(wanted.request.computer, workunit, wanted.cards, disk=0))
 
 
 def _has_enough_input(db: sqlite3.Connection, workload: Workload, workunit: Workunit) -> bool:
@@ -567,6 +573,7 @@ def _has_enough_input(db: sqlite3.Connection, workload: Workload, workunit: Work
 
 def _lacks(wanted: WorkRequest, disk: VolunteerDisk, workunit: Workunit) -> bool:
     """Return whether a computer cannot run a workunit, and note the reason for its volunteer."""
-    shortage = lacking(wanted.request.computer, workunit, wanted.cards, disk.present(workunit))
+    computer = replace(wanted.request.computer, lent_disk=disk.available(workunit))
+    shortage = lacking(computer, workunit, wanted.cards, disk.needed(workunit))
     wanted.workload.lacking = shortage or wanted.workload.lacking
     return bool(shortage)

@@ -191,18 +191,18 @@ def share_of(
     return share(tallies.tally(db).unsent, workload.cores, part)
 
 
-def lacking(computer: Computer, workunit: Workunit, cards: Cards | None = None, present: float = 0) -> str:
+def lacking(computer: Computer, workunit: Workunit, cards: Cards | None, disk: float) -> str:
     """Return what a computer lacks for a workunit, in a sentence for its volunteer; "" if nothing.
 
     Args:
-        present: the bytes of its disk_bound that are on the computer already.
+        disk: the bytes that it needs besides its files that are on the computer already.
     """
     if cards and not cards.fit(workunit):
         return f"Tasks need {card(workunit.gpu, workunit.gpu_memory)}, and {cards.name} is not one"
     if 0 < computer.lent_memory < workunit.memory_bound:
         return _sentence("memory", workunit.memory_bound, computer.lent_memory)
-    if 0 < computer.lent_disk < workunit.disk_bound - present:
-        return _sentence("disk space", workunit.disk_bound - present, computer.lent_disk)
+    if 0 < computer.lent_disk < disk:
+        return _sentence("disk space", disk, computer.lent_disk)
     if workunit.cores > computer.processors:
         return f"Tasks need {workunit.cores} processors, and this computer lends {computer.processors}"
     return ""

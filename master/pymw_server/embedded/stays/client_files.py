@@ -15,7 +15,7 @@ import sqlite3
 from collections import OrderedDict
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from pymw.boinc.protocol.jobs import Workunit
 
@@ -78,38 +78,54 @@ class _Client:
     asked: dict[str, float] = field(default_factory=dict)
 
 
+class _Reason(NamedTuple):
+    """Which computer downloads files for a workunit, and since which unix time."""
+
+    host: int
+    since: float
+
+
 class Fetches:
     """The files that clients are asked to fetch or to keep. A restart may drop them: they are asked anew."""
 
     def __init__(self) -> None:
         self._clients = OrderedDict[int, _Client]()
-        self._reasons = OrderedDict[str, float]()  # by workunit: when a download has begun for it
+        self._reasons = OrderedDict[str, _Reason]()  # by workunit
 
     def expect(self, host: int, workunit: Workunit, lacking: Collection[str], now: float) -> bool:
         """Have a computer fetch what a workunit lacks there; return False if that has taken too long.
 
         Each waiting workunit makes only one computer download, as if it were sent there.
         """
-        asked = self._asked(host, now)
-        if all(file in asked for file in lacking):
+        if self.is_asked(host, lacking, now):
+            asked = self._asked(host, now)
             return now - min(asked[file] for file in lacking) < PATIENCE
-        if workunit.name in self._reasons:
-            return now - self._reasons[workunit.name] < PATIENCE
-        _remember(self._reasons, workunit.name, now)
-        self._ask(host, workunit, now)
-        return True
+        if workunit.name not in self._reasons:
+            _remember(self._reasons, workunit.name, _Reason(host, now))
+        reason = self._reasons[workunit.name]
+        is_patient = now - reason.since < PATIENCE
+        if is_patient and reason.host == host:
+            self._ask(host, workunit, now)
+        return is_patient
+
+    def is_asked(self, host: int, files: Collection[str], now: float) -> bool:
+        """Return whether a computer was asked to fetch or keep all these files."""
+        return self._asked(host, now).keys() >= set(files)
 
     def keep(self, host: int, workunit: Workunit, used: Collection[str], now: float) -> None:
         """Have a computer keep the files that a guest takes from it: using them does not renew them."""
-        if not self._asked(host, now).keys() >= set(used):
+        if not self.is_asked(host, used, now):
             self._ask(host, workunit, now)
 
-    def take(self, host: int) -> list[Workunit]:
-        """Return the workunits whose sticky files a client's reply must name."""
+    def take(self, host: int, listed: Collection[str]) -> list[Workunit]:
+        """Return the workunits whose sticky files a client's reply must name, given those that it has."""
         client = self._clients.get(host)
         if client is None:
             return []
         workunits, client.workunits = client.workunits, []
+        # It has deleted the others, or has missed the reply. No job may wait for them without asking again.
+        coming = {file.file for workunit in workunits for file in workunit.inputs}.union(listed)
+        client.asked = {file: when for file, when in client.asked.items() if file in coming}
         return workunits
 
     def _asked(self, host: int, now: float) -> dict[str, float]:

@@ -22,6 +22,7 @@ from pymw_worker.stay import messages
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import learning
+from pymw_server.embedded.scheduling.cached_data import CachedData
 from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Fit
 from pymw_server.embedded.stays import client_files
@@ -127,10 +128,15 @@ def _fit_of_files(
     # A client with other projects asks so seldom that an ordinary job brings the files sooner.
     if not carrier.is_lasting or request.has_other_projects:
         return Fit.NO
-    # An ordinary job also makes room on the disk, and replaces damaged files (volunteer_disk.py).
-    needed_disk = in_slot + client_files.disk_of_layers(db, lacking)
-    if 0 < request.computer.lent_disk < needed_disk or lacking & client_files.damaged(db, carrier.host):
+    # An ordinary job also replaces damaged files, and makes layers give way (volunteer_disk.py).
+    if lacking & client_files.damaged(db, carrier.host):
         return Fit.NO
+    # Once the client was asked, its last figure may be from before the deletions, or include the download.
+    if not fetches.is_asked(carrier.host, lacking, now):
+        data = CachedData(db, carrier.host, request)
+        needed = in_slot + client_files.disk_of_layers(db, lacking) - data.present(guest)
+        if 0 < data.available(guest, needed) < needed:
+            return Fit.NO
     return Fit.SOON if fetches.expect(carrier.host, guest, lacking, now) else Fit.NO
 
 

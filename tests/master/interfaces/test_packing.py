@@ -542,6 +542,34 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
     assert sum(interface.sizes) == 600
 
 
+@pytest.mark.parametrize("is_away", [False, True])
+@pytest.mark.usefixtures("prompt")
+def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_path, is_away, monkeypatch):
+    def marker(self) -> None:
+        self._memory, self.crashes = None, {2: "was killed by signal 11"} if not crashed else {}
+        crashed.append(True)
+
+    crashed: list[bool] = []
+    monkeypatch.setattr(calls._CallMarker, "__init__", marker)
+    interface = Lasting({})
+    master = pymw.Master(interface, run=tmp_path / "run")
+    mapped = master.map(square, range(50), errors="return")
+    wait_for(lambda: len(interface.sent) == 10)
+    interface.work()
+    wait_for(lambda: master.status()["finished"] + sum(map(len, sent_calls(interface))) == 50, "all calls")
+    if is_away:
+        left = {name: _copy(job) for job, name in interface.sent.items()}
+        master.detach()
+        interface = Lasting(left)
+        master = pymw.Master(interface, run=tmp_path / "run")
+        mapped = master.map(square, range(50), errors="return")
+    with master:
+        interface.finish(master)
+        wrong = [end for x, end in enumerate(mapped) if end != x * x]
+    assert crashed and list(map(type, wrong)) == [pymw.WorkerDied] * is_away
+    assert (interface.jobs == 0) == is_away
+
+
 def _copy(job: Task) -> Task:
     """A copy of a job that outlives the program, as a project's does."""
     if not isinstance(job, Job):

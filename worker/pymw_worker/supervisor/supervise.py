@@ -45,6 +45,7 @@ from pymw_worker.supervisor import (
     trust,
     workspace,
 )
+from pymw_worker.supervisor.crashes import Crashes
 from pymw_worker.supervisor.disk_watch import DiskWatch
 from pymw_worker.supervisor.interruption import Interrupted
 from pymw_worker.supervisor.postponing import AT_ONCE, LATER, SOON, Postponed
@@ -125,6 +126,7 @@ class Supervisor(object):
         self._layers = job_layers.JobLayers(slot, options, self._is_sealed)
         self._runner = self._make_runner(start, program)
         self._disk = DiskWatch(slot, self._workspace, options, self._arguments)
+        self._crashes = Crashes(self._workspace)
         self._tree = None
         self._is_paused = False  # whether the task's process waits for a later job
         self._has_repaired_layers = False
@@ -343,6 +345,7 @@ class Supervisor(object):
         if self._keeper is not None:
             self._keeper.tidy(self._workspace.state.kept)
         self._runner.prepare()
+        self._crashes.announce()
         if self._keeper is not None:
             self._keeper.make_room(0)
         state = self._workspace.state
@@ -515,12 +518,15 @@ class Supervisor(object):
         stderr = self._stderr.finish(OUTPUT_TIMEOUT)
         if self._slot.has_client:
             self._postpone(status)
-        has_value = self._settle(self._runner.settle(status, stderr[0])) == outcome.VALUE
+        ending = self._settle(self._runner.settle(status, stderr[0]))
         # The value of a job with several calls holds their exceptions, too.
-        if not has_value or os.path.exists(self._workspace.path(names.TRACEBACK)):
+        if ending != outcome.VALUE or os.path.exists(self._workspace.path(names.TRACEBACK)):
             self._suspect_python()
             if self._layers.were_damaged():
                 return self._repeat_in_whole_layers()
+        if ending == outcome.DIED and self._crashes.note(status):
+            self._say("going on with the job's next call: the task's process %s" % process.describe(status))
+            return None
         self._remember(self._cpu())
         facts = deliver.RunFacts(process.describe(status), self._workspace.state, stdout, stderr)
         data = [name for name, _ in self._options.data]
@@ -585,6 +591,7 @@ class Supervisor(object):
             return self._refuse(Unloadable(reason))
         self._has_repaired_layers = True
         self._say("starting from the beginning: the task failed, and one of its layers was damaged")
+        self._crashes = Crashes(self._workspace)
         self._workspace.clear()
         return None
 

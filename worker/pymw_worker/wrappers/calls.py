@@ -20,6 +20,9 @@ COST = 20  # and at least this many times the duration of the last one
 MAX_TRACEBACKS = 50
 SEVERAL = "pymw_calls"  # the keyword argument by which OneOrSeveral knows a job with several calls
 
+CRASHED = "(crashed)"  # in the place of an exception's type, for a call that has ended its process
+MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, and the job fails
+
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
 _CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
@@ -40,35 +43,41 @@ class Calls(object):
         self.__name__ = getattr(function, "__name__", type(function).__name__)
         self.__globals__ = getattr(function, "__globals__", {})  # for older workers
 
-    def __call__(self, calls, seconds=None, stops=False):
+    def __call__(self, calls, seconds=None, stops=False, survives=False):
         """Make the calls.
 
         Args:
             calls: In the form that `load` describes.
             seconds: The time after which no other call begins; None for no limit.
             stops: Whether no call begins after one that raises.
+            survives: Whether the worker should go on with the next call if one crashes its process.
 
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
             and its number leads to the exception's type, its message, and its pickle in base64 or None.
+            One that has crashed has the type CRASHED, and the cause in the place of its traceback.
             Outside of a slot, where no results are compared, the tracebacks and the seconds per call follow.
         """
         task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
         if task_changes is None:
-            return self._call_all(calls, seconds, stops)
+            return self._call_all(calls, seconds, stops, survives)
         task_changes.begin_series()
         try:
-            return self._call_all(calls, seconds, stops)
+            return self._call_all(calls, seconds, stops, survives)
         finally:
             task_changes.end_series()
 
-    def _call_all(self, calls, seconds, stops):
+    def _call_all(self, calls, seconds, stops, survives):
         function, getpid, process = self.function, os.getpid, os.getpid()
         ended = _Ended(calls, seconds)
         returned = ended.values
         marker = _CallMarker()
         for call in ended.next_calls():
-            marker.set(len(returned) + 1)
+            number = len(returned) + 1
+            if number in marker.crashes:
+                ended.crash(marker.crashes[number])
+                continue
+            marker.set(number, survives and ended.may_go_on())
             try:
                 if type(call) is tuple:
                     value = function(*call)
@@ -98,19 +107,27 @@ class _CallMarker(object):
 
     The file is mapped into memory. A write for each call would slow down short calls, and a call that closes
     all descriptors would make it reach another file. Without a slot or a mapping, nothing is recorded.
+    supervisor/crashes.py describes its contents.
+
+    Attributes:
+        crashes: How earlier processes of this job have died, by the number of their call.
     """
 
     def __init__(self):
         self._memory = None
+        self.crashes = {}
         slot = os.environ.get(names.SLOT_VARIABLE)
         if not slot:
             return
+        path = os.path.join(slot, _CALL_NUMBER)
         try:
             import mmap
 
-            stream = open(os.path.join(slot, _CALL_NUMBER), "w+b")
+            if os.path.exists(path):
+                self._read_crashes(path)
+            stream = open(path, "w+b")
             try:
-                stream.write(self._digits(0))
+                stream.write(self._content(0, False))
                 stream.flush()
                 self._memory = mmap.mmap(stream.fileno(), 0)
             finally:
@@ -118,10 +135,20 @@ class _CallMarker(object):
         except (ImportError, EnvironmentError):
             pass
 
-    def set(self, number):
-        """Record the number of the call that begins, from 1."""
+    def _read_crashes(self, path):
+        stream = open(path, "rb")
+        try:
+            lines = text.to_text(stream.read()).splitlines()
+        finally:
+            stream.close()
+        for line in lines[1:]:
+            number, description = line.split(" ", 1)
+            self.crashes[int(number)] = description
+
+    def set(self, number, goes_on=False):
+        """Record the number of the call that begins, from 1, and whether the job goes on if it crashes."""
         if self._memory is not None:
-            self._memory[:] = self._digits(number)
+            self._memory[:] = self._content(number, goes_on)
 
     def close(self):
         """Record that no call runs any more."""
@@ -129,8 +156,8 @@ class _CallMarker(object):
             self.set(0)
             self._memory.close()
 
-    def _digits(self, number):
-        return ("%9d" % number).encode("ascii")
+    def _content(self, number, goes_on):
+        return ("%9d   %s" % (number, "+" if goes_on else " ")).encode("ascii")
 
 
 class OneOrSeveral(Calls):
@@ -157,6 +184,7 @@ class _Ended(object):
         self.values, self.failures, self._traces = state or ([], {}, [])
         self._began = self._saved = time.time()
         self._pause = PAUSE
+        self._crashes = len([failure for failure in self.failures.values() if failure[0] == CRASHED])
 
     def next_calls(self):
         """Yield the calls that have not ended, until the time limit."""
@@ -199,6 +227,25 @@ class _Ended(object):
         self.failures[number] = (values.type_name(error), message, pickled)
         if len(self._traces) < MAX_TRACEBACKS:
             self._traces.append("in call %d of this job:\n" % (number + 1) + _traceback(kind, error, frames))
+
+    def may_go_on(self):
+        """Return whether the job should go on if the next call crashes.
+
+        A broken computer crashes in all calls, and must not use up a run's work. So a job in which no call
+        ends fails as a whole, and goes to another computer.
+        """
+        if len(self.values) > self._crashes:
+            return True
+        return self._crashes + 1 < min(MAX_CRASHES, len(self._calls))
+
+    def crash(self, description):
+        """Record that the next call has crashed an earlier process."""
+        number = len(self.values)
+        self.failures[number] = (CRASHED, "", None)  # the description differs between systems
+        self._traces.append("in call %d of this job:\nthe task's process %s\n" % (number + 1, description))
+        self.values.append(None)
+        self._crashes += 1
+        self._saved -= self._pause  # a checkpoint is due, or the next crash would repeat all calls again
 
     def result(self):
         """Return what the task returns; the tracebacks, in which replicas may differ, go into the log."""

@@ -292,11 +292,15 @@ class Group:
         self._failed.clear()
         return tasks
 
+    def isolate(self, faulty: Task) -> None:
+        """Queue a call that has crashed for a separate job."""
+        self._failed.append([faulty])
+
     def divide(self, tasks: list[Task], faulty: Task | None) -> None:
         """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""
         self.sizes.note_failure(len(tasks))
         if faulty is not None:
-            self._failed.append([faulty])
+            self.isolate(faulty)
             self.give_back([task for task in tasks if task is not faulty])
             return
         rest = iter(tasks)

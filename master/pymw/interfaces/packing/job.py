@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from pymw_worker.pickling import values
+from pymw_worker.wrappers.calls import CRASHED
 
 from pymw import results
 from pymw.future import Future, Owner
@@ -30,9 +31,10 @@ class PackedJob(Future[Any]):
     Attributes:
         tasks: Those that are still needed, by the number of their call.
         each: The seconds of a call on a typical computer; 0 if unknown.
+        is_adopted: Whether an earlier program has made it.
     """
 
-    __slots__ = ("each", "tasks")
+    __slots__ = ("each", "is_adopted", "tasks")
 
     def __init__(
         self,
@@ -45,6 +47,7 @@ class PackedJob(Future[Any]):
         super().__init__(first.work, bundle, call, first.options, Owner())
         self.tasks = dict(tasks)
         self.each = each
+        self.is_adopted = False
 
     def seconds(self, estimated: float | None) -> float | None:
         """Return its run time on a typical computer, as measured or from the user's estimate for a call."""
@@ -132,8 +135,10 @@ def _is_result(value: Any) -> bool:
 
 
 def ending_of(common: Ending, failure: Sequence[Any], traceback: str) -> Ending:
-    """Return how a call that raised an exception ended, from what all calls have in common."""
+    """Return how a call without a value ended, from what all calls have in common."""
     kind, message, pickled = failure
+    if kind == CRASHED:
+        return replace(common, status=ending.DIED, message=traceback.strip() or "the task's process died")
     try:
         data = None if pickled is None else base64.b64decode(pickled)
     except (TypeError, ValueError, binascii.Error):

@@ -3,8 +3,8 @@
 The master sees a separate task for each call. So each one fails, is cancelled, counted, retried and saved in
 a run separately. calls_per_job.py decides how many calls a job gets.
 
-If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, because
-only the program could send their remaining calls out again.
+If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, not
+even after a crash, because only the program could send their remaining calls out again.
 """
 
 from __future__ import annotations
@@ -337,6 +337,7 @@ class Packer(Interface):
         is_known = job is not None and job in self._groups_of
         if job is None or not is_known:
             job = self._adopted[handle] = PackedJob(tasks)
+            job.is_adopted = True
             self._groups_of[job] = self._group(job.tasks[min(tasks)])
         job.tasks.update(tasks)
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
@@ -472,7 +473,7 @@ class Packer(Interface):
         code = job.bundle = group.bundle()
         if isinstance(job, PackedJob):
             calls = self._number(job)
-            pickled = several_calls.pack_several(code, calls, group.time_limit(len(calls)))
+            pickled = several_calls.pack_several(code, calls, group.time_limit(len(calls)), self._outlives)
             job.call = parcels.joined(pickled, calls)
 
     def _number(self, job: PackedJob) -> list[bytes]:
@@ -503,7 +504,7 @@ class Packer(Interface):
                 if len(ends) < len(tasks):
                     computed = {task for task, _ in ends}
                     group.give_back([task for task in tasks if task not in computed])
-                return ends
+                return _without_crashes(group, ends) if _is_own_packed(job) else ends
             if _concerns_all_calls(end):
                 return [(task, end) for task in tasks]
             level = logging.INFO if group.sizes.has_failed else logging.WARNING
@@ -519,6 +520,22 @@ class Packer(Interface):
 
 def _urgency(waiting: Task | Group) -> float:
     return -waiting.options.priority
+
+
+def _is_own_packed(job: Task) -> bool:
+    return isinstance(job, PackedJob) and not job.is_adopted
+
+
+def _without_crashes(group: Group, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
+    """Return the ends except crashes: these calls get separate jobs, which the project tries elsewhere.
+
+    A crash in an earlier program's job counts at once, because its user has come back for the results.
+    """
+    for task, end in ends:
+        if end.status == ending.DIED:
+            log.info("a call has crashed, retrying it in a separate job: %s", end.message)
+            group.isolate(task)
+    return [(task, end) for task, end in ends if end.status != ending.DIED]
 
 
 def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> None:

@@ -53,9 +53,12 @@ def making_one_or_several(single: CodeBundle) -> CodeBundle:
     return wrapped
 
 
-def pack_several(code: CodeBundle, of_calls: list[bytes], seconds: float | None) -> bytes:
-    """Return the arguments of a job that makes these calls, and begins none after `seconds`."""
-    pickled = code.pack((list(map(bytes, of_calls)), seconds), {calls.SEVERAL: True}).pickle
+def pack_several(
+    code: CodeBundle, of_calls: list[bytes], seconds: float | None, survives: bool = False
+) -> bytes:
+    """Return the arguments of a job that makes these calls. The others are those of calls.Calls."""
+    stops = False
+    pickled = code.pack((list(map(bytes, of_calls)), seconds, stops, survives), {calls.SEVERAL: True}).pickle
     return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
 
 

@@ -3,6 +3,7 @@
 python -m benchmarks.last_value                    all rows, one after the other (about an hour)
 python -m benchmarks.last_value rounds killed      some rows; --list names them
 python -m benchmarks.last_value --only pymw map    without Dask
+python -m benchmarks.last_value --run map          PyMW's program has a run
 
 Each row has a new pool: four computers with four processors each (pools.py). The calls sleep in steps, so
 that a paused call makes no progress, and a small machine can play all computers.
@@ -21,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from benchmarks.pools import COMPUTERS, PROCESSORS, Cluster, Pool, Volunteers
+from benchmarks.pools import COMPUTERS, PROCESSORS, Cluster, Pool, Volunteers, VolunteersWithRun
 
 WIDTH = COMPUTERS * PROCESSORS
 ACCIDENT = 75.0  # seconds after the program's start
@@ -143,12 +144,14 @@ def main() -> None:
     )
     parser.add_argument("rows", nargs="*", metavar="ROW", default=list(ROWS))
     parser.add_argument("--only", choices=["pymw", "dask"])
+    parser.add_argument("--run", action="store_true", help="give PyMW's program a run")
     parser.add_argument("--list", action="store_true", help="name the rows")
     given = parser.parse_args()
     if given.list or not set(given.rows) <= ROWS.keys():
         parser.exit(0 if given.list else 2, f"rows: {' '.join(ROWS)}\n")
+    volunteers = VolunteersWithRun if given.run else Volunteers
     for name in given.rows:
-        for title, kind in (("pymw", Volunteers), ("dask", Cluster)):
+        for title, kind in (("pymw", volunteers), ("dask", Cluster)):
             if given.only in (None, title):
                 print(f"{name:17} {title}  {measure(ROWS[name], kind)}", flush=True)
 

@@ -76,6 +76,8 @@ class Pool(ABC):
 class Volunteers(Pool):
     """An embedded project with its default settings and signed tasks, and clients with BOINC's own delays."""
 
+    has_run = False
+
     def __init__(self, folder: Path, running: ExitStack, is_slow: bool, delay: float) -> None:
         self.lab, self._running = folder / "lab", running
         port = free_port()
@@ -101,7 +103,8 @@ class Volunteers(Pool):
             wait_for(lambda: project.counts().hosts == self.computers, "the clients", 120)
 
     def connect(self) -> None:
-        self._master = pymw.Master("boinc", project=self.lab)
+        run = self.lab.with_name("run") if self.has_run else None
+        self._master = pymw.Master("boinc", project=self.lab, run=run)
         self._running.callback(self._master.shutdown, cancel_futures=True)
 
     def map(self, function: Callable[..., Any], arguments: list[Any]) -> list[Any]:
@@ -119,6 +122,12 @@ class Volunteers(Pool):
 
     def kill(self) -> None:
         self.clients[0].kill()
+
+
+class VolunteersWithRun(Volunteers):
+    """The same for a program with a run, which hands its calls over in advance."""
+
+    has_run = True
 
 
 class Cluster(Pool):

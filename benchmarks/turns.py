@@ -2,6 +2,7 @@
 
 python -m benchmarks.turns            by map and by submit (about five minutes)
 python -m benchmarks.turns map        one of them
+python -m benchmarks.turns --run      the program with the 5,000 calls has a run
 
 Each row has a new embedded project with its default settings, and one real BOINC client with two processors.
 The colleague comes three times, each time as a new program with another function.
@@ -42,11 +43,11 @@ def visit(lab: Path, number: int) -> float:
         return time.monotonic() - started
 
 
-def measure(way: str) -> str:
+def measure(way: str, has_run: bool = False) -> str:
     """Return a row of the table."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         lab = OneComputer(Path(folder), running, False, 0.0).lab
-        master = pymw.Master("boinc", project=lab)
+        master = pymw.Master("boinc", project=lab, run=Path(folder, "run") if has_run else None)
         running.callback(master.shutdown, cancel_futures=True)
         if way == "map":
             values = master.map(sweep, range(CALLS))
@@ -66,9 +67,10 @@ def main() -> None:
     """Print the rows."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("way", nargs="?", choices=["map", "submit"])
-    chosen = parser.parse_args().way
-    for way in [chosen] if chosen else ["map", "submit"]:
-        print(measure(way), flush=True)
+    parser.add_argument("--run", action="store_true", help="give the large program a run")
+    given = parser.parse_args()
+    for way in [given.way] if given.way else ["map", "submit"]:
+        print(measure(way, given.run), flush=True)
 
 
 if __name__ == "__main__":

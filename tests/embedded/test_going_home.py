@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import argparse
+import json
+import socket
 import subprocess
 import sys
 import textwrap
 from collections.abc import Callable
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 import pymw
 import pytest
+from pymw.boinc.remote.account_key import VARIABLE
+from pymw.cli import runs
 from pymw.interfaces.boinc import BOINCInterface
 from pymw.maps.mapping import Map
+from pymw.runs.store import Store
 from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -239,3 +245,55 @@ def test_pymw_map_hands_over_when_its_input_has_ended(project: Project, run: Pat
         finally:
             command.kill()
     assert open_calls(project) == CALLS
+
+
+def status(run: Path, capsys, *options: str) -> str:
+    capsys.readouterr()
+    parser = argparse.ArgumentParser()
+    runs.add_to(parser.add_subparsers())
+    given = parser.parse_args(["status", str(run), *options])
+    assert given.command(given) == 0
+    return capsys.readouterr().out
+
+
+@pytest.mark.parametrize("way", ["directory", "url"])
+@pytest.mark.usefixtures("running")
+def test_status_asks_the_project(way, project, run, http, new_client, tmp_path, capsys, monkeypatch) -> None:
+    monkeypatch.setenv(VARIABLE, project.owner_key())
+    place = project.folder if way == "directory" else str(http.base_url.join("/pymw/"))
+    with ended_by(KeyboardInterrupt, pymw.Master("boinc", place, run=run, portable=True)) as master:
+        master.map(square, range(9), buffersize=6)
+        wait_for(lambda: open_calls(project) == 6)
+    before = status(run, capsys)
+    assert "0 of 6 calls are done" in before and "\nwaiting: no computer" in before and "About" not in before
+    assert "wait for the program's next start: 3." in before and "is running: buffersize=" in before
+
+    client = new_client()
+    done = work_on_all(project, client, tmp_path, 0)
+    client.ask()
+    taken = len(client.tasks)
+    assert done and taken
+    text = status(run, capsys)
+    assert f"{done} of 6 calls are done" in text and "About " in text
+    assert f"Computers have {taken}, and {6 - done - taken} wait for one" in text
+    project.cancel([task.workunit for task in client.tasks.values()])
+    counts = json.loads(status(run, capsys, "--json"))["project"]
+    assert (counts["done"], counts["failed"], counts["running"]) == (done, taken, 0)
+
+
+@pytest.mark.parametrize("is_silent", [False, True], ids=["refused", "silent"])
+def test_without_a_network_status_says_what_it_knows(is_silent, project, run, capsys, monkeypatch) -> None:
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.map(square, range(3))
+        wait_for(lambda: open_calls(project) == 3)
+    with socket.socket() as nothing:
+        nothing.bind(("127.0.0.1", 0))
+        if is_silent:
+            nothing.listen()
+            monkeypatch.setattr("pymw.runs.at_project._PATIENCE", 0.5)
+        url = f"http://127.0.0.1:{nothing.getsockname()[1]}/pymw/"
+        with closing(Store(run, adopts=True)) as store:
+            store.set("interface", json.dumps({"name": "boinc", "project_home": url}))
+        monkeypatch.setenv(VARIABLE, project.owner_key())
+        text = status(run, capsys)
+    assert "3 left to the project" in text and "The project cannot be asked now" in text and url in text

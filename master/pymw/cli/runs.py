@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Any
 
 from pymw_packager import command
@@ -45,7 +46,9 @@ def add_to(commands: Any) -> None:
         help="the directory that holds the runs (default: $PYMW_RUNS, or else pymw_runs)",
     )
     runs.set_defaults(command=_runs)
-    status = commands.add_parser("status", help="show a run's progress")
+    status = commands.add_parser(
+        "status", help="show a run's progress, also while only its project works on it"
+    )
     status.set_defaults(command=_status)
     export = commands.add_parser("export", help="write the tasks of a run as JSON lines", description=EXPORT)
     export.add_argument(
@@ -84,7 +87,14 @@ def _runs(options: argparse.Namespace) -> int:
 
 
 def _status(options: argparse.Namespace) -> int:
-    facts = run_status.status(run_folder.find(options.run))
+    folder = run_folder.find(options.run)
+    facts = run_status.status(folder)
+    facts["project"] = None
+    if facts["running"] and not facts["in_use"]:  # a running program knows more, and collects the values
+        from pymw.runs import at_project
+
+        if answer := at_project.ask(folder, facts["last_change"]):
+            facts["project"] = asdict(answer)
     if options.json:
         command.print_json(facts)
     else:

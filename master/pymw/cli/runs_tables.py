@@ -1,11 +1,12 @@
 """Prints `pymw runs` and `pymw status` as tables. It is separate because `rich` is slow to import."""
 
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
+from pymw.tasks.dependence import only_for
 from pymw.terminal import in_a_line, visible
 
 _COUNTS = ("tasks", "finished", "failed", "running", "waiting")
@@ -35,6 +36,8 @@ def print_status(facts: dict[str, Any]) -> None:
         _line(f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
     for line in facts["waits"]:
         _line(f"waiting, {in_a_line(line)}")
+    for line in (*_at_project(facts), *_needs(facts)):
+        _line(in_a_line(line))
     _line(_program(facts))
     _line(_speed(facts))
     for title, key in (("function", "functions"), ("worker", "workers")):
@@ -44,6 +47,40 @@ def print_status(facts: dict[str, Any]) -> None:
     for failure in facts["failures"]:
         kind, example = (in_a_line(failure[name][:_EXAMPLE]) for name in ("type", "example"))
         _line(f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:\n  {example}")
+
+
+def _at_project(facts: dict[str, Any]) -> Iterator[str]:
+    """Yield what the project has said about the calls that were left to it."""
+    project = facts["project"]
+    if project is None:
+        return
+    if project["problem"]:
+        yield f"The project cannot be asked now, so more calls may be done: {project['problem']}"
+        return
+    done = facts["finished"] + facts["failed"] + project["done"]
+    line = f"{done:,} of {facts['tasks']:,} calls are done, and the next start collects {project['done']:,}."
+    if project["running"] or project["waiting"]:
+        line += f" Computers have {project['running']:,}, and {project['waiting']:,} wait for one."
+    if project["seconds_left"]:
+        line += f" About {duration(project['seconds_left'])} left."
+    yield line
+    yield from (f"waiting: {reason}" for reason in project["waits"])
+    if project["failed"]:
+        yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."
+
+
+def _needs(facts: dict[str, Any]) -> Iterator[str]:
+    """Yield what the project cannot finish without the program."""
+    needs = facts["needs_program"]
+    if needs is None:
+        return
+    waiting = needs["calls"] + facts["waiting"]
+    if waiting and not facts["in_use"]:
+        yield f"Calls that wait for the program's next start: {waiting:,}."
+    for reason in needs["reasons"]:
+        yield f"The run finishes only while its program is running: {reason}."
+    if needs["platforms"] and facts["running"]:
+        yield only_for(needs["platforms"])
 
 
 def _program(facts: dict[str, Any]) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import sqlite3
 import time
 from pathlib import Path
@@ -100,13 +101,16 @@ def status(folder: Path) -> dict[str, Any]:
     """Return a summary with owner, per_minute, per_minute_lately, seconds_left, functions, workers, failures.
 
     `per_minute` covers the time in which programs worked on the run, and is None if there are too few
-    results. `seconds_left` is the working program's estimate; None without one. Raises RunError.
+    results. `seconds_left` is the working program's estimate; None without one. `needs_program` has the
+    calls of maps that are not tasks yet, and the reasons and platforms of a Dependence; it is None unless the
+    last program has used a project. Raises RunError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         connection.execute("BEGIN")  # a consistent snapshot
         facts = _summary(folder, connection)
         facts["owner"] = run_folder.owner(folder) if facts["in_use"] else {}
         facts.update(_rates(folder, facts, connection))
+        facts["needs_program"] = _needs_program(connection)
         facts["functions"] = [_part("function", row) for row in connection.execute(_FUNCTIONS)]
         facts["workers"] = [_part("worker", row) for row in connection.execute(_WORKERS)]
         facts["failures"] = [
@@ -114,6 +118,11 @@ def status(folder: Path) -> dict[str, Any]:
             for kind, number, message, task in connection.execute(_FAILURES)
         ]
     return facts
+
+
+def _needs_program(connection: sqlite3.Connection) -> dict[str, Any] | None:
+    row = connection.execute("SELECT value FROM settings WHERE name = ?", (store.NEEDS_PROGRAM,)).fetchone()
+    return json.loads(row[0]) if row else None
 
 
 def _rates(folder: Path, facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, Any]:

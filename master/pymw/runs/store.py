@@ -61,6 +61,7 @@ _LOG_PAGES = 4000  # of 4 KiB; then the log is copied into the database, which c
 _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = number) = '')"
 _NO_HANDLE = "IFNULL(handle, '') = ''"
 
+_SETTINGS = "CREATE {}TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)"
 # The last program that called each function. Each version of a function in the program's text is a row.
 _USES = "CREATE {}TABLE IF NOT EXISTS uses (function INTEGER PRIMARY KEY, program INTEGER NOT NULL)"
 # The tasks of the newest versions: of all functions with the same name, those that the last program called.
@@ -177,7 +178,7 @@ class Store:
     def _prepare(self, adopts: bool, is_program: bool) -> None:
         write = self._writer.execute
         write("BEGIN IMMEDIATE")
-        write("CREATE TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)")
+        write(_SETTINGS.format(""))
         write("CREATE TABLE IF NOT EXISTS code (function INTEGER PRIMARY KEY, bundle BLOB, options TEXT)")
         write(_USES.format(""))
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
@@ -326,8 +327,9 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
         connection.close()
         raise RunError(f"the run {folder} is empty: the program that created it ended immediately")
     with error_context(folder, "read"):
-        if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = 'uses'").fetchone():
-            connection.execute(_USES.format("TEMP "))  # an earlier version created the run
+        for table, creation in (("uses", _USES), ("settings", _SETTINGS)):
+            if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (table,)).fetchone():
+                connection.execute(creation.format("TEMP "))  # an earlier version created the run
         connection.execute(_NEWEST)
     return connection
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from enum import Enum, auto
 from pathlib import Path
 from typing import Any
 
@@ -169,6 +170,15 @@ def batch_of(job: str) -> str:
     return job.rpartition("_")[0]
 
 
+class JobState(Enum):
+    """How far a job is."""
+
+    UNSENT = auto()
+    TAKEN = auto()  # a computer has it
+    DONE = auto()
+    FAILED = auto()  # it has ended without a result
+
+
 @dataclass(frozen=True)
 class Replica:
     """The result file of one of several computers, with that computer's number."""
@@ -292,6 +302,15 @@ class Backend(
     @abstractmethod
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
         """Return those of these jobs that have ended at any time."""
+
+    def job_states(self, names: Sequence[str]) -> dict[str, JobState]:
+        """Return how far these jobs of any program are; those that the project lacks may be left out."""
+        existing = sorted(self.existing_jobs(names))
+        states = dict.fromkeys(existing, JobState.UNSENT)
+        states.update(dict.fromkeys(self.working(existing), JobState.TAKEN))
+        for job in self.finished_jobs(existing):
+            states[job.name] = JobState.FAILED if job.result is None else JobState.DONE
+        return states
 
     @abstractmethod
     def cancel(self, names: Sequence[str]) -> None:

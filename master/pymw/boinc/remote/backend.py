@@ -29,6 +29,7 @@ from pymw.boinc.protocol.backend import (
     DescribedBackend,
     FinishedJob,
     Job,
+    JobState,
     LimitExceeded,
     NotStaged,
     Unreachable,
@@ -78,6 +79,7 @@ _BATCHES_IN_QUERY = 50
 _JOBS_IN_ABORT = _FILES_IN_RELEASE = 200
 _NOT_STAGED = "stage it first"  # how an embedded project rejects a job whose file it has removed
 _NO_BATCH = "no batch named "  # how the project rejects a query for an unknown one
+_STATES = {UNSENT: JobState.UNSENT, WORKING: JobState.TAKEN, DONE: JobState.DONE}
 _REASONS = 200  # jobs in one query for reasons
 
 
@@ -399,6 +401,11 @@ class RemoteBackend(DescribedBackend):
         for job in finished:
             self._jobs.mark_reported(job.name)
         return finished
+
+    def job_states(self, names: Sequence[str]) -> dict[str, JobState]:
+        """Ask for the states only, without fetching any result."""
+        self._load_batches_of(names)
+        return {name: _STATES.get(self._jobs.status(name) or ERROR, JobState.FAILED) for name in names}
 
     def cancel(self, names: Sequence[str]) -> None:
         self._load_batches_of(names)

@@ -1,0 +1,117 @@
+"""Asks a project about the calls that a run has left to it, for `pymw status`. It fetches no value."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import queue
+import threading
+import time
+from collections import Counter
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from pymw.boinc.protocol.backend import Backend, JobState
+from pymw.boinc.protocol.waiting_reasons import spread
+from pymw.errors import PyMWError
+from pymw.interfaces import boinc_backends
+from pymw.runs import store
+from pymw.runs.run_folder import error_context
+
+_PATIENCE = 30.0  # seconds: a network may swallow requests without refusing them
+_SAMPLE = 20  # jobs whose reasons are asked for
+
+_HANDLES = f"SELECT handle FROM newest WHERE state = {store.HANDED} AND handle > '' ORDER BY number"
+_SECONDS_EACH = f"SELECT AVG(elapsed) FROM newest WHERE state = {store.FINISHED}"
+
+
+@dataclass
+class AtProject:
+    """The numbers of a run's calls that were left to a project.
+
+    Attributes:
+        done: They have a value or an exception, which the next start collects.
+        failed: Their jobs have no result, or the project no longer has them.
+        running, waiting: Computers have them, or not yet.
+        seconds_left: An estimate; None if there is none.
+        waits: Why none is computed, or what the user should fix.
+        problem: Why the project could not be asked; the numbers are then 0.
+    """
+
+    done: int = 0
+    failed: int = 0
+    running: int = 0
+    waiting: int = 0
+    seconds_left: int | None = None
+    waits: list[str] = field(default_factory=list)
+    problem: str = ""
+
+
+@dataclass(frozen=True)
+class _Left:
+    """What a run has left: the numbers of calls by job, the unix time since when, and a call's seconds."""
+
+    calls: Counter[str]
+    since: float
+    seconds_each: float | None
+
+
+def ask(folder: Path, last_change: float) -> AtProject | None:
+    """Return what the project says; None if the run's interface has none. Raises RunError."""
+    with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
+        row = connection.execute("SELECT value FROM settings WHERE name = 'interface'").fetchone()
+        # A handle may have the number of a call after the job's name.
+        calls = Counter(handle.partition(":")[0] for (handle,) in connection.execute(_HANDLES))
+        left = _Left(calls, last_change, connection.execute(_SECONDS_EACH).fetchone()[0])
+    origin = json.loads(row[0]) if row else {}
+    if origin.get("name") != "boinc":
+        return None
+    answers: queue.SimpleQueue[AtProject] = queue.SimpleQueue()
+    threading.Thread(target=lambda: answers.put(_answer(origin, left)), name="pymw asks", daemon=True).start()
+    try:
+        return answers.get(timeout=_PATIENCE)
+    except queue.Empty:
+        return AtProject(problem=f"{origin['project_home']} has not answered within {_PATIENCE:g} seconds")
+
+
+def _answer(origin: dict[str, Any], left: _Left) -> AtProject:
+    try:
+        backend = boinc_backends.open_backend(origin["project_home"], None, origin.get("account"))
+        with contextlib.closing(backend):
+            return _count(backend, left)
+    except (PyMWError, OSError) as error:
+        return AtProject(problem=str(error))
+
+
+def _count(backend: Backend, left: _Left) -> AtProject:
+    states = backend.job_states(list(left.calls))
+    calls = Counter[JobState]()
+    for job, number in left.calls.items():
+        calls[states.get(job, JobState.FAILED)] += number
+    counts = AtProject(
+        done=calls[JobState.DONE],
+        failed=calls[JobState.FAILED],
+        running=calls[JobState.TAKEN],
+        waiting=calls[JobState.UNSENT],
+    )
+    taken = [job for job in left.calls if states.get(job) is JobState.TAKEN]
+    unsent = [job for job in left.calls if states.get(job) is JobState.UNSENT]
+    reasons = backend.reasons([*spread(taken, _SAMPLE), *spread(unsent, _SAMPLE)]) if taken or unsent else {}
+    is_computed = any(job not in reasons or reasons[job].is_running is not False for job in taken)
+    telling = {
+        reason.kind: reason.text for reason in reasons.values() if reason.is_fixable or not is_computed
+    }
+    counts.waits = list(telling.values())
+    if is_computed:
+        processors = min(len(taken), backend.processors() or len(taken))
+        counts.seconds_left = _seconds_left(counts, left, processors)
+    return counts
+
+
+def _seconds_left(counts: AtProject, left: _Left, processors: int) -> int | None:
+    """Estimate from the project's pace since the program has left, or else from the calls' run times."""
+    unfinished = counts.running + counts.waiting
+    if counts.done:
+        return max(1, round(unfinished * (time.time() - left.since) / counts.done))
+    return max(1, round(unfinished * left.seconds_each / processors)) if left.seconds_each else None

@@ -2,7 +2,8 @@
 
 import os
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
 
 from pymw_packager.errors import MissingToolError, PackagerError
 
@@ -36,11 +37,47 @@ def run(
     process = finished(
         command, failure, problem, remedy=remedy, environment=environment, folder=folder, seconds=seconds
     )
+    _require_success(process, failure, problem, remedy)
+    return process.stdout
+
+
+def run_side_by_side(
+    commands: Sequence[Sequence[str]],
+    failure: type[PackagerError],
+    problem: str,
+    *,
+    environment: Mapping[str, str] | None = None,
+    folder: str | os.PathLike[str] | None = None,
+) -> None:
+    """Run commands of one program at the same time, each as `run` does. After an error none runs any more."""
+    with _explained(commands[0], failure, problem, "", LIMIT), ExitStack() as running:
+        processes = []
+        for command in commands:
+            process = subprocess.Popen(
+                command,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
+                text=True,
+                errors="replace",
+                env=environment,
+                cwd=folder,
+            )
+            processes.append(running.enter_context(process))
+            running.callback(process.kill)
+        for command, process in zip(commands, processes, strict=True):
+            _, stderr = process.communicate(timeout=LIMIT)
+            ended = subprocess.CompletedProcess(command, process.returncode, "", stderr)
+            _require_success(ended, failure, problem, "")
+
+
+def _require_success(
+    process: subprocess.CompletedProcess[str], failure: type[PackagerError], problem: str, remedy: str
+) -> None:
     if process.returncode:
         reason = _reason(process.stderr) or f"exit status {process.returncode}"
-        cause = subprocess.CalledProcessError(process.returncode, command[0], stderr=process.stderr)
+        cause = subprocess.CalledProcessError(process.returncode, process.args[0], stderr=process.stderr)
         raise failure(f"{problem}: {reason}{remedy}.") from cause
-    return process.stdout
 
 
 def finished(
@@ -54,7 +91,7 @@ def finished(
     seconds: float = LIMIT,
 ) -> subprocess.CompletedProcess[str]:
     """Run a command as `run` does, but leave its exit status and its stderr to the caller."""
-    try:
+    with _explained(command, failure, problem, remedy, seconds):
         return subprocess.run(
             command,
             stdin=subprocess.DEVNULL,
@@ -66,6 +103,19 @@ def finished(
             timeout=seconds,
             check=False,
         )
+
+
+@contextmanager
+def _explained(
+    command: Sequence[str | os.PathLike[str]],
+    failure: type[PackagerError],
+    problem: str,
+    remedy: str,
+    seconds: float,
+) -> Iterator[None]:
+    """Turn the errors of starting a command, and of waiting for it, into ours."""
+    try:
+        yield
     except FileNotFoundError as error:
         raise MissingToolError(f"the program {command[0]} is missing; install it first.") from error
     except OSError as error:

@@ -47,7 +47,7 @@ _FOR_BROWSERS = folder_name(BROWSER, WASI)
 _OPTIONS = {**BUILDS, _FOR_BROWSERS: ("--platform", BROWSER, "--runtime", WASI, "--package", "numpy")}
 COMMAND = (sys.executable, "-c", "from pymw_packager import usual; usual.main()")
 # Compressing as usual would keep the first volunteers waiting for longer than all other steps together.
-QUICK_LEVEL = 12
+QUICK_LEVEL = 7
 # BOINC's client pauses for the load of other programs, unless they have exactly the lowest priority.
 _LOWEST_PRIORITY = 19
 _IDLE_PRIORITY_CLASS = 0x40  # the same on Windows
@@ -215,8 +215,9 @@ class Builder:
             del self._orders[name]
             if self._orders:
                 log.info("still to be built: %s", ", ".join(self._orders))
-            elif self.problems.keys() >= BUILDS.keys() and not self.given_up:
-                log.info("the app versions for all platforms are built")
+            elif not has_others(self._output) and self.given_up.issuperset(missing(self._output)):
+                failed = f", except for {', '.join(sorted(self.given_up))}" if self.given_up else ""
+                log.info("the app versions for all platforms are built%s", failed)
 
     def _is_due(self, name: str) -> bool:
         """Return whether there are app versions of this name, and all are below the one to build."""

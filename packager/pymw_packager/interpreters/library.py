@@ -5,6 +5,7 @@ lines (`-X no_debug_ranges`): these are a quarter of the compressed size, and se
 that is not there. docs/packaging.md has the figures.
 """
 
+import itertools
 import os
 import shutil
 import sys
@@ -12,7 +13,7 @@ import sysconfig
 import tempfile
 import warnings
 import zipfile
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from importlib import resources
 from pathlib import Path
 
@@ -54,6 +55,10 @@ AS_IN_AN_ENVIRONMENT = {
     "sysconfig.py": (b"_LAYOUT', 'posix_local'", b"_LAYOUT', 'deb_system'"),
     "sysconfig/__init__.py": (b"_LAYOUT', 'posix_local'", b"_LAYOUT', 'deb_system'"),
 }
+
+# Processes that share a library. Their number must not follow the number of cores, because the bytes of a
+# compiled file may depend on what its process has compiled before.
+_COMPILERS = 4
 
 RUNNING = f"{sys.version_info.major}.{sys.version_info.minor}"
 FREE_THREADED = bool(sysconfig.get_config_var("Py_GIL_DISABLED"))  # whether the running Python is
@@ -181,10 +186,13 @@ def _made_small(modules: Mapping[str, bytes], minor: str, prefix: str, kept_sour
 
     def make(result: Path) -> None:
         tree, list_of_sources = result.with_name("library"), result.with_name("sources")
-        for name, source in modules.items():
-            runtime.write(tree / name, source)
+        shares = [result.with_name(f"share{number}") for number in range(min(_COMPILERS, len(modules)))]
+        for name, share in zip(sorted(modules), itertools.cycle(shares)):
+            runtime.write(share / name, modules[name])
         list_of_sources.write_text(names, encoding="utf-8")
-        _run(python, compact.__file__, str(tree), prefix, str(list_of_sources))
+        _run(python, *([compact.__file__, str(share), prefix, str(list_of_sources)] for share in shares))
+        for share in shares:
+            shutil.copytree(share, tree, copy_function=os.rename, dirs_exist_ok=True)
         pack(tree, result)
 
     version = subprocesses.run([python, "-VV"], InterpreterError, f"Python {minor} does not start")
@@ -206,17 +214,17 @@ def compile_tree(folder: Path, python: str, prefix: str) -> None:
     """
     folder = folder.absolute()
     names = ["--invalidation-mode", "unchecked-hash", "-s", str(folder), "-p", prefix]
-    _run(python, "-m", "compileall", "-q", *names, str(folder))
+    _run(python, ["-m", "compileall", "-q", *names, str(folder)])
 
 
-def _run(python: str, *arguments: str) -> None:
-    """Run a compiler whose result depends on nothing but its input."""
+def _run(python: str, *jobs: Sequence[str]) -> None:
+    """Run a compiler for each list of arguments, side by side. Their results depend only on their input."""
     # Up to Python 3.10, sets are written in the order of their strings' hashes. -I would ignore the seed; in
     # its place, an empty folder keeps the user's modules out of sys.path.
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     with tempfile.TemporaryDirectory(prefix="pymw-library-") as empty:
-        subprocesses.run(
-            [python, "-X", "no_debug_ranges", "-S", *arguments],
+        subprocesses.run_side_by_side(
+            [[python, "-X", "no_debug_ranges", "-S", *arguments] for arguments in jobs],
             InterpreterError,
             "the Python library could not be compiled",
             environment={**environment, "PYTHONHASHSEED": "0"},

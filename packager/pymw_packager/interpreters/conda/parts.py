@@ -25,6 +25,7 @@ from pymw_packager.interpreters.conda import channel
 from pymw_packager.interpreters.expected_libraries import OPENMP
 from pymw_packager.interpreters.runtime import Runtime
 from pymw_packager.temporary_folder import work_folder
+from pymw_packager.threads import on_all_cores
 
 _STDLIB = r"(?:Lib|lib/python3\.\d+)"
 # Where packages have each kind of part, with its name as the group.
@@ -186,8 +187,9 @@ def _needed(content: bytes, name: str) -> list[str]:
 
 def _cut(pins: list[channel.Pin], say: Callable[[str], None], result: Path) -> None:
     parts: dict[str, bytes] = {}
-    for pin, file in zip(pins, channel.fetch(pins, say), strict=True):
-        parts |= _parts_of(file, pin.package)
+    files = dict(zip(pins, channel.fetch(pins, say), strict=True))
+    for of_package in on_all_cores(lambda pin: _parts_of(files[pin], pin.package), pins):
+        parts |= of_package
     with zipfile.ZipFile(result, "w") as archive:
         for path, content in sorted(parts.items()):
             archive.writestr(zipfile.ZipInfo(path), content)

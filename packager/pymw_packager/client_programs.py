@@ -1,6 +1,7 @@
 """Finds BOINC's client. On Debian and Ubuntu it can be fetched into PyMW's cache instead, without root."""
 
 import os
+import re
 import shutil
 import sys
 from collections.abc import Callable, Sequence
@@ -18,6 +19,11 @@ _PACKAGE = "boinc-client"
 _PROGRAMS = ("boinc", "boinccmd")
 _APT = ("apt-get", "apt-cache", "dpkg", "dpkg-deb", "dpkg-query")
 _START_SECONDS = 60.0
+_SYSTEM_PATH = ["/usr/local/bin", "/usr/bin", "/bin"]
+_INHERITED = re.compile(
+    r"HOME|USER|LOGNAME|LANG|LC_\w+|TZ|TMPDIR|LD_LIBRARY_PATH|SSL_CERT_\w+|\w+_VISIBLE_DEVICES"
+    r"|SYSTEMROOT|SYSTEMDRIVE|WINDIR|COMSPEC|PATHEXT|TEMP|TMP|USERPROFILE|LOCALAPPDATA|PROGRAM\w+|PROCESSOR_\w+"
+)
 WHERE_TO_GET = (
     "install it from https://boinc.berkeley.edu/download.php, or your system's package boinc-client"
 )
@@ -25,9 +31,14 @@ WHERE_TO_GET = (
 Environment = dict[str, str]
 
 
+def is_installed() -> bool:
+    """Return whether this computer has a client without PyMW's help."""
+    return _installed() is not None
+
+
 def require() -> None:
     """Raise MissingToolError if the client is not installed, and cannot be fetched here."""
-    if _installed() is None and not all(map(shutil.which, _APT)):
+    if not is_installed() and not all(map(shutil.which, _APT)):
         raise MissingToolError(
             f"BOINC's client is missing: {WHERE_TO_GET}, and put boinc and boinccmd on PATH."
         )
@@ -59,13 +70,11 @@ def _installed() -> Environment | None:
     """Return the environment variables that find the installed client; None if there is none."""
     folders = os.get_exec_path()
     if sys.platform == "win32":  # its installer leaves PATH as it is
-        folders += [
-            str(Path(os.environ.get(name, "C:/"), "BOINC")) for name in ("ProgramW6432", "ProgramFiles")
-        ]
-    path = os.pathsep.join(folders)
-    if all(shutil.which(program, path=path) for program in _PROGRAMS):
-        return {**os.environ, "PATH": path}
-    return None
+        folders += [f"{os.environ.get(name)}/BOINC" for name in ("ProgramW6432", "ProgramFiles")]
+    programs = [shutil.which(program, path=os.pathsep.join(folders)) for program in _PROGRAMS]
+    if not all(programs):
+        return None
+    return _variables([Path(program).absolute().parent for program in programs if program], [])
 
 
 def _fetch(architecture: str) -> Path:
@@ -92,16 +101,21 @@ def _present(architecture: str) -> set[str]:
 
 def _inside(tree: Path) -> Environment:
     """Return the environment variables that find the programs and libraries of unpacked packages."""
-    libraries = sorted({file.parent for file in tree.rglob("*.so*")})
-    return {
-        **os.environ,
-        "PATH": _before("PATH", [tree / "usr/bin"]),
-        "LD_LIBRARY_PATH": _before("LD_LIBRARY_PATH", libraries),
-    }
+    return _variables([tree / "usr/bin"], sorted({file.parent for file in tree.rglob("*.so*")}))
 
 
-def _before(variable: str, folders: Sequence[Path]) -> str:
-    return os.pathsep.join(filter(None, [*map(str, folders), os.environ.get(variable)]))
+def _variables(programs: Sequence[Path], libraries: Sequence[Path]) -> Environment:
+    """Return the few environment variables that a client has as a service, with these folders in its paths.
+
+    Tasks must not get the user's tokens, Pythons and proxies.
+    """
+    variables = {name: value for name, value in os.environ.items() if _INHERITED.fullmatch(name)}
+    system = [f"{os.environ.get('SYSTEMROOT')}/System32"] if sys.platform == "win32" else _SYSTEM_PATH
+    variables["PATH"] = os.pathsep.join(dict.fromkeys([*map(str, programs), *system]))
+    if libraries:
+        folders = [*map(str, libraries), variables.get("LD_LIBRARY_PATH")]
+        variables["LD_LIBRARY_PATH"] = os.pathsep.join(filter(None, folders))
+    return variables
 
 
 def _problem(variables: Environment) -> str:

@@ -7,6 +7,7 @@ does not take the server with it.
 import json
 import logging
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -298,8 +299,11 @@ def main() -> None:
     """Run `pymw-package`: in a hurry for this computer's platform, and at low priority for the others."""
     platform = sys.argv[sys.argv.index("--platform") + 1]
     is_own = platform == own_platform()
-    if platform in BUILDS and not is_own:
-        _lower_priority()
+    if platform in BUILDS:
+        # The server ends this process itself. Ctrl-C would come first, and look like a failed build.
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        if not is_own:
+            _lower_priority()
     from pymw_packager import cli, payload  # noqa: PLC0415  the server does without them
 
     if is_own:

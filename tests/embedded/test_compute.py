@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from pymw.cli import sandbox_check
+from pymw.cli import doctor, sandbox_check
 from pymw.cli.main import main
 from pymw.interfaces import cores
 from pymw_packager.client_process import ClientProcess, answers
@@ -72,8 +72,11 @@ def client_of(server: Server) -> int:
 
 
 @pytest.mark.slow
-def test_the_client_is_the_same_computer_after_each_kind_of_end(boinc_client: None, tmp_path: Path) -> None:
+def test_the_client_is_the_same_computer_after_each_kind_of_end(
+    boinc_client: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It is killed, its server is killed, and the project gets another URL."""
+    monkeypatch.setenv("CLOUD_TOKEN", "a secret")
     with reserved_port() as port, reserved_port() as new_port:
         url = f"http://127.0.0.1:{port}/pymw/"
         with Project.create(tmp_path / "Anna's lab", name="Lab", url=url) as project:
@@ -82,7 +85,9 @@ def test_the_client_is_the_same_computer_after_each_kind_of_end(boinc_client: No
             try:
                 wait_for(project.hosts, "the first request", SOON, server.log.read_text)
                 assert [(host.id, host.ncpus) for host in project.hosts()] == [(1, 3)]
-                os.kill(first := client_of(server), signal.SIGKILL)
+                first = client_of(server)
+                assert b"a secret" not in Path(f"/proc/{first}/environ").read_bytes()
+                os.kill(first, signal.SIGKILL)
                 wait_for(lambda: client_of(server) not in (0, first), "a restart", SOON, server.log.read_text)
                 assert "BOINC's client has ended" in server.log.read_text()
                 second = Path(f"/proc/{client_of(server)}/cmdline")
@@ -113,6 +118,19 @@ def test_a_client_that_was_left_in_the_folder_is_stopped(boinc_client: None, tmp
         assert not answers(port)
     finally:
         left.kill()
+
+
+@pytest.mark.slow
+def test_a_client_that_does_not_reach_the_project_is_reported(
+    boinc_client: None, project: Project, monkeypatch, caplog
+) -> None:
+    monkeypatch.setattr(own_client, "_SILENCE_SECONDS", 0)
+    with reserved_port() as closed:
+        url = f"http://127.0.0.1:{closed}/pymw/"
+        with own_client.computing(Layout(project.folder), url, 1):
+            wait_for(
+                lambda: f"has not reached {url}" in caplog.text, "the warning", SOON, lambda: caplog.text
+            )
 
 
 @pytest.fixture
@@ -158,6 +176,14 @@ def test_the_server_says_how_to_attach_but_not_the_owner_s_key(serve, project: P
     assert said.startswith("ready: ") and "--compute" in said
     assert f"boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n" in said
     assert project.owner_key() not in said
+
+
+def test_the_doctor_asks_for_boinc_only_where_it_cannot_be_fetched(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "download.php" in str(doctor._boinc_client())
+    for program in ("apt-get", "apt-cache", "dpkg", "dpkg-deb", "dpkg-query"):
+        (tmp_path / program).touch(mode=0o755)
+    assert "--compute` fetches one" in str(doctor._boinc_client())
 
 
 def test_without_boinc_and_apt_the_server_says_where_to_get_it(project: Project, monkeypatch, capsys) -> None:

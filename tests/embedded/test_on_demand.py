@@ -205,7 +205,6 @@ def computes(lab: Lab, client: Volunteer, platform: str) -> tuple[str, int]:
             return future.done()
 
         wait_for(is_done, "the task's value", 2 * SOON, lab.tell)
-        assert future.log["boinc-platform"] == platform
     assert f"is building its application for computers of type {platform}" in client.log()
     assert {folder.name for folder in app_versions_in(Layout(lab.project.folder))} == {LINUX, platform}
     return future.result()

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.command import FAULTY, OK
-from pymw_packager.errors import MissingToolError, PackagerError
+from pymw_packager.errors import PackagerError
 from pymw_packager.user_path import user_path
 from pymw_packager.version import __version__
 
@@ -82,7 +82,6 @@ def _findings(what: str | None) -> Iterator[Finding]:
 
 
 def _this_computer() -> Iterator[Finding]:
-    from pymw_packager.client_process import ClientProcess  # noqa: PLC0415
 
     import pymw  # noqa: PLC0415  other checks do without the master
     from pymw.cli import sandbox_check  # noqa: PLC0415
@@ -95,13 +94,21 @@ def _this_computer() -> Iterator[Finding]:
     except (PyMWError, TimeoutError) as error:
         yield fault(f"a task that does nothing fails here: {error}", "")
     yield sandbox_check.of_this_computer()
-    try:
-        ClientProcess(Path())
-        yield ok("a BOINC client is installed, so that this computer can take part in projects")
-    except MissingToolError as error:
-        yield fault(f"this computer cannot take part in projects: {str(error).rstrip('.')}", "")
+    yield _boinc_client()
     for settings in sorted(Path().glob("*/pymw_project.toml")):
         yield ok(f"there is a project here, which `pymw doctor {typed(settings.parent)}` checks")
+
+
+def _boinc_client() -> Finding:
+    from pymw_packager import client_programs  # noqa: PLC0415
+
+    if client_programs.is_installed():
+        return ok("a BOINC client is installed, so that this computer can take part in projects")
+    try:
+        client_programs.require()
+    except PackagerError as error:
+        return fault(f"this computer cannot take part in projects: {str(error).rstrip('.')}", "")
+    return ok("no BOINC client is installed, but `pymw project serve --compute` fetches one for your project")
 
 
 def _remote(url: str) -> Iterator[Finding]:

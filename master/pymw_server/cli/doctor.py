@@ -34,7 +34,7 @@ def check_embedded(folder: Path) -> Iterator[Finding]:
         layout, url = Layout(project.folder), project.settings.url
         computers = project.hosts()
         remedies = {
-            "stopped": f"pymw project serve {typed(folder)}",
+            "stopped": f"pymw project serve {typed(folder)}" + ("" if computers else " --compute"),
             "version": project.packaging_command({computer.platform for computer in computers}),
             "computers": f"boinccmd --project_attach {url} {project.volunteer_key()}",
             "silence": f"boinccmd --project {url} update",

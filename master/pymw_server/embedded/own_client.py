@@ -7,8 +7,10 @@ with a client that is installed on this computer.
 from __future__ import annotations
 
 import logging
+import math
 import secrets
 import threading
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -25,6 +27,8 @@ from pymw_server.embedded.layout import Layout
 FOLDER = "client"  # in the project's
 _STOP_SECONDS = 10.0  # for its tasks to save their checkpoints
 _LOOK_SECONDS = 1.0  # between checks whether it still runs
+_SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
+_REPLIES = "sched_reply_*.xml"  # where it keeps the last reply of each project
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
 # These keep it from pausing. All other limits, as on memory and disk space, remain BOINC's own.
 _PREFERENCES = """<global_preferences>
@@ -62,12 +66,15 @@ def _keep_running(layout: Layout, url: str, processors: int, stopped: threading.
     """Run the client until `stopped` is set, and start it again whenever it ends or cannot start."""
     delay = _FIRST_DELAY
     while not stopped.is_set():
+        began = time.monotonic()
         try:
             environment = client_programs.environment(log.info)
         except PackagerError as error:
             problem = f"{str(error).rstrip('.')}. If BOINC cannot be fetched, {client_programs.WHERE_TO_GET}"
         else:
             problem = _run(layout, url, processors, environment, stopped)
+        if time.monotonic() - began > usual.LONGEST_DELAY:  # it has worked in between
+            delay = _FIRST_DELAY
         if not stopped.is_set():
             log.error("this computer does not compute, and tries again in %g s: %s", delay, problem)
         stopped.wait(delay)
@@ -81,23 +88,38 @@ def _run(
     if stopped.is_set():
         return ""
     folder = layout.folder / FOLDER
-    # The project is on this computer, where the proxy of its network may not find it.
-    direct = {name: value for name, value in environment.items() if not name.lower().endswith("_proxy")}
     # On Windows, a client without --dir takes the installed client's folder.
     options = ("--dir", str(folder), *volunteer.RETRY_DELAYS)
     try:
-        client = ClientProcess(folder, options, gpus=True, environment=direct)
+        client = ClientProcess(folder, options, gpus=True, environment=environment)
         client.stop_leftover(_STOP_SECONDS)
         _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
         client.start()
     except (PackagerError, ProjectError, OSError) as error:
         return str(error)
     try:
-        while client.is_running and not stopped.wait(_LOOK_SECONDS):
-            pass
+        client.answer("--project", url, "update")  # it may remember a long pause from its last run
+        _watch(client, layout, url, stopped)
         return "" if stopped.is_set() else f"BOINC's client has ended. {client.last_words()}"
     finally:
         client.stop(_STOP_SECONDS)
+
+
+def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.Event) -> None:
+    """Wait until the client ends or `stopped` is set. Warn once if it gets no reply from the project."""
+    due = time.monotonic() + _SILENCE_SECONDS
+    while client.is_running and not stopped.wait(_LOOK_SECONDS):
+        if time.monotonic() < due:
+            continue
+        due = math.inf
+        if not any(client.folder.glob(_REPLIES)):
+            log.warning(
+                "this computer's client has not reached %s: if that URL does not lead to this server, change "
+                "url in %s and restart. %s may say more",
+                url,
+                layout.settings,
+                client.folder / LOG_FILE,
+            )
 
 
 def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
@@ -115,5 +137,7 @@ def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
         for earlier in folder.glob("account_*.xml"):
             if earlier.name != account:  # the project's URL has changed
                 earlier.unlink()
+        for reply in folder.glob(_REPLIES):
+            reply.unlink()
         for name, text in contents.items():
             files.write_durably(folder / name, text.encode(), files.PRIVATE)

@@ -19,7 +19,7 @@ from pymw_worker.layers import folders, unpacking
 from pymw_worker.stay import messages
 from pymw_worker.supervisor import disk_watch
 
-from tests.stay.bench import value_in
+from tests.stay.bench import Carrier, value_in
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 from tests.worker.job import Job
@@ -32,7 +32,7 @@ MB = 1 << 20
 
 FILES = {"lib/fitter/__init__.py": b"", "lib/fitter/table.txt": b"42"}
 READING = b"""
-import os, fitter
+import os, time, fitter
 from pymw_worker.wrappers.calls import Calls
 def read(is_wrong=False):
     if is_wrong:
@@ -46,14 +46,18 @@ def task(how="once"):
 """
 
 
+def with_layer(source, layer):
+    plan = Plan({pymw_platforms.this_host().name: Environment(HERE, None, [layer], {})})
+    return plan.added_to(bundle.pack("source", "task", "3.8-", source), {})
+
+
 class WithLayer:
     """A worker that stays and keeps its process, and whose supervisor notes each listing of a layer."""
 
     def __init__(self, carrier, on_listing="None"):
         self.carrier = carrier
         self.layer = archives.of_files(FILES)
-        plan = Plan({pymw_platforms.this_host().name: Environment(HERE, None, [self.layer], {})})
-        self._code = plan.added_to(bundle.pack("source", "task", "3.8-", READING), {})
+        self._code = with_layer(READING, self.layer)
         archive = shutil.copy(self.layer.path, carrier.project / "archive")
         self.unpacked = Path(folders.path_of(str(archive), HERE))
         self.table = self.unpacked / "lib/fitter/table.txt"
@@ -91,6 +95,39 @@ def test_a_file_that_vanishes_beside_a_kept_process_fails_no_call(carrier):
     before = worker.listings()
     assert worker.call("all raise") == ({None}, 50)
     assert worker.listings() == before + 1, "one check for the job, not one for each call"
+
+
+SAVING = b"""
+from pymw_worker import checkpoint
+def task():
+    if not os.path.exists("../has_saved"):
+        open("../has_begun", "w").write("yes\\n")
+        while os.path.exists(os.path.join(fitter.__path__[0], "table.txt")):
+            time.sleep(0.01)
+        checkpoint.save("missed")
+        open("../has_saved", "w").write("yes\\n")
+        time.sleep(600)
+    assert checkpoint.load("whole") == "whole"
+    return read()
+"""
+
+
+def test_a_checkpoint_keeps_no_failure_from_before_a_repair(tmp_path):
+    layer = archives.of_files(FILES)
+    job = Job(tmp_path, "", code=with_layer(READING + SAVING, layer))
+    try:
+        archive = shutil.copy(layer.path, job.project / "archive")
+        job.client.link(layer.name, str(archive))
+        job.start()
+        job.until("has_begun")
+        Path(folders.path_of(str(archive), HERE), "lib/fitter/table.txt").unlink()
+        job.until("has_saved")
+        job.process.terminate()
+        job.wait()
+        assert job.run() == 0
+        assert job.value() == "42"
+    finally:
+        job.close()
 
 
 def test_a_repair_by_another_worker_does_not_hide_the_damage(tmp_path):
@@ -222,6 +259,25 @@ def test_a_task_above_its_limit_fails_when_the_disk_runs_out(on_disk, small_disk
         "state its need with disk=, or write less"
     )
     assert shutil.disk_usage(small_disk).used < 2 * MB
+
+
+def test_a_guest_is_blamed_only_for_its_own_files_and_by_its_own_limit(small_disk, project):
+    subprocess.run(["mount", "-o", "remount,size=20m", str(small_disk)], check=True)
+    source = """
+import os
+def task(name, megabytes):
+    open(name, "wb").write(bytes(megabytes << 20))
+    return sorted(set(os.listdir()) & set("abcde"))
+"""
+    carrier = Carrier(small_disk, project).begin()
+    try:
+        limits = {"keep": "first", "most": 5 * 10**6, "map_name": "1"}
+        assert [carrier.call(source, name, 3, **limits) for name in "abc"][-1] == ["a", "b", "c"]
+        ending = carrier.ending_of(project.job(source, "d", 7, **limits))
+        assert outcome.read(ending.outputs[names.RESULT]).type == outcome.TOO_MUCH_DISK
+        assert carrier.call(source, "e", 3, **limits) == ["e"]
+    finally:
+        carrier.close()
 
 
 @pytest.mark.parametrize("moment", ["writes", "returns"])

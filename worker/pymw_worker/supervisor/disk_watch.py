@@ -39,6 +39,12 @@ class DiskWatch(object):
         self._is_active = slot.has_client and not options.runtime
         self._measure_below = RESERVE
         self._waits = 0
+        self._inherited = 0
+
+    def begin(self, inherited):
+        """Note that a task has started, and how many bytes of earlier jobs' files it has found."""
+        self._measure_below = RESERVE
+        self._inherited = inherited
 
     def allowance(self):
         """Return the bytes of files that the task may count on; 0 if it has no limit."""
@@ -62,7 +68,8 @@ class DiskWatch(object):
     def is_task_at_fault(self):
         """Return whether the task has more files than it may count on, or had when the disk was full."""
         inputs = [paths.below(self._files.task_folder, name) for name in self._inputs]  # copies, on Windows
-        return 0 < self.allowance() < self.peak() - sum(map(disk_space.taken_by, inputs))
+        own = self.peak() - self._inherited - sum(map(disk_space.taken_by, inputs))
+        return 0 < self.allowance() < own
 
     def peak(self):
         """Return the bytes that the task's files took when the disk ran out."""
@@ -84,7 +91,6 @@ class DiskWatch(object):
             if deadline.has_passed():
                 return False
             time.sleep(_POLL_PERIOD)
-        self._measure_below = RESERVE
         return True
 
     def _free(self):

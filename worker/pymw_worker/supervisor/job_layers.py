@@ -21,7 +21,7 @@ class JobLayers(object):
         self._has_client = slot.has_client
         self.chosen = None
         self.is_unpacking = False
-        self._versions = None
+        self._versions = []  # of the layers in which the task has begun
 
     def refusal(self, bundle):
         """Find the layers of a trusted bundle; return an Unloadable if they don't fit here, else None.
@@ -60,10 +60,15 @@ class JobLayers(object):
                 were compared when that began, and `were_damaged` compares them after a failure.
         """
         if self.chosen:
-            self._versions = self.chosen.versions()
+            if not self._versions or None in self._versions:
+                self._versions = self.chosen.versions()
             # Also after unpacking, because `are_ready` finds the longest paths.
             are_ready = self.chosen.were_verified() if is_kept else self.chosen.are_ready()
             self.is_unpacking = not self.is_unpacking and not are_ready
+
+    def begin_anew(self):
+        """Note that the task starts from its beginning: no checkpoint has failures of earlier layers."""
+        self._versions = []
 
     def were_damaged(self):
         """Return whether the task that has ended may have missed a file of its layers, or read a changed one.

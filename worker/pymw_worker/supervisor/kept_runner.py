@@ -58,6 +58,9 @@ class KeptRunner(PythonProcess):
     def captures(self, tree):
         return tree.captures() if self._folder else PythonProcess.captures(self, tree)
 
+    def inherited_bytes(self):
+        return self._folder.disk if self._folder else 0
+
     def _start_task(self, launch, bundle, arguments):
         """Return the task's process; None after ending a kept one that cannot take this job."""
         folder = self._folder

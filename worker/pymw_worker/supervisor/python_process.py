@@ -136,6 +136,10 @@ class PythonProcess(object):
         """Return the Captures of the task's stdout and stderr."""
         return process.Capture(tree.stdout), process.Capture(tree.stderr)
 
+    def inherited_bytes(self):
+        """Return the bytes of the files that earlier jobs have left to the task: none."""
+        return 0
+
     def pause(self):
         """Return False: the process is not kept after its task."""
         return False

@@ -344,6 +344,8 @@ class Supervisor(object):
         self._workspace.prepare(self._may_resume())
         if self._keeper is not None:
             self._keeper.tidy(self._workspace.state.kept)
+        if not self._workspace.has_checkpoint:
+            self._layers.begin_anew()
         self._runner.prepare()
         self._crashes.announce()
         if self._keeper is not None:
@@ -378,6 +380,7 @@ class Supervisor(object):
     def _start(self):
         self._scratch = short_path.of(self._workspace.scratch)
         self._tree = self._runner.start(self._bundle, self._arguments, self._scratch)
+        self._disk.begin(self._runner.inherited_bytes())
         if self._layers.is_unpacking:
             self._limit = None
         self._stdout, self._stderr = self._runner.captures(self._tree)

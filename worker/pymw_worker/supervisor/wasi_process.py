@@ -121,6 +121,10 @@ class WasiProcess(object):
         """Return the Captures of the task's stdout and stderr."""
         return process.Capture(tree.stdout), process.Capture(tree.stderr)
 
+    def inherited_bytes(self):
+        """Return 0: no task finds the files of earlier jobs."""
+        return 0
+
     def pause(self):
         """Return False: the process is not kept after its task."""
         return False

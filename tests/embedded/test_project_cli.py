@@ -149,7 +149,7 @@ def test_the_server_s_log_escapes_terminal_controls(capsys: pytest.CaptureFixtur
 
 
 def test_errors_are_one_sentence_with_exit_status_2(tmp_path: Path, project: Project) -> None:
-    assert "is not a PyMW project" in run("status", tmp_path / "absent", status=2)
+    assert "absent does not exist" in run("status", tmp_path / "absent", status=2)
     assert "not empty" in run("create", project.folder, status=2)
     assert "name the workunits" in run("cancel", project.folder, status=2)
     assert "together" in run("serve", project.folder, "--key", "x", status=2)

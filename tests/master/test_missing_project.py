@@ -43,9 +43,15 @@ def test_programs_and_commands_find_the_project_beside_the_script(project, tmp_p
     expected = f"the directory {Path('lab').absolute()} does not exist, but {project} is a project"
     with pytest.raises(pymw.InterfaceError, match=re.escape(expected)):
         pymw.Master("boinc", project="lab")
-    for words in (["doctor"],):
+    for words in (["doctor"], ["project", "status"], ["project", "key"]):
         assert commands.main([*words, "lab"]) == 2
         assert expected in capsys.readouterr().err
+
+
+def test_doctor_and_create_point_to_the_project_that_exists(project, monkeypatch, capsys):
+    monkeypatch.chdir(project.parent)
+    assert commands.main(["project", "create", "lab"]) == 2
+    assert "it is a project, so run `pymw project serve lab`" in capsys.readouterr().err
 
 
 def test_without_one_nearby_a_new_project_is_the_last_advice(project, tmp_path, monkeypatch):

@@ -17,10 +17,11 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 import segno
+from pymw.boinc import missing_project
 from pymw.cli import sandbox_check
 from pymw.errors import ProjectError
 from pymw.system import files
-from pymw.terminal import in_a_line, typed, visible
+from pymw.terminal import in_a_line, visible
 from pymw_packager import client_programs, usual
 from pymw_packager.command import OK
 from pymw_packager.errors import PackagerError
@@ -78,9 +79,7 @@ def serve(options: argparse.Namespace) -> int:
     _check_tls(options)
     _check_combination(options)
     if not os.path.lexists(options.folder):
-        raise ProjectError(
-            f"{options.folder} does not exist: run `pymw project create {typed(options.folder)}`"
-        )
+        raise ProjectError(missing_project.message(options.folder))
     Layout(options.folder.absolute()).require_access()
     if options.files:
         return _serve_files(options)

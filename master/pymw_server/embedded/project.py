@@ -21,6 +21,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
+from pymw.boinc import missing_project
 from pymw.boinc.protocol import code_signing, waiting_reasons
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
@@ -109,7 +110,7 @@ class Project:
         with files.error_context(self.folder, "opened"):
             exists = self._layout.settings.is_file()
         if not exists:
-            raise ProjectError(f"{folder} is not a PyMW project: it has no {self._layout.settings.name}")
+            raise ProjectError(missing_project.message(folder))
         self._layout.require_writable()
         self._layout.close_to_others()
         self.settings: Settings = settings.read(self._layout.settings)
@@ -135,6 +136,10 @@ class Project:
             raise ProjectError(f"a project cannot be made with these settings: {error}") from error
         layout = Layout(folder)
         with files.error_context(folder, "made"):
+            if layout.settings.exists():
+                raise ProjectConflict(
+                    f"{folder} is not empty: it is a project, so run `pymw project serve {typed(folder)}`"
+                )
             if folder.exists() and any(folder.iterdir()):
                 raise ProjectConflict(f"{folder} is not empty: create a project in a new directory")
             layout.make()

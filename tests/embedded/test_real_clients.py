@@ -45,6 +45,12 @@ def test_a_client_attaches_and_brings_back_a_result(busy_lab: Lab) -> None:
     assert finished.outcome.by.platform == "x86_64-pc-linux-gnu"
 
 
+def test_a_client_has_downloaded_the_worker_and_the_launcher_compressed(busy_lab: Lab) -> None:
+    assert isinstance(work.outcome(busy_lab.project, "both", SECONDS, busy_lab.tell).outcome, Success)
+    state = busy_lab.clients[0].folder / "client_state.xml"
+    wait_for(lambda: state.read_text().count("<download_gzipped/>") == 2, "the client's state", SECONDS)
+
+
 def test_two_clients_compute_the_same_and_agree(busy_lab: Lab) -> None:
     finished = work.outcome(busy_lab.project, "both", SECONDS, busy_lab.tell)
     assert isinstance(finished.outcome, Success)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import stat
 from collections.abc import AsyncIterator
+from functools import partial
 
 from pymw.boinc.protocol import job_names
 from starlette.requests import Request
@@ -17,7 +18,7 @@ from pymw_server.embedded.http.request_limits import RateLimiter
 from pymw_server.embedded.http.upload_handler import UploadHandler
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import database
+from pymw_server.embedded.records import database, gzipped_files
 from pymw_server.embedded.settings import Settings
 
 _SMALL = 262_144  # bytes of a file that is read whole
@@ -72,6 +73,11 @@ class FileServer:
             return PlainTextResponse("no such file\n", 404)
         path = self._layout.download(name)
         try:
+            if original := gzipped_files.original_of(self.reader, name):
+                nbytes = await self.disk.run(partial(gzipped_files.make, self._layout, original))
+                # A client that was stopped after the last byte asks for more, and takes 416 for a lost file.
+                if http.headers.get("range") == f"bytes={nbytes}-":
+                    return Response(headers={"Cache-Control": "no-store"}, media_type=_TYPE)
             status = path.stat()
             if not stat.S_ISREG(status.st_mode):
                 raise FileNotFoundError

@@ -13,6 +13,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 from pymw.errors import ProjectError
+from pymw_packager import gzip_transfer
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route, Router
@@ -130,11 +131,11 @@ class RateLimiter:
         address = (scope.get("client") or ("",))[0]
         if not self._rate.allows(address):
             log.warning("%s must wait: it exceeds requests_per_minute of pymw_project.toml", address)
-            await busy()(scope, receive, send)
+            await busy(scope["path"])(scope, receive, send)
             return
         if self._open[address] >= self._at_once:
             log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
-            await busy()(scope, receive, send)
+            await busy(scope["path"])(scope, receive, send)
             return
         # Ranges of other units must be ignored (RFC 9110, 14.2), but Starlette rejects them.
         scope["headers"] = [
@@ -154,7 +155,7 @@ class RateLimiter:
             await PlainTextResponse("too slow\n", 408, _CLOSE)(scope, receive, send)
         except (ProjectError, sqlite3.Error, OSError) as error:
             log.error("%s: %s", address, error)
-            await busy()(scope, receive, send)
+            await busy(scope["path"])(scope, receive, send)
         finally:
             self._open[address] -= 1
             if not self._open[address]:
@@ -175,6 +176,8 @@ def exempt(request: Request) -> None:
         rate.give_back(address_of(request))
 
 
-def busy() -> Response:
+def busy(path: str = "") -> Response:
     """Return the answer that makes a client try again later."""
-    return PlainTextResponse("busy, try again later\n", 503, {"Retry-After": "60"})
+    # A client appends any body to its download, and takes it off again only if that is not a compressed one.
+    text = "" if path.endswith(gzip_transfer.SUFFIX) else "busy, try again later\n"
+    return PlainTextResponse(text, 503, {"Retry-After": "60"})

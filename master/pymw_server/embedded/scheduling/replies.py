@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pymw.boinc.protocol import code_signing, job_names, jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import block, element, escape
+from pymw_packager import gzip_transfer
 from pymw_packager.names import APP
 
 from pymw_server.embedded.records import stages
@@ -61,8 +62,8 @@ def app() -> str:
     return block("app", element("name", APP), element("user_friendly_name", TITLE))
 
 
-def app_files(versions: Iterable[AppVersion], urls: ProjectUrls) -> str:
-    """Return the files of app versions, which may share some."""
+def app_files(versions: Iterable[AppVersion], gzipped: Mapping[str, int], urls: ProjectUrls) -> str:
+    """Return the files of app versions, which may share some. `gzipped` has the bytes of their copies."""
     infos = dict[str, str]()
     for version in versions:
         for position, file in enumerate(version.files):
@@ -70,11 +71,17 @@ def app_files(versions: Iterable[AppVersion], urls: ProjectUrls) -> str:
                 "file_info",
                 element("name", file.name),
                 element("url", urls.download(file.name)),
+                _gzipped(urls.download(file.name), gzipped[file.name]) if file.name in gzipped else "",
                 "" if position else "<executable/>\n",
                 block("file_signature", file.signature),
                 element("nbytes", file.nbytes),
             )
     return "".join(infos.values())
+
+
+def _gzipped(url: str, nbytes: int) -> str:
+    """Return the elements that make a client download a file's compressed copy. Browsers ignore them."""
+    return element("gzipped_url", url + gzip_transfer.SUFFIX) + element("gzipped_nbytes", nbytes)
 
 
 def app_version(assigned: Assignment, flops: float) -> str:
@@ -161,6 +168,7 @@ def work(
     assigned: Sequence[Assignment],
     flops: float,
     staged: Mapping[str, Staged],
+    gzipped: Mapping[str, int],
     secret: bytes,
     urls: ProjectUrls,
     held: Collection[str] = (),
@@ -169,12 +177,13 @@ def work(
 
     Args:
         staged: the inputs of their workunits.
+        gzipped: as for `app_files`.
         held: the names of the results that the client has, or reports now.
     """
     known_workunits = {name.rpartition("_")[0] for name in held}
     assigned = [_renamed(each) if each.workunit.name in known_workunits else each for each in assigned]
     versions = {assignment.version.id: assignment.version for assignment in assigned}
-    parts, sent = [app(), app_files(versions.values(), urls)], set[str]()
+    parts, sent = [app(), app_files(versions.values(), gzipped, urls)], set[str]()
     kinds = {(each.version.id, _plan_class(each)): each for each in assigned}
     parts += [app_version(kinds[kind], flops) for kind in sorted(kinds)]
     # A client downloads files as they are listed, and an idle processor takes the first job that is complete.

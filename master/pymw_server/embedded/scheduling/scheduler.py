@@ -42,6 +42,8 @@ from pymw_server.embedded.records import (
     app_versions,
     attendance,
     bans,
+    database,
+    gzipped_files,
     hosts,
     last_requests,
     load_pauses,
@@ -375,7 +377,8 @@ class Scheduler:
         parts.append(_sticky_files(db, for_guests, deletions, self._urls))
         if assigned:
             staged, held = _staged(db, assigned), _listed(request)
-            parts.append(replies.work(assigned, host.fpops, staged, self.secret, self._urls, held))
+            gzipped = gzipped_files.sizes(database.layout_of(db), [each.version for each in assigned])
+            parts.append(replies.work(assigned, host.fpops, staged, gzipped, self.secret, self._urls, held))
         return "".join(parts)
 
     def _assign(

@@ -18,7 +18,7 @@ from pymw_packager import launcher_config, names
 from pymw_packager.errors import PackagerError
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, functions, tallies
+from pymw_server.embedded.records import app_versions, functions, gzipped_files, tallies
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.schema import HOUR
 from pymw_server.embedded.scheduling import volunteer_disk
@@ -87,13 +87,13 @@ def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:
     downloads, disks = list[int](), list[int]()
     for version in app_versions.newest([version for version in versions if not version.runtime]):
         launcher = version.files[0].name
-        download = sum(file.nbytes for file in version.files)
-        downloads.append(download)
+        gzipped = gzipped_files.sizes(layout, [version])
+        downloads.append(sum(gzipped.get(file.name, file.nbytes) for file in version.files))
         try:
             unpacked = _unpacked(layout.download(launcher), layout.download(names.config_name(launcher)))
         except PackagerError:  # the file cannot be read now
             unpacked = 0
-        disks.append(download + unpacked)
+        disks.append(sum(file.nbytes for file in version.files) + unpacked)
     return Costs((min(downloads), max(downloads)), (min(disks), max(disks))) if downloads else None
 
 

@@ -6,11 +6,14 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
+from pymw_packager.client_process import dies_with_us
 from pymw_server.embedded.project import Success
 
 from tests.embedded import books, work
 from tests.embedded.conftest import Lab, opened
+from tests.embedded.control import task_processes
 from tests.embedded.proxy import Proxy
+from tests.embedded.server import reserved_port
 from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
@@ -28,6 +31,17 @@ def nap(seconds, nbytes=0):
     for _ in range(int(10 * seconds)):
         time.sleep(0.1)
     return os.urandom(nbytes)
+
+
+def save_until_restarted():
+    import time
+
+    from pymw_worker import checkpoint
+
+    is_restarted = checkpoint.load(False)
+    while not is_restarted:
+        checkpoint.save(True)
+        time.sleep(1)
 
 
 def submit(lab: Lab, names: list[str], *args: object, seconds: float = 3, **about: object) -> None:
@@ -75,6 +89,31 @@ def test_a_guest_with_effects_runs_once_although_it_is_suspended(lab: Lab) -> No
     await_values(lab, ["effect"])
     assert results(lab, "name LIKE 'effect%'") == ["effect_0"]
     assert "Suspending computation" in client.log()
+
+
+def test_the_client_hears_of_a_long_guest_s_checkpoint_and_frees_its_memory(lab: Lab) -> None:
+    begin_stays(lab, 1)
+    (client,) = lab.clients
+    lab.project.submit([work.workunit(lab.project, "long", save_until_restarted, rsc_fpops_est=3e9)])
+    # A client writes this file when it hears of a checkpoint.
+    until(lab, lambda: any(client.folder.glob("slots/*/boinc_task_state.xml")), "the checkpoint")
+    assert client.answer("--set_run_mode", "never") is not None
+    until(lab, lambda: not task_processes(client), "the client to end the job")
+    assert client.answer("--set_run_mode", "auto") is not None
+    await_values(lab, ["long"])
+    assert results(lab, "name LIKE 'long%'") == results(lab, "stay != ''") == ["long_0"]
+
+
+def test_a_stay_goes_around_the_proxy_where_its_client_does(lab: Lab) -> None:
+    with reserved_port() as closed:
+        variables = [f"HTTP_PROXY=http://127.0.0.1:{closed}", "no_proxy=127.0.0.1"]
+        submit(lab, ["first"], 0)
+        client = lab.add_client(prefix=[*dies_with_us(), "env", *variables])
+        await_values(lab, ["first"])
+        submit(lab, ["guest"], 0)
+        await_values(lab, ["guest"])
+    assert "Using HTTP proxy" in client.log()
+    assert results(lab, "stay != ''") == ["guest_0"]
 
 
 def test_all_results_arrive_through_a_slow_uplink(

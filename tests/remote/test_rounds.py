@@ -1,5 +1,6 @@
 """Rounds with new weights have one code bundle, and the project deletes what earlier rounds have left."""
 
+import operator
 import random
 import time
 from contextlib import closing, suppress
@@ -18,9 +19,11 @@ from pymw.programs.large_data.blobs import Blob
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
+from pymw_server.embedded.records import input_files
 from pymw_worker.formats import container
 
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 TABLE = random.Random(1).randbytes(1_500_000)
@@ -72,6 +75,17 @@ def test_rounds_with_new_weights_have_one_bundle_and_fill_no_disk(site, by_url, 
     bundles = [path for path in sizes if "function" in container.read(str(path), "bundle").members]
     assert len(bundles) == 1
     assert sorted(size for path, size in sizes.items() if path not in bundles) == [0.2, 0.2, 0.2, 1.5]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("by_url", [False, *more(True)])
+def test_rounds_go_on_when_a_full_server_removes_their_data_in_between(site, by_url, monkeypatch):
+    monkeypatch.setattr(input_files, "HEADROOM", 10**18)
+    table = random.Random(by_url).randbytes(1_700_000)
+    with pymw.Master("boinc", site.url if by_url else site.project.folder) as master:
+        for number in range(3):
+            assert master.submit(partial(operator.getitem, table), number).result(SOON) == table[number]
+            wait_for(lambda: 1.7 not in megabytes_of_inputs(site).values(), "the table to give way", SOON)
 
 
 def gradient(weights):

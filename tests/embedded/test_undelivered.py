@@ -11,6 +11,7 @@ import pytest
 from pymw.boinc.protocol import waiting_reasons
 from pymw_server.embedded.http import upload_watch
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.scheduling import job_log
 from pymw_worker import names
 from pymw_worker.stay import messages
 
@@ -131,6 +132,17 @@ def test_a_guest_has_its_worker_s_error_while_the_client_tries_its_spare(
     assert project.counts().succeeded == 2 and project.problems() == []
 
 
+def test_the_job_log_tells_a_finished_job_from_one_that_exceeds_its_estimate(project, client, monkeypatch):
+    monkeypatch.setattr(job_log, "_PERIOD", 1e-6)
+    extra = "<in_progress_results>\n</in_progress_results>\n<time_stats>\n<now>5000</now>\n</time_stats>\n"
+    assert 4000 < int(client.ask(0, extra).value("send_job_log")) < 5000
+    line = "4990 ue 1.0 ct 2.0 fe 3 nm {} et 2.0 es 0"
+    client.ask(0, f"{extra}<job_log>\n{line.format('another_0')}\n</job_log>\n")
+    assert project.reasons(["wu"])["wu"].is_running
+    reply = client.ask(0, f"{extra}<job_log>\n{line.format('wu_0')}\n</job_log>\n")
+    assert project.reasons(["wu"])["wu"].kind == "undelivered" and not reply.values("send_job_log")
+
+
 def last_request(client):
     return next(client.folder.glob("sched_request_*")).read_text(errors="replace")
 
@@ -140,15 +152,16 @@ def retry_transfers(client):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["guest", *more("carrier", "ordinary")])
+@pytest.mark.parametrize("kind", ["guest", *more("carrier", "in the ask", "ordinary", "blocked")])
 def test_a_real_client_behind_a_proxy_that_refuses_large_uploads(
     boinc_client, packages, tmp_path, caplog, kind
 ):
-    stays = kind in ("guest", "carrier")
+    stays = kind not in ("ordinary", "blocked")
+    size = 300_000 if kind == "in the ask" else 3_000_000
     settings = {} if stays else {"stay_seconds": 0}  # so that no worker reports the error
     error = "HTTP status 413" if stays else "has not reached the project"
     blocked = f"POST {UPLOAD}".encode() if kind == "blocked" else b""
-    proxy = Proxy(0, cut=2**40, blocked=blocked, largest_body=1 << 20)
+    proxy = Proxy(0, cut=2**40, blocked=blocked, largest_body=size // 3)
     with (
         contextlib.closing(proxy),
         opened(tmp_path, packages, proxy.port, **settings) as lab,
@@ -159,7 +172,7 @@ def test_a_real_client_behind_a_proxy_that_refuses_large_uploads(
         client = lab.add_client()
         if kind == "guest":
             master.submit(tasks.large, 32).result(240)
-        future = master.submit(tasks.large, 3_000_000)
+        future = master.submit(tasks.large, size)
         wait_for(lambda: error in caplog.text, "the warning", 240, lab.tell)
         assert future.state.startswith("waiting: finished on computer 1, but not delivered")
         status = " ".join(run("status", lab.project.folder).split())
@@ -171,4 +184,4 @@ def test_a_real_client_behind_a_proxy_that_refuses_large_uploads(
         wait_for(lambda: "<job_log>" not in last_request(client), "a request without the job log")
         proxy.largest_body, proxy._blocked = 0, b""
         wait_for(lambda: retry_transfers(client) or future.done(), "the value", 240)
-        assert len(future.result(0)) == 3_000_000
+        assert len(future.result(0)) == size

@@ -26,6 +26,7 @@ _PREFERENCES = re.compile(
     "<(cpu_usage_limit|(?:niu_)?max_ncpus_pct|ram_max_used_(?:busy|idle)_pct|disk_m[a-z_]{1,20}"
     "|(?:niu_)?suspend_cpu_usage)>([^<]*)</"
 )
+_LOGGED_JOB = re.compile(" nm ([^ ]{1,250}) et ")
 _GIGABYTE = 2**30  # in preferences
 _NARROW = frozenset(platform.name for platform in all_platforms() if platform.bits == 32)
 _END, _REPORT_END = "</scheduler_request>", "</result>"
@@ -136,6 +137,8 @@ class SchedulerRequest:
         others_have_work: whether any of them has tasks to run.
         free_processors: if its workers stay, the most processors for which it may get tasks; else None.
         remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
+        finished: the names of the tasks in its job log, if it was asked for that.
+        client_time: the unix time by its own clock; 0 if it does not say.
     """
 
     authenticator: str
@@ -162,6 +165,8 @@ class SchedulerRequest:
     free_processors: int | None = None
     clocks: Clocks = Clocks()
     remaining: dict[str, float] | None = None
+    finished: frozenset[str] = frozenset()
+    client_time: float = 0.0
 
 
 def read(body: bytes) -> SchedulerRequest:
@@ -280,6 +285,8 @@ def _read(text: str) -> SchedulerRequest:
             active_time=times.number("total_active_duration"),
         ),
         remaining=elements.remaining,
+        finished=frozenset(_LOGGED_JOB.findall(fields.get("job_log", ""))),
+        client_time=times.number("now", high=1e10),
     )
 
 

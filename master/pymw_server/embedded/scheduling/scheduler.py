@@ -61,6 +61,7 @@ from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
 from pymw_server.embedded.scheduling import (
     installation,
+    job_log,
     key_delivery,
     learning,
     overtaken,
@@ -328,6 +329,7 @@ class Scheduler:
         parts += [about_carriers, self._aborts(db, request, host), _unused_files(db, host, request.files)]
         if key.is_current:
             parts.append(self._work(db, request, host, pause.minimum, now))
+        parts.append(job_log.exchange(db, host.id, request, attended.seconds, now))
         stages.note(db, host.id, _as_client(request, attended, staying_cores), now)
         return block("scheduler_reply", *parts)
 

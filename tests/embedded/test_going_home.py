@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli import runs
 from pymw.interfaces.boinc import BOINCInterface
@@ -245,6 +246,47 @@ def test_pymw_map_hands_over_when_its_input_has_ended(project: Project, run: Pat
         finally:
             command.kill()
     assert open_calls(project) == CALLS
+
+
+def test_a_program_that_gives_up_on_the_network_loses_nothing(
+    project: Project, run: Path, new_client: NewClient, tmp_path: Path
+) -> None:
+    def fail(*_: object) -> None:
+        raise Unreachable("no answer for a day")
+
+    with pytest.raises(Unreachable), opened(project, run) as master:
+        values = master.map(square, range(2))
+        wait_for(lambda: open_calls(project) == 2)
+        master._interface._backend.poll = fail
+        next(values)
+    client = new_client()
+    while work_on_all(project, client, tmp_path, 0):
+        pass
+    with opened(project, run) as master:
+        assert list(master.map(square, range(2), timeout=60)) == [0, 1]
+
+
+def test_a_second_attempt_does_not_wait_for_the_calls_in_advance(project, run, new_client, tmp_path) -> None:
+    def urgent_jobs() -> list[str]:
+        with project._reading() as db:
+            return [row["name"] for row in db.execute("SELECT name FROM workunit WHERE priority > 0")]
+
+    client = new_client()
+    with ended_by(KeyboardInterrupt, opened(project, run, retries=1)) as master:
+        master.map(square, ["no number", *range(19)])
+        wait_for(lambda: open_calls(project) == 20)
+        assert work_on_all(project, client, tmp_path, 0) < 10
+        (second,) = wait_for(urgent_jobs, "the second attempt")
+        client.ask(1e-3)
+        assert [task.workunit for task in client.tasks.values()] == [second]
+
+
+def test_the_next_start_warns_of_the_calls_of_an_edited_function(project: Project, run: Path, caplog) -> None:
+    for start, factor in enumerate((2, 2, 3)):
+        with ended_by(KeyboardInterrupt, pymw.Master("boinc", project.folder, run=run)) as master:
+            master.map(lambda x, factor=factor: x * factor, range(3))
+            wait_for(lambda factor=factor: open_calls(project) == 3 * (factor - 1))
+        assert ("still has 3 calls of an earlier version" in caplog.text) == (start == 2)
 
 
 def status(run: Path, capsys, *options: str) -> str:

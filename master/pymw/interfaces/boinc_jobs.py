@@ -34,7 +34,7 @@ from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.boinc_blobs import StagedBlobs, StagedFile
 from pymw.interfaces.kept_processes import may_keep_process
-from pymw.interfaces.packing.job import PackedJob
+from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.code_bundle import CodeBundle
@@ -49,6 +49,7 @@ from pymw.tasks.agreement import Agreement, Function
 from pymw.tasks.options import Options
 
 _LAST = 20  # tasks that dominate the mean
+_HEAD_START = 1e-6  # of priority: before equal tasks, but not before more urgent ones
 
 log = logging.getLogger("pymw")
 _OVERHEAD = 1 << 20  # bytes of a result file besides its value
@@ -332,7 +333,7 @@ class JobMaker:
             function=task.work.name,
             calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
             network=task.options.network,
-            priority=task.options.priority,
+            priority=self._priority(task),
             is_transient=self.is_transient,
             command_line=f"{line} {self._arguments}".strip(),
             demand=dataclasses.replace(
@@ -365,6 +366,11 @@ class JobMaker:
         """
         may_keep = demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
         return {"keep": program, "map_name": task.work.map_name} if may_keep else {}
+
+    def _priority(self, task: Task) -> float:
+        """Let a run's second attempts go first, or the program would wait for all its jobs in advance."""
+        is_repeated = not self.is_transient and any(call.started is not None for call in calls_of(task))
+        return task.options.priority + _HEAD_START if is_repeated else task.options.priority
 
     def _learned_seconds(
         self, task: Task, bundle: CodeBundle, estimated: float | None, longest: float

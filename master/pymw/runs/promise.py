@@ -89,3 +89,11 @@ def farewell(folder: Path, left: int, dependence: Dependence) -> str:
     if dependence.reasons:
         message += f". The run still needs this program: {'; '.join(dependence.reasons)}"
     return message
+
+
+def outdated(folder: Path, function: str, calls: int) -> str:
+    """Return the warning that the project has calls of an earlier version of a function."""
+    return visible(
+        f"the project still has {calls:,} calls of an earlier version of {function}: if you no longer need "
+        f"them, stop this program, and withdraw them with `pymw cancel {typed(folder)}`"
+    )

@@ -20,6 +20,7 @@ from typing import Any
 from pymw_packager.warn_once import WarnOnce
 
 from pymw import results, terminal
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
 from pymw.files import originals, parcels
@@ -80,6 +81,7 @@ class RunDispatcher(Dispatcher):
         self._equal: dict[bytes, int] = {}  # how often each call was submitted
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
+        self._new_names: set[str] = set()  # of those that the run did not have
         self._recorder = Recorder(self._store, self.settle, self._give_up)
         self._keep_origin(interface)
         interface.hash_seed = self._store.hash_seed
@@ -166,6 +168,7 @@ class RunDispatcher(Dispatcher):
         numbers, (key, source) = self._store.functions, self._keys.find(bundle, options, context)
         rows: list[tuple[Change, store.Row]] = []
         if key not in numbers:
+            self._warn_of_earlier_versions(bundle)
             numbers[key] = max(numbers.values(), default=0) + 1
             rows.append((Change.FUNCTION, (numbers[key], key, store.sqlite_text(bundle.entry))))
             if len(bundle.data) + len(bundle.whole_function) <= _LARGEST_CODE:
@@ -175,6 +178,16 @@ class RunDispatcher(Dispatcher):
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
         return self._known.setdefault(known_as, (key, numbers[key]))
+
+    def _warn_of_earlier_versions(self, new: CodeBundle) -> None:
+        """Warn, once for each name, if the project still has calls of a function that has been edited."""
+        if not self._adopts or self._store.empty or new.entry in self._new_names:
+            return
+        self._new_names.add(new.entry)
+        in_use = {number for _, number in self._known.values()}
+        left = self._store.left_by_function(new.entry)
+        if calls := sum(count for function, count in left.items() if function not in in_use):
+            log.warning("%s", promise.outdated(self._store.folder, new.shown_name, calls))
 
     def add(self, task: Task) -> None:
         """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""
@@ -365,6 +378,10 @@ class RunDispatcher(Dispatcher):
 
     def keep(self, settled: list[Settled]) -> None:
         """Save how tasks have ended; they are settled after that."""
+        if not self._closing and any(map(_is_cut_off, settled)):
+            # The project may have finished them meanwhile, so the next start must ask it.
+            self.settle([ended for ended in settled if _is_cut_off(ended)])
+            settled = [ended for ended in settled if not _is_cut_off(ended)]
         for task, _, error, end in settled:
             end.started = end.started or task.started
             if error is None and self._has_nested_pickles(task):
@@ -405,6 +422,12 @@ class RunDispatcher(Dispatcher):
             self.settle([_failed(task, error)])
             if not self._adopts:
                 self.drop(task)
+
+
+def _is_cut_off(settled: Settled) -> bool:
+    """Return whether a task has failed only because the program has given up reaching its project."""
+    *_, end = settled
+    return isinstance(end.error, Unreachable)
 
 
 def _failed(task: Task, reason: RunError) -> Settled:

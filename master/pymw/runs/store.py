@@ -282,6 +282,12 @@ class Store:
         """Return the same by the tasks' numbers. Raises RunError."""
         return dict(self._rows(f"SELECT number, handle FROM tasks WHERE state = {HANDED} AND handle > ''"))
 
+    def left_by_function(self, name: str) -> dict[int, int]:
+        """Return how many tasks an interface still has of each function with this name. Raises RunError."""
+        query = f"""SELECT function, COUNT(*) FROM tasks JOIN functions ON id = function
+            WHERE name = ? AND state = {HANDED} AND handle > '' GROUP BY function"""
+        return dict(self._rows(query, sqlite_text(name)))
+
     def has_files_in(self, folder: Path) -> bool:
         """Return whether a task has output files in this folder. Raises RunError."""
         path = json.dumps(str(folder.absolute()) + os.sep)[1:-1]

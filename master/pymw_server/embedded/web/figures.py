@@ -171,7 +171,7 @@ def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict
     row = next((row for row in unfinished if _runs_in_browsers(db, row["batch"])), None)
     return {
         "connected": active(db, now, connected_seconds(settings)),
-        "results": tallies.values(db),
+        "results": tallies.totals(db)[0],  # jobs, as a browser counts its own: it does not know their calls
         "credit": db.execute("SELECT total(credit) FROM host WHERE credit > 0").fetchone()[0],
         "work": row
         and {"name": display.batch(row["batch"]), "ended": row["calls_ended"], "calls": row["calls"]},

@@ -120,6 +120,19 @@ def test_a_worker_does_not_wait_for_data_that_another_program_has_released(
         computer.ask()
 
 
+@pytest.mark.parametrize(
+    ("lent", "kept"), [(100e9, 1e9 + messages.MOST_KEPT), (1.4e9, 0.2e9), (1e9, messages.MOST_KEPT)]
+)
+def test_a_worker_may_keep_the_files_for_which_its_guest_leaves_room(new_client, submit, lent, kept):
+    client = new_client(ncpus=2)
+    client.disk_free = lent
+    submit("own", disk_bound=1e9)
+    (worker,) = start_workers(client)
+    submit("guest", disk_bound=1e9, memory_bound=3e8)
+    answer = worker.finish()
+    assert (answer.disk, answer.allowance, answer.needed) == (kept, 8e9, 3e8)
+
+
 # The server's own disk.
 
 

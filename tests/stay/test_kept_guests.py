@@ -148,6 +148,14 @@ def test_kept_processes_end_before_a_guest_starts_that_needs_their_memory(carrie
     assert not alive(pid)
 
 
+@pytest.mark.parametrize(("disk", "is_kept"), [(10**9, True), *more((10**8, False))])
+def test_a_process_keeps_as_many_files_as_the_project_allows(carrier, project, disk, is_kept):
+    call(carrier.begin())
+    grows = project.offer(job_of(project, "open('large', 'wb').truncate(200 << 20)"), disk=disk)
+    pid = value_in(carrier.hear(grows, messages.DONE))[0]
+    assert alive(pid) == is_kept
+
+
 def test_a_long_suspension_ends_the_processes_that_the_guest_does_not_use(carrier):
     pid = call(carrier.begin(seconds={"lease.PAUSE": 0}))[0]
     guest = carrier.count()

@@ -1,6 +1,6 @@
-"""Keeps a stay's paused and warm processes within the memory that the project allows it.
+"""Keeps a stay's paused and warm processes within the memory and disk space that the project allows it.
 
-The project has the account of the whole computer (pymw_server/embedded/scheduling/volunteer_memory.py).
+The project has the accounts of the whole computer (pymw_server/embedded/scheduling/volunteer_memory.py).
 """
 
 from pymw_worker.boinc import init_data
@@ -12,7 +12,7 @@ from pymw_worker.supervisor.keeper import Keeper
 def keeper_of(slot, invitation, client):
     """Return the Keeper for the job's own task and its guests.
 
-    It has the job's share of the memory until the project names an allowance, which older projects never do.
+    It has a share of the job's limits until the project names allowances, which older projects never do.
     """
     text = init_data.decode(invitation.init_data)
     job = init_data.InitData(text)
@@ -42,7 +42,9 @@ class KeptMemory(object):
             ask.kept += self._starter.memory()
 
     def obey(self, answer, has_guest):
-        """Take the allowance in an Answer, if it has one."""
+        """Take the allowances in an Answer, if it has any."""
+        if answer.disk is not None:
+            self._keeper.room = answer.disk
         if answer.allowance is None:
             return
         self._keeper.memory = answer.allowance

@@ -43,6 +43,7 @@ _NUMBER = re.compile("[0-9]{1,9}(\\.[0-9]{1,9})?\\Z")
 _OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
 _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
 _BYTES = re.compile("[0-9]{1,18}\\Z")
+_MOST_BYTES_IN_FACT = 10**18 - 1
 _MEMORY = ("memory", "kept", "lent")  # the facts of an ask that workers of PyMW 1.4 lack
 _LARGEST = 999999999.0
 _EMPTY = "".encode("ascii")
@@ -94,7 +95,7 @@ class Ask(object):
         self.outputs = {}
         self.message = _EMPTY
         self.has = []
-        self.memory = self.kept = self.lent = 0
+        self.memory = self.kept = self.lent = 0.0
 
     def pack(self):
         """Return its bytes."""
@@ -177,12 +178,13 @@ class Answer(object):
         allowance: the bytes of memory that the worker's job and processes may have together; None if that
             stays as it is.
         needed: the part of the allowance that is for the new job.
+        disk: the bytes of files that the worker's processes may keep; None if that stays as it is.
     """
 
     def __init__(self, next, job=None, outputs=None):
         self.expects_work = False
-        self.allowance = None
-        self.needed = 0
+        self.allowance = self.disk = None
+        self.needed = 0.0
         self.next = next
         self.job = job
         self.outputs = outputs or {}
@@ -193,8 +195,10 @@ class Answer(object):
         if self.expects_work:
             facts["expects"] = "1"
         if self.allowance is not None:
-            facts["allowance"] = "%d" % self.allowance
-            facts["needed"] = "%d" % self.needed
+            facts["allowance"] = "%d" % min(self.allowance, _MOST_BYTES_IN_FACT)
+            facts["needed"] = "%d" % min(self.needed, _MOST_BYTES_IN_FACT)
+        if self.disk is not None:
+            facts["disk"] = "%d" % min(self.disk, _MOST_BYTES_IN_FACT)
         if self.outputs:
             facts["outputs"] = _lines(self.outputs)
         if job is not None:
@@ -214,6 +218,8 @@ def read_answer(data):
     answer.expects_work = box.facts.get("expects") == "1"
     if "allowance" in box.facts:
         answer.allowance, answer.needed = _bytes(box, "allowance"), _bytes(box, "needed")
+    if "disk" in box.facts:
+        answer.disk = _bytes(box, "disk")
     inputs, outputs = {}, {}
     for line in _parts(box, "outputs", "\n"):
         logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")

@@ -13,7 +13,7 @@ from pymw_worker.supervisor.kept_folder import KeptFolder
 
 MOST_KEPT = 2  # processes: a program may alternate between two functions
 _OLDEST = (3, 6)  # the oldest Python whose processes are kept
-_SHARE_OF_DISK = 8  # what is kept beside a job may take this part of the disk bound
+_SHARE_OF_DISK = 8  # what is kept may take this part of the disk bound, until a project says how much
 _NO_LIMIT = 1e30
 
 
@@ -36,7 +36,7 @@ class Keeper(object):
         self.slot = slot
         self.memory = memory or _NO_LIMIT
         self.needed = self.job_memory = 0
-        self.room = (disk or _NO_LIMIT) / _SHARE_OF_DISK
+        self.room = disk / _SHARE_OF_DISK if disk else _NO_LIMIT
         self.make_starter = None
         self._folders = []  # the most recently used last
         self._ended_cpu = 0.0
@@ -96,6 +96,10 @@ class Keeper(object):
         for folder in self._idle():
             if folder.disk and sum([each.disk for each in self._idle()]) > self.room:
                 self.vacate(folder)
+
+    def known_room(self):
+        """Return `room`; None if nothing is known about the disk."""
+        return self.room if self.room < _NO_LIMIT else None
 
     def kept_memory(self):
         """Return the bytes of the processes that no job uses now."""

@@ -110,11 +110,12 @@ class KeptProcess(object):
             if output.is_complete:  # otherwise its Capture reads the rest, and closes it
                 pipe.close()
 
-    def pause(self, disk):
+    def pause(self, disk, room):
         """Pause the process after its job; return False if it is not fit for another, and must be killed.
 
         Args:
             disk: a function that returns the bytes of its files.
+            room: the bytes by which they may grow; None if that is not known.
         """
         if not self._is_waiting() or self._tree.poll() is not None:
             return False
@@ -129,7 +130,7 @@ class KeptProcess(object):
         processes, self.idle_memory = self._tree.size()
         size = processes, self.idle_memory, disk()
         self._first_size = self._first_size or size
-        allowances = _LEAKED_PROCESSES, _LEAKED_BYTES, _LEAKED_BYTES
+        allowances = _LEAKED_PROCESSES, _LEAKED_BYTES, room or _LEAKED_BYTES
         for now, first, allowance in zip(size, self._first_size, allowances):
             if now - first > max(first / 2.0, allowance):
                 return False

@@ -104,7 +104,7 @@ class KeptRunner(PythonProcess):
     def pause(self):
         """Pause the process after its task has ended; return False if it must be killed instead."""
         folder = self._folder
-        if folder is None or not folder.process.pause(folder.measure):
+        if folder is None or not folder.process.pause(folder.measure, self._keeper.known_room()):
             return False
         try:
             workspace.remove_links_in(folder.path)

@@ -80,11 +80,13 @@ class Next:
     guest: HeldJob | None = None
     allowance: float | None = None
     needed: float = 0.0
+    disk: float | None = None
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
         """Return it as a message, given its guest as one."""
         answer = wire.Answer(self.action, job)
         answer.allowance, answer.needed = self.allowance, self.needed
+        answer.disk = self.disk
         return answer
 
 
@@ -160,7 +162,8 @@ class Exchange:
         if carrier.guest is not None:  # an answer was lost, or this ask is an old one
             held = stays.held(db, carrier)
             if held and held.is_needed:
-                return _admit(VolunteerMemory(db, worker.host, worker.request), carrier, held, carrier.memory)
+                memory = VolunteerMemory(db, worker.host, worker.request)
+                return _admit(db, worker, memory, held, carrier.memory)
             guests.give_back(db, carrier, now)
         if not self._takes_more(worker, ask, now) or not self._clear_queue(db, worker, now):
             return self._leave(db, carrier, now)
@@ -221,7 +224,7 @@ class Exchange:
             host.id, guest.workunit, client_files.borrowed(carrier, worker.request, guest.workunit), now
         )
         held = HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit)
-        return _admit(memory, carrier, held, guest.workunit.memory_bound)
+        return _admit(db, worker, memory, held, guest.workunit.memory_bound)
 
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier = worker.carrier
@@ -271,6 +274,8 @@ class Exchange:
         if not is_suspended:
             attendance.note_computing(db, carrier.host)
             self._clear_queue(db, worker, now)
+        if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
+            return NOTHING
         return _carry_on(VolunteerMemory(db, worker.host, worker.request), carrier)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
@@ -307,8 +312,12 @@ class Exchange:
             reports.take(db, request, host, digests, now, self._settings)
 
 
-def _admit(memory: VolunteerMemory, carrier: Carrier, guest: HeldJob, need: float) -> Next:
-    return Next(wire.JOB, guest, memory.admit(carrier, need), need)
+def _admit(
+    db: sqlite3.Connection, worker: _Worker, memory: VolunteerMemory, guest: HeldJob, need: float
+) -> Next:
+    """Return the step with a guest that needs this much memory, and with what its worker may keep."""
+    disk = fitting.disk_to_keep(db, worker.carrier, worker.request.computer, guest.workunit)
+    return Next(wire.JOB, guest, memory.admit(worker.carrier, need), need, disk)
 
 
 def _carry_on(memory: VolunteerMemory, carrier: Carrier) -> Next:

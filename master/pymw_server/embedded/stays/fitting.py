@@ -54,6 +54,20 @@ def with_room(workunit: Workunit, computer: Computer) -> Workunit:
     )
 
 
+def disk_to_keep(db: sqlite3.Connection, carrier: Carrier, computer: Computer, guest: Workunit) -> float:
+    """Return the bytes of files that a worker's processes may keep beside a guest.
+
+    That is what the guest leaves of the carrier's bound, and of the computer's disk for each processor.
+    """
+    in_slot = guest.disk_bound - client_files.disk_of_layers(
+        db, [each.file for each in guest.inputs if each.is_layer]
+    )
+    room = carrier.workunit.disk_bound - in_slot
+    if computer.lent_disk:
+        room = min(room, (computer.lent_disk - in_slot) * guest.cores / computer.processors)
+    return max(room, messages.MOST_KEPT)  # without any, a process could not be given its next arguments
+
+
 def time_limit(workunit: Workunit, fpops: float) -> float:
     """Return the seconds after which a client would stop a job. In a stay, the project does that."""
     seconds = workunit.rsc_fpops_bound / fpops

@@ -204,8 +204,8 @@ def test_tasks_have_the_initargs_of_the_pool_s_creation(program):
 def test_the_initializer_does_not_run_again_for_a_call_that_gets_one_of_its_arguments(program):
     script = program(CONFIGURED.replace("SHARED[", "{}["))
     settings = {"rate": [1]}
-    with pymw.Pool(1, script.init, (settings, {}), interface="generic") as pool:
-        assert pool.map(script.count_runs, [settings] * 3, chunksize=3) == [1, 1, 1]
+    with pymw.Pool(1, script.init, (settings, {}), interface=keeping()) as pool:
+        assert pool.map(script.count_runs, [settings] * 3) == [1, 1, 1]
 
 
 def test_first_values_are_the_originals_until_these_change():

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from pymw_worker.task_process import pool_state
 
 _MAX_REMEMBERED = 10_000  # of one kind: a volunteer can write any number of reports
+_MAX_SETTINGS = 100
 _MAX_WORD = 200  # characters
 
 _SAME_NUMBERS = (
@@ -20,8 +21,8 @@ _LOST_CHANGE = (
     "lack that change: pass the value as an argument, or set it in the initializer"
 )
 _LOST_SETTING = (
-    "{function} runs without a setting that another function of the pool has made ({name}), because workers "
-    "start new processes for each function: make the setting in the initializer, or in each function"
+    "{function} runs without a setting that another call of the pool has made ({name}), because workers "
+    "start new processes: make the setting in the initializer, or in each call"
 )
 
 
@@ -61,13 +62,13 @@ class _Processes:
 
 
 class PoolFindings:
-    """The reports of one pool's processes so far. Jobs end in any order, so their order does not count."""
+    """The reports of one pool's processes so far. Jobs may end in any order."""
 
     def __init__(self) -> None:
         self._readers = _Processes()  # by variable
         self._changers = _Processes()  # by variable
         self._drawers = _Processes()  # by the digest of a generator's state
-        self._setters: dict[str, str] = {}  # the name of a function, by setting
+        self._settings: set[str] = set()  # those that calls have made
 
     def take(self, function: str, reports: Sequence[tuple[str, str]]) -> Iterator[Difference]:
         """Yield the differences that one job shows, given its findings with the text after each."""
@@ -102,9 +103,6 @@ class PoolFindings:
 
     def _take_settings(self, function: str, settings: set[str]) -> Iterator[Difference]:
         """Compare with earlier jobs only: many functions make settings, and few mean them for later ones."""
-        for setting, setter in self._setters.items():
-            if setter != function and setting not in settings:
-                yield Difference((pool_state.SETTING, setting), _LOST_SETTING, function, setting)
-        for setting in settings:
-            if len(self._setters) < _MAX_REMEMBERED:
-                self._setters.setdefault(setting, function)
+        for setting in sorted(self._settings - settings):
+            yield Difference((pool_state.SETTING, setting), _LOST_SETTING, function, setting)
+        self._settings.update(sorted(settings)[: _MAX_SETTINGS - len(self._settings)])

@@ -17,7 +17,7 @@ import os
 import pickle
 import sys
 
-from pymw_worker.task_process import call_checks
+from pymw_worker.task_process import call_checks, task_changes
 
 VERSION = 1
 
@@ -28,7 +28,8 @@ DRAW = "pool-draw"  # a generator from which a call has drawn, and the digest of
 SETTING = "pool-setting"  # followed only by a setting that a call has made
 
 PENDING = "pending"  # the variable with the initializer and its arguments, until it has run
-_MAX_GENERATORS = 20  # each is compared after every call, until that call has drawn from it
+_MAX_GENERATORS = 1000  # each is compared after every task, until a call has drawn from it
+_MAX_REPORTED = 20  # of these for one task
 
 # The generators that libraries have for all their callers: their modules, and how to read their states.
 _OF_LIBRARIES = (
@@ -57,6 +58,7 @@ class PoolProcess(object):
         self._unread_names = frozenset(unread_names)
         self._token = None
         self._changed = set()
+        self._seeded = []  # the _Generators that the initializer has made or changed, and no call has used
 
     def before_call(self):
         """Run the initializer if it is due, and report the start. Raises what the initializer raises."""
@@ -84,10 +86,7 @@ class PoolProcess(object):
             self._state.changes.note_initialization()
         self._start()
         seeded = [each for key, each in _generators().items() if not each.is_like(before.get(key))]
-        checks = seeded[:_MAX_GENERATORS]
-        for check in checks:
-            check.name = "%s %s %s" % (self._token, check.name, check.digest())
-        call_checks.watch(checks)
+        self._seeded = seeded[:_MAX_GENERATORS]
 
     def _start(self):
         self._token = binascii.hexlify(os.urandom(8)).decode("ascii")
@@ -95,6 +94,18 @@ class PoolProcess(object):
         watched = self._state.changes.variables() if self._state.changes is not None else []
         read = [each for each in watched if self._state.name_in_code(each) not in self._unread_names]
         call_checks.report(START, " ".join([self._token] + sorted(map(self._state.describe, read))))
+
+    def after_call(self):
+        """Report the draws from seeded generators. For short calls, only the last one takes that time."""
+        if self._seeded and not task_changes.postpone(self):
+            self.after_series()
+
+    def after_series(self):
+        """Report the generators from which calls have drawn since the last time."""
+        used = [generator for generator in self._seeded if generator.has_changed()]
+        self._seeded = [generator for generator in self._seeded if generator not in used]
+        for generator in used[:_MAX_REPORTED]:
+            call_checks.report(DRAW, "%s %s %s" % (self._token, generator.name, generator.digest()))
 
     def note_changes(self, variables):
         """Report that a call has changed variables, which stay so in this process."""
@@ -104,14 +115,12 @@ class PoolProcess(object):
 
 
 class _Generator(object):
-    """A check of call_checks.py that finds out whether a call has drawn from a random generator.
+    """Finds out whether a call has drawn from a random generator.
 
     Args:
         name: What to call it.
         read: A function that returns its state for `owner`, which is the generator or its module.
     """
-
-    finding = DRAW
 
     def __init__(self, name, read, owner):
         self.name = name
@@ -132,12 +141,12 @@ class _Generator(object):
 
         return hashlib.sha256(self._first_state).hexdigest()[:16]
 
-    def has_evidence(self):
-        """Return whether its state has changed."""
-        return self._state_now() != self._first_state
-
-    def excuse_seeding(self):
-        """Do nothing: it is the initializer that seeds."""
+    def has_changed(self):
+        """Return whether its state has changed. This must not fail the task, and doubt counts as a change."""
+        try:
+            return self._state_now() != self._first_state
+        except Exception:
+            return True
 
 
 def _generators():

@@ -328,6 +328,8 @@ class State(object):
             self.checks.after_call(checks_of_call)
             if changes is not None:
                 changes.after_call()
+            if self.pool is not None:
+                self.pool.after_call()
 
     def _prepare_call(self):
         """Put in place what each call gets anew, and return the function."""

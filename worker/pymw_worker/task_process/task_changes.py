@@ -44,7 +44,7 @@ _HUGE = 1000000  # elements of a pool's contents that get only that share, whate
 _in_modules = {}  # the _WatchedGroup of each variable of an imported module; all functions share these
 _defined_in_modules = {}  # those of them that calls have defined
 _series = []  # has an entry for each running task that makes several calls
-_unsure = set()  # the TaskChanges that have left calls of such a task unchecked
+_unsure = set()  # the objects that have left calls of such a task unchecked, such as TaskChanges
 
 
 class Plan(object):
@@ -428,6 +428,13 @@ def note_assignment(variables):
 def begin_series():
     """Take note that a task begins to make several calls."""
     _series.append(None)
+
+
+def postpone(checker):
+    """Let the end of the present series call checker.after_series(); return False if there is no series."""
+    if _series:
+        _unsure.add(checker)
+    return bool(_series)
 
 
 def end_series():

@@ -19,6 +19,7 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import builds
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -110,13 +111,18 @@ def test_a_computer_downloads_queues_and_computes_the_tasks_that_it_has(
     assert why(project, "first").startswith("computer 1 is computing it")
 
 
+def note_builds(project: Project, problems: dict[str, str]) -> None:
+    with project._writing() as db:
+        builds.record(db, problems)
+
+
 def test_the_builds_of_the_server_are_reported(project: Project, running: None, submit: Submit) -> None:
     submit()
-    project.note_builds({"x86_64-pc-linux-gnu": "no network", "windows_x86_64": ""})
+    note_builds(project, {"x86_64-pc-linux-gnu": "no network", "windows_x86_64": ""})
     assert why(project) == "the server is building the app version for windows_x86_64"
     with closing(EmbeddedBackend(project.folder)) as backend:
         assert backend.obstacle().kind == waiting_reasons.BUILDING
-    project.note_builds({"x86_64-pc-linux-gnu": "no network", "windows_x86_64": "no disk"})
+    note_builds(project, {"x86_64-pc-linux-gnu": "no network", "windows_x86_64": "no disk"})
     assert why(project) == "the server could not build the app version for x86_64-pc-linux-gnu: no network"
 
 

@@ -9,7 +9,7 @@ import logging
 import os
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from itertools import product
 from logging.handlers import TimedRotatingFileHandler
@@ -91,23 +91,11 @@ def serve(options: argparse.Namespace) -> int:
         if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
             raise ProjectError("the app version for browsers could not be built: the log says why")
         _add_versions(project, layout)
-        for sentence in project.problems_at_start():
-            log.warning("%s", sentence)
-        if outdated := project.renewable():
-            _warn_of_outdated(outdated, options.build)
-        if options.build_all and project.has_owners_versions():
-            log.warning("--build-all builds nothing, because you have built app versions yourself")
-        # Otherwise this server is about to be refused, and the builds belong to the running one.
-        is_only_server = not layout.is_served()
-        if is_only_server:
-            project.note_builds({})
+        _warn_at_start(project, options)
     listening = _listening(settings.url, options)
     if options.browser or options.compute:
         _check_address(settings.url, listening.port, layout)
-    building: AbstractContextManager[Awaited] = nullcontext(on_demand.nothing_awaited)
-    if options.build and is_only_server:
-        building = on_demand.building(layout, key, _platforms(options))
-    with building as awaited:
+    with _building(layout, key, options) as awaited:
         ready = _ready(layout, settings.url, options)
         server.serve(layout, listening, options.browsers, awaited, ready)
     return OK
@@ -133,10 +121,29 @@ def _require_boinc() -> None:
         raise ProjectError(f"--compute needs BOINC. {str(error).rstrip('.')}") from error
 
 
-def _platforms(options: argparse.Namespace) -> Platforms:
+def _warn_at_start(project: Administration, options: argparse.Namespace) -> None:
+    for sentence in project.problems_at_start():
+        log.warning("%s", sentence)
+    if outdated := project.renewable():
+        action = "building new ones" if options.build else "serve builds new ones unless you give --no-build"
+        log.warning(
+            "the app versions for %s are from another release of PyMW: %s", ", ".join(outdated), action
+        )
+    if options.build_all and project.has_owners_versions():
+        log.warning("--build-all builds nothing, because you have built app versions yourself")
+
+
+def _building(
+    layout: Layout, key: Path | None, options: argparse.Namespace
+) -> AbstractContextManager[Awaited]:
+    """Return the block during which the server builds what the options ask for."""
+    if layout.is_served():  # this server is about to be refused: the builds belong to the running one
+        return nullcontext(on_demand.nothing_awaited)
+    if not options.build:
+        return on_demand.building(layout, key, Platforms.NONE)
     if options.browser:
-        return Platforms.NONE
-    return Platforms.ALL if options.build_all else Platforms.NEEDED
+        return on_demand.building(layout, key, Platforms.OUTDATED)
+    return on_demand.building(layout, key, Platforms.ALL if options.build_all else Platforms.NEEDED)
 
 
 @contextmanager
@@ -146,7 +153,8 @@ def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[No
     if options.browser:
         _invite(url)
     else:
-        print(f'programs use it with: pymw.Master("boinc", project={json.dumps(str(options.folder))})')
+        folder = json.dumps(str(options.folder), ensure_ascii=False)
+        print(f'programs use it with: pymw.Master("boinc", project={folder})')
         _say_how_to_attach(layout, url, options.compute)
     if not options.compute:
         yield
@@ -163,8 +171,8 @@ def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
             print(f"a BOINC client on this computer attaches with: {command}")
         else:
             print(f"other computers install BOINC, and attach with: {command}")
-    if not computes and not (layout.folder / own_client.FOLDER).exists():
-        print("to let this computer run tasks without that, start the server with --compute")
+    if not computes:
+        print("to let this computer run tasks too, start the server with --compute")
     sys.stdout.flush()
 
 
@@ -186,12 +194,6 @@ def _add_versions(project: Administration, layout: Layout) -> None:
                 print(f"added {folder}", flush=True)
         except ProjectError as error:  # the server tries new ones again, but not those that it has
             log.warning("%s", error)
-
-
-def _warn_of_outdated(platforms: Sequence[str], builds: bool) -> None:
-    action = "building new ones" if builds else "serve builds new ones unless you give --no-build"
-    text = "the app versions for %s are from another release of PyMW: %s"
-    log.warning(text, ", ".join(platforms), action)
 
 
 def _invite(url: str) -> None:

@@ -11,6 +11,7 @@
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
                            account keys owner_key and volunteer_key; later also upload_secrets_replaced
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
+    client/                the data folder of the BOINC client that `serve --compute` runs
     download/XX/NAME       input files and files of app versions; immutable
     upload/XX/NAME         uploaded files; NAME.part until they are complete
 

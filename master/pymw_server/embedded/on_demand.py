@@ -30,11 +30,12 @@ log = logging.getLogger("pymw.server")
 
 
 class Platforms(Enum):
-    """For which of the usual platforms a server builds."""
+    """For which platforms a server builds."""
 
     NONE = auto()
-    NEEDED = auto()
-    ALL = auto()
+    OUTDATED = auto()  # those whose app version an earlier PyMW has built
+    NEEDED = auto()  # also those of this computer and of the project's computers
+    ALL = auto()  # all usual ones
 
 
 def nothing_awaited(db: sqlite3.Connection, platforms: Sequence[str], available: str) -> None:
@@ -45,30 +46,24 @@ def nothing_awaited(db: sqlite3.Connection, platforms: Sequence[str], available:
 def building(layout: Layout, key: Path | None, platforms: Platforms) -> Iterator[Awaited]:
     """Build app versions while the block runs, and keep their state in the project for programs to read.
 
-    It begins with the platforms of this computer and of those that the project knows, and renews the app
-    versions of an earlier PyMW. Raises ProjectError.
+    Raises ProjectError.
 
     Args:
         key: the file of the public key that they trust; None if tasks are not signed.
-        platforms: for which it builds, besides those that it renews.
     """
-    with _transaction(layout) as db:
-        outdated = packaging.renewable(db, layout)
-        buildable = [] if platforms is Platforms.NONE else packaging.buildable(db, layout)
+    with database.error_context("read"), closing(database.connect(layout.database)) as db:
+        outdated = [] if platforms is Platforms.NONE else packaging.renewable(db, layout)
+        buildable = packaging.buildable(db, layout) if platforms in (Platforms.NEEDED, Platforms.ALL) else []
         version = usual.next_version(layout.apps) if outdated else usual.current_version(layout.apps)
         builder = usual.Builder(layout.apps, key, version)
-        awaited = _Demand(layout, builder).awaited if buildable else nothing_awaited
-        if usual.own_platform() in buildable:
-            builder.order(usual.own_platform(), is_awaited=True)
-        for name in [*outdated, *(buildable if platforms is Platforms.ALL else ())]:
-            builder.order(name)
-        builds.record(db, builder.problems)
-        versions = app_versions.all_versions(db)
-        for computer in app_versions.computers(db, time.time()):
-            python = app_versions.choose(versions, computer).get("")
-            awaited(db, computer, python.platform if python else "")
-    with builder.running(partial(_note_end, layout)):
-        yield awaited
+        demand = _Demand(layout, builder)
+        if buildable:
+            demand.order_for_known_computers(db)
+    for name in [*outdated, *(buildable if platforms is Platforms.ALL else ())]:
+        builder.order(name)
+    _tell_programs(layout, builds.record, builder.problems)
+    with builder.running(partial(_tell_programs, layout, builds.note)):
+        yield demand.awaited if buildable else nothing_awaited
 
 
 class _Demand:
@@ -79,16 +74,27 @@ class _Demand:
         self._builder = builder
         self._unbuildable: set[str] = set()  # finding that out reads the disk, and clients ask often
 
+    def order_for_known_computers(self, db: sqlite3.Connection) -> None:
+        """Order the app versions that this computer and the project's computers lack."""
+        versions = app_versions.all_versions(db)
+        for platforms in [[usual.own_platform()], *app_versions.computers(db, time.time())]:
+            python = app_versions.choose(versions, platforms).get("")
+            self._order(db, platforms, python.platform if python else "")
+
     def awaited(self, db: sqlite3.Connection, platforms: Sequence[str], available: str) -> Build | None:
         """Order a computer's best app version unless the project has it; see `Awaited`."""
+        build = self._order(db, platforms, available)
+        if build is not None:
+            builds.note(db, build.platform, build.problem)
+        return build
+
+    def _order(self, db: sqlite3.Connection, platforms: Sequence[str], available: str) -> Build | None:
         for platform in platforms:
             if platform == available:
                 break
             if self._can_come(db, platform):
                 self._builder.order(platform, is_awaited=True)
-                problem = self._builder.problems[platform]
-                builds.note(db, platform, problem)
-                return Build(platform, problem)
+                return Build(platform, self._builder.problems[platform])
         return None
 
     def _can_come(self, db: sqlite3.Connection, platform: str) -> bool:
@@ -105,15 +111,10 @@ class _Demand:
         return False
 
 
-def _note_end(layout: Layout, platform: str, problem: str) -> None:
+def _tell_programs(layout: Layout, write: Callable[..., None], *arguments: object) -> None:
+    """Call write(db, *arguments) in a transaction. The builds continue without that, as on a full disk."""
     try:
-        with _transaction(layout) as db:
-            builds.note(db, platform, problem)
+        with closing(database.connect(layout.database)) as db, database.transaction(db):
+            write(db, *arguments)
     except ProjectError as error:
         log.warning("programs cannot be told about the builds: %s", error)
-
-
-@contextmanager
-def _transaction(layout: Layout) -> Iterator[sqlite3.Connection]:
-    with closing(database.connect(layout.database)) as db, database.transaction(db):
-        yield db

@@ -43,7 +43,6 @@ from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
-    builds,
     collected,
     database,
     functions,
@@ -480,11 +479,6 @@ class Project:
         """Return what most of a program's time goes to, with the remedy; "" if its author can't change it."""
         with self._reading() as db:
             return time_shares.advice(db, program)
-
-    def note_builds(self, problems: Mapping[str, str]) -> None:
-        """Record the platforms that the server builds, each with the cause of its failure or ""."""
-        with self._writing() as db:
-            builds.record(db, problems)
 
     def comparisons(self, batch: str) -> list[PendingComparison]:
         """Return the results that the program of a batch must compare: some of them, if there are many."""

@@ -50,6 +50,8 @@ def test_programs_and_commands_find_the_project_beside_the_script(project, tmp_p
 
 def test_doctor_and_create_point_to_the_project_that_exists(project, monkeypatch, capsys):
     monkeypatch.chdir(project.parent)
+    assert commands.main(["doctor", "."]) == 2
+    assert f"but {project} is a project" in capsys.readouterr().err
     assert commands.main(["project", "create", "lab"]) == 2
     assert "it is a project, so run `pymw project serve lab`" in capsys.readouterr().err
 

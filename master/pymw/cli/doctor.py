@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.command import FAULTY, OK
-from pymw_packager.errors import PackagerError
+from pymw_packager.errors import PackagerError, StorageError
 from pymw_packager.user_path import user_path
 from pymw_packager.version import __version__
 
@@ -76,8 +76,6 @@ def _findings(what: str | None) -> Iterator[Finding]:
         return _project("embedded", folder)
     if any((each / "config.xml").exists() for each in (folder, folder.absolute().parent)):
         return _project("stock", folder)
-    if not folder.is_dir():
-        raise ProjectError(missing_project.message(folder))
     return _app_versions(folder)
 
 
@@ -125,7 +123,11 @@ def _project(kind: str, folder: Path) -> Iterator[Finding]:
 def _app_versions(folder: Path) -> Iterator[Finding]:
     from pymw_packager import check as package  # noqa: PLC0415
 
-    for version in package.app_versions(folder):
+    try:
+        versions = package.app_versions(folder)
+    except StorageError as error:  # far more people check projects than app versions
+        raise ProjectError(missing_project.message(folder)) from error
+    for version in versions:
         yield from check_app_version(version)
 
 

@@ -86,7 +86,10 @@ def summaries(parent: Path) -> list[dict[str, Any]]:
     """Return all runs in a folder, by name; an unreadable one has an "error" instead of counts."""
     runs = []
     if not parent.is_dir():
-        raise RunError(f"the directory {parent} does not exist: no run was created here")
+        raise RunError(
+            f"the directory {parent.absolute()} does not exist: no run was created here, so change to the "
+            "directory in which your program ran"
+        )
     with error_context(parent, "read"):
         folders = sorted(entry for entry in parent.iterdir() if run_folder.is_run(entry))
     for folder in folders:

@@ -154,7 +154,7 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
     [
         (["status", "nothing"], "nothing: change to the directory in which its program ran"),
         (["export", ".."], "a run cannot be named '..'"),
-        (["runs", "--folder", "nowhere"], "the directory nowhere does not exist"),
+        (["runs", "--folder", "nowhere"], "nowhere does not exist: no run was created here, so change to"),
         (["export", "sweep-7", "--output", "nowhere/all.jsonl"], "No such file or directory"),
         (["frobnicate"], "invalid choice: 'frobnicate'"),
         ([], "the following arguments are required: COMMAND"),

@@ -23,7 +23,7 @@ _CONTENTS = {
     "conda": "downloads from conda-forge",
     "debs": "downloads from Debian",
     "apt": "Debian's lists of packages",
-    "boinc": "BOINC's client for `pymw project serve --compute`, where it is not installed",
+    "boinc": "BOINC's client for `serve --compute`, where it is not installed",
     "sources": "source code for the wasi runtime",
     "pythons": "Pythons that builds run",
     "tools": "programs that builds run",

@@ -106,7 +106,7 @@ def _boinc_client() -> Finding:
         client_programs.require()
     except PackagerError as error:
         return fault(f"this computer cannot take part in projects: {str(error).rstrip('.')}", "")
-    return ok("no BOINC client is installed, but `pymw project serve --compute` fetches one for your project")
+    return ok("no BOINC client is installed, but `serve --compute` fetches one for your project")
 
 
 def _remote(url: str) -> Iterator[Finding]:

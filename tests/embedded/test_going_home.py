@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import shutil
 import socket
 import subprocess
 import sys
@@ -154,6 +155,28 @@ def test_what_needs_the_program_is_said_in_place_of_the_promise(
         wait_for(lambda: NEEDED + reason in caplog.text, "the reason", tell=lambda: caplog.text)
     assert PROMISE not in caplog.text and caplog.text.count(NEEDED) == 1
     assert f"The run still needs this program: {reason}" in caplog.text
+
+
+@pytest.mark.parametrize("way", ["url", *more("directory")])
+def test_data_in_advance_leave_room_for_results(way, project, run, http, caplog, monkeypatch) -> None:
+    usage = shutil.disk_usage(project.folder)._replace(free=project.settings.disk_reserve * 1e6 + 600_000)
+    monkeypatch.setattr(shutil, "disk_usage", lambda _: usage)
+    monkeypatch.setattr("pymw.interfaces.packing.packer._LEAST_PROCESSORS", 1)
+    monkeypatch.setenv(VARIABLE, project.owner_key())
+    place = project.folder if way == "directory" else str(http.base_url.join("/pymw/"))
+    with ended_by(KeyboardInterrupt, pymw.Master("boinc", place, run=run, portable=True)) as master:
+        master.map(square, [bytes([number]) * 10_000 for number in range(CALLS)])
+        wait_for(lambda: NEEDED + "the data of all calls may not fit" in caplog.text, "the reason")
+    assert open_calls(project) == 30 and "70 calls wait for the next start" in caplog.text
+
+
+def test_calls_without_their_packages_need_the_program(project: Project, run: Path, caplog) -> None:
+    with ended_by(
+        KeyboardInterrupt, pymw.Master("boinc", project.folder, run=run, packages="numpy")
+    ) as master:
+        master.map(square, range(3))  # the project has no app version that packages could be chosen for
+        wait_for(lambda: NEEDED + "the packages" in caplog.text, "the reason", 120, lambda: caplog.text)
+    assert PROMISE not in caplog.text and "3 calls wait for the next start" in caplog.text
 
 
 @pytest.fixture

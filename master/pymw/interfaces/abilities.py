@@ -244,6 +244,10 @@ class OutlivesProgram(ABC):
         """
         return []
 
+    def free_bytes(self) -> int | None:
+        """Return the room for the data of jobs that are handed over in advance; None if it is unknown."""
+        return None
+
     def dependence(self) -> Dependence | None:
         """Return what the tasks that it was given still need the program for; None if it cannot tell.
 

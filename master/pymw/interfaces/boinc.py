@@ -293,6 +293,9 @@ class BOINCInterface(Interface):
     def max_input(self) -> int:
         return self._backend.max_input()
 
+    def free_bytes(self) -> int | None:
+        return self._backend.free_bytes()
+
     def known_processors(self) -> int:
         if time.monotonic() >= self._next_count:
             self._next_count = time.monotonic() + _STATUS_SECONDS

@@ -10,6 +10,7 @@ import ctypes
 import os
 import re
 import secrets
+import shutil
 import sqlite3
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -197,6 +198,14 @@ def is_locked(database: Path) -> bool:
     except sqlite3.Error as error:
         return "locked" in str(error)
     return False
+
+
+def free_bytes(folder: Path, reserve: float = 0.0) -> int:
+    """Return the room on a folder's disk beyond `reserve` bytes; 0 if the disk cannot be asked."""
+    try:
+        return max(0, int(shutil.disk_usage(folder).free - reserve))
+    except OSError:
+        return 0
 
 
 def sqlite_address(path: Path) -> str:

@@ -17,6 +17,7 @@ BUFFERED = "buffersize= limits how many calls are handed over"
 RETRIES = "retries= repeats a failed call only while the program runs"
 COMPARES = "the function of agreement= compares results only while the program runs"
 DISK_FULL = "the project's disk is full"
+NO_ROOM = "the data of all calls may not fit on the project's disk at once"
 PACKAGES = "the packages of some calls are not ready"
 
 

@@ -21,6 +21,7 @@ from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
+from pymw.system.files import free_bytes
 from pymw.tasks import task_keys
 from pymw.tasks.counts import FunctionCounts
 from pymw_packager.layers.targets import Target
@@ -107,6 +108,9 @@ class EmbeddedBackend(Backend):
         ]
         unlisted = project.counts().hosts - len(computers)
         return Overview(project.settings.url, self.processors(), computers, unlisted, project.delay())
+
+    def free_bytes(self) -> int:
+        return free_bytes(self._project.folder, self._project.settings.disk_reserve * 1e6)
 
     def is_full(self) -> bool:
         """Return whether the project's disk is full, and log when that changes."""

@@ -110,6 +110,9 @@ class ServerBackend(DescribedBackend):
     def packaging_command(self) -> str:
         return self._home.setup_command("--upgrade", *self._facts.trust_options)
 
+    def free_bytes(self) -> int:
+        return files.free_bytes(self._home.download_dir)
+
     def is_full(self) -> bool:
         """Return whether the database or TASK_DIR is unavailable."""
         return self._away_since is not None

@@ -304,7 +304,7 @@ def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_
         group._quiet_since = time.monotonic() - seconds
         while taken := group.next(Limits(seconds=600, processors=2)):
             job = object()
-            group.note_sent(job, len(taken.tasks), taken.planned)  # type: ignore[arg-type]
+            group.note_sent(job, taken.size)  # type: ignore[arg-type]
             group.note_taken(job)  # type: ignore[arg-type]
         return len(group.sent)
 

@@ -131,6 +131,10 @@ class HasLimits:
         """Return the bytes of an input file that the project surely accepts; 0 for any size."""
         return 0
 
+    def free_bytes(self) -> int | None:
+        """Return the room on its disk for the files of jobs; None if it does not say. Cheap, never blocks."""
+        return None
+
     def is_full(self) -> bool:
         """Return whether the project cannot accept more jobs now, nor any other request."""
         return False

@@ -276,6 +276,9 @@ class RemoteBackend(DescribedBackend):
     def overview(self) -> Overview:
         return Overview(self._http.url, self.processors())
 
+    def free_bytes(self) -> int | None:
+        return self._news.free_bytes
+
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
 

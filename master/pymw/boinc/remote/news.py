@@ -35,11 +35,13 @@ class News:
 
     Attributes:
         is_offered: Whether the project may know the call.
+        free_bytes: The room on its disk, as of its last answer; None if it has not said.
     """
 
     def __init__(self, rpc: Rpc, jobs: JobStates, folder: Path, is_offered: bool) -> None:
         """Write outputs into `folder`."""
         self.is_offered = is_offered
+        self.free_bytes: int | None = None
         self._processors, self._counted = 0, 0.0
         self._rpc = rpc
         self._jobs = jobs
@@ -116,6 +118,7 @@ class News:
             self._sequence = fields.integer("sequence", high=LARGEST_ID)
         self._processors = fields.integer("processors", high=_MAX_PROCESSORS)
         self._counted = time.monotonic()
+        self.free_bytes = fields.integer("free_bytes", high=LARGEST_ID) if "free_bytes" in fields else None
         return {job.name("job_name"): job for job in replies.elements_named(content, "job")}
 
     def _finished(self, job: str, fields: Fields) -> FinishedJob | None:

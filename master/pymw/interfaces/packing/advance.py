@@ -21,6 +21,9 @@ PORTION = 200  # jobs that are made together; the program can stop between two p
 _MEASURING = 2.0  # seconds after the first value: a computer's first calls are slower than the others
 _WITHOUT_VALUE = 60.0  # seconds after which the calls count as long
 _QUIET = 1.0  # seconds without a new call, after which the waiting ones count as the last
+# Jobs in advance leave half of the free disk: a full one takes no results, so no job would ever end.
+_SHARE_OF_DISK = 0.5
+_UNKNOWN_ROOM = 2 << 30  # bytes that a project is taken to have free if it does not say
 # A job is replaced if its size differs from the best one by these factors. Long jobs do more harm.
 _TOO_LONG, _TOO_SHORT = 2, 4
 _LEAST_PAUSE, _PAUSE_PER_JOB = 2.0, 0.02  # seconds between two reviews: ten times as long as replacing takes
@@ -28,17 +31,26 @@ _MOST_REPLACED = 10 * PORTION  # jobs at a time
 
 
 class Reserve:
-    """The jobs of one group that are made in advance. Callers must hold the group's lock."""
+    """The jobs of one group that are made in advance. Callers must hold the group's lock.
+
+    Attributes:
+        lacks_room: Whether the project's disk was the reason why the last waiting calls got no job.
+    """
 
     def __init__(self) -> None:
+        self.lacks_room = False
         self._outdated: deque[Task] = deque()
         self._outdated_calls = 0
         self._last_review = 0.0
 
     def next(self, group: Group, limits: Limits) -> Calls | None:
-        """Take the calls for the next job in advance; None if it is too early."""
+        """Take the calls for the next job in advance; None if it is too early, or if there is no room."""
         now = time.monotonic()
         if now < min(group.sizes.first_end + _MEASURING, group.made + _WITHOUT_VALUE):
+            return None
+        free = _UNKNOWN_ROOM if limits.free_bytes is None else limits.free_bytes
+        self.lacks_room = group.bytes_in_project() >= _SHARE_OF_DISK * free
+        if self.lacks_room:
             return None
         # Jobs shrink towards the end, and the end is not in sight while calls keep arriving.
         is_arriving = now - group.last_call < _QUIET
@@ -82,7 +94,7 @@ class Reserve:
         for position, job in enumerate(reserve):
             size, best = len(calls_of(job)), group.size(limits, calls + len(group.waiting))
             # A job whose arguments have limited its size would not grow, so its plan counts.
-            if size >= _TOO_LONG * best or group.untaken[job] * _TOO_SHORT <= min(best, calls):
+            if size >= _TOO_LONG * best or group.sent[job].planned * _TOO_SHORT <= min(best, calls):
                 self._outdated, self._outdated_calls = deque(reserve[position:]), calls
                 return
             calls -= size

@@ -63,6 +63,7 @@ class Limits:
         processors: How many work for this program.
         max_result, max_input: The maximum bytes of a job's value and of its arguments; 0 for unlimited.
         turn: The seconds after which a processor should be free for other programs.
+        free_bytes: The room on the project's disk; None if it is unknown.
     """
 
     seconds: float
@@ -70,6 +71,7 @@ class Limits:
     max_result: int = 0
     max_input: int = 0
     turn: float = math.inf
+    free_bytes: int | None = None
 
     @property
     def enough_jobs(self) -> int:
@@ -77,11 +79,24 @@ class Limits:
         return _FOR_OTHERS + _UNTAKEN * self.processors
 
 
+class JobSize(NamedTuple):
+    """The size of a job.
+
+    Attributes:
+        planned: The calls that it should get; fewer may have been left, or have fitted.
+        nbytes: Of its arguments and files, without those that other jobs have too.
+    """
+
+    calls: int
+    planned: int
+    nbytes: int
+
+
 class Calls(NamedTuple):
-    """The tasks for a job, and how many were planned: fewer may have been left, or have fitted."""
+    """The tasks for a job."""
 
     tasks: list[Task]
-    planned: int
+    size: JobSize
 
 
 class _Cost(NamedTuple):
@@ -186,8 +201,8 @@ class Group:
     Attributes:
         of_calls: The function's own bundle, which its calls have while they are not a job.
         waiting: The calls that are not in a job yet; some may have been cancelled.
-        sent: The unfinished jobs, with their numbers of calls.
-        untaken: The jobs that no computer has taken, oldest first, with their planned numbers of calls.
+        sent: The unfinished jobs.
+        untaken: The jobs that no computer has taken, oldest first.
         made, last_call: The time.monotonic() at which its first and its latest call have arrived.
         speed: The computers' speed, relative to a typical one.
     """
@@ -197,12 +212,12 @@ class Group:
         self.of_calls = bundle
         self.options = options
         self.waiting: deque[Task] = deque()
-        self.sent: dict[Task, int] = {}
-        self.untaken: dict[Task, int] = {}
+        self.sent: dict[Task, JobSize] = {}
+        self.untaken: dict[Task, None] = {}
         self.sizes = sizes
         self.speed = 1.0
         self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
-        self._sent_calls = 0
+        self._sent_calls = self._sent_bytes = 0
         self.made = self.last_call = time.monotonic()
         self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
@@ -244,12 +259,16 @@ class Group:
         """Take the calls for the next job, however many jobs there are; None if no call waits."""
         while self._failed:
             if tasks := [task for task in self._failed.popleft() if not task.done()]:
-                return Calls(tasks, len(tasks))
+                return Calls(tasks, JobSize(len(tasks), len(tasks), nbytes=0))  # as they are few
         return take_fitting(self.waiting, self.size(limits, len(self.waiting)), limits)
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""
         return self.sizes.next(limits, calls, max(calls, len(self.waiting) + self._sent_calls))
+
+    def bytes_in_project(self) -> float:
+        """Return the room that the unfinished jobs need for their data and their expected values."""
+        return self._sent_bytes + self._sent_calls * self.sizes.pace.size
 
     def _growth_if_long(self) -> int:
         periods = max(0.0, time.monotonic() - self._quiet_since) / _LONG_CALLS
@@ -264,11 +283,12 @@ class Group:
         sizes = self.sizes
         return max(_PATIENCE * sizes.cost, 2 * calls * sizes.pace.seconds) if sizes.may_stop else None
 
-    def note_sent(self, job: Task, calls: int, planned: int) -> None:
+    def note_sent(self, job: Task, size: JobSize) -> None:
         """Record a new job."""
-        self.sent[job] = calls
-        self._sent_calls += calls
-        self.untaken[job] = planned
+        self.sent[job] = size
+        self._sent_calls += size.calls
+        self._sent_bytes += size.nbytes
+        self.untaken[job] = None
 
     def give_back(self, tasks: list[Task]) -> None:
         """Return calls to the queue for which a job had no time."""
@@ -281,7 +301,9 @@ class Group:
 
     def note_end(self, job: Task) -> None:
         """Record that a job has ended, or is no longer needed."""
-        self._sent_calls -= self.sent.pop(job, 0)
+        if size := self.sent.pop(job, None):
+            self._sent_calls -= size.calls
+            self._sent_bytes -= size.nbytes
         self.untaken.pop(job, None)
         self._quiet_since = time.monotonic()
 
@@ -312,7 +334,7 @@ def take_fitting(waiting: deque[Task], most: int, limits: Limits) -> Calls | Non
     """Take the first calls, as far as they fit into a job, but at least one; None if none waits."""
     nbytes = min(_ARGUMENTS, limits.max_input or _ARGUMENTS) - _FRAME
     taken: list[Task] = []
-    size = 0
+    size = taken_bytes = 0
     files, data = parcels.Load(), blob_files.Load()
     while waiting and len(taken) < most:
         task = waiting.popleft()
@@ -325,4 +347,5 @@ def take_fitting(waiting: deque[Task], most: int, limits: Limits) -> Calls | Non
             waiting.appendleft(task)
             break
         taken.append(task)
-    return Calls(taken, most) if taken else None
+        taken_bytes = size + files.size + data.size
+    return Calls(taken, JobSize(len(taken), most, taken_bytes)) if taken else None

@@ -31,13 +31,13 @@ from pymw.files import parcels
 from pymw.interfaces.abilities import Replace
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.packing.advance import PORTION, Reserve
-from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
+from pymw.interfaces.packing.calls_per_job import Calls, Group, JobSize, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
-from pymw.tasks.dependence import Dependence
+from pymw.tasks.dependence import NO_ROOM, Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -170,7 +170,8 @@ class Packer(Interface):
         of_jobs = self._interface.dependence()
         with self._lock:
             calls = len(self._single) + sum(group.without_job() for group in self._all_groups())
-        return of_jobs and of_jobs + Dependence(calls)
+            lacks_room = any(each.lacks_room and group.waiting for group, each in self._reserves.items())
+        return of_jobs and of_jobs + Dependence(calls, (NO_ROOM,) if lacks_room else ())
 
     def close(self) -> None:
         self._interface.close()
@@ -314,15 +315,15 @@ class Packer(Interface):
         """Return a new job for these calls; a single task is its own job."""
         tasks = dict(enumerate(calls.tasks))
         job = PackedJob(tasks, each=group.sizes.pace.seconds * group.speed) if len(tasks) > 1 else tasks[0]
-        self._enter(group, job, calls.planned)
+        self._enter(group, job, calls.size)
         return job
 
-    def _enter(self, group: Group, job: Task, planned: int) -> None:
+    def _enter(self, group: Group, job: Task, size: JobSize) -> None:
         """Record a job that the interface has or gets, and that no computer has taken."""
         tasks = job.tasks if isinstance(job, PackedJob) else {0: job}
         self._groups_of[job] = group
         self._jobs.update((task, (job, number)) for number, task in tasks.items())
-        group.note_sent(job, len(tasks), planned)
+        group.note_sent(job, size)
 
     def _next_calls(self, group: Group, limits: Limits) -> Calls | None:
         """Take the calls for a job that computers need soon, or else for one in advance."""
@@ -386,7 +387,7 @@ class Packer(Interface):
                 if group is self._starting:
                     continue
                 outdated, better = reserve.better(group, limits)
-                old = {job: group.untaken.get(job, 1) for job in outdated}
+                old = {job: group.sent[job] for job in outdated if job in group.sent}
                 for job in old:
                     self._forget(job)
                     job.bundle = group.of_calls
@@ -394,8 +395,8 @@ class Packer(Interface):
             if old:
                 self._exchange(group, old, new, replace)
 
-    def _exchange(self, group: Group, old: dict[Task, int], new: list[Task], replace: Replace) -> None:
-        """Without the lock: give the interface new jobs for old ones, which come with their planned sizes."""
+    def _exchange(self, group: Group, old: dict[Task, JobSize], new: list[Task], replace: Replace) -> None:
+        """Without the lock: give the interface new jobs in the place of old ones, or else keep these."""
         try:
             for job in new:
                 self._complete(group, job)
@@ -405,9 +406,9 @@ class Packer(Interface):
             with self._lock:
                 for job in new:
                     self._forget(job)
-                for job, planned in old.items():
+                for job, size in old.items():
                     job.bundle = group.bundle()
-                    self._enter(group, job, planned)
+                    self._enter(group, job, size)
             new = list(old)
         for task in [task for job in new for task in calls_of(job) if task.cancelled()]:
             self.cancel(task)  # the interface has not had its job then
@@ -424,6 +425,7 @@ class Packer(Interface):
             max_result=max_result,
             max_input=self._interface.max_input(),
             turn=self._interface.turn_seconds(),
+            free_bytes=self._interface.free_bytes() if self._outlives else None,
         )
 
     def _room(self) -> int:

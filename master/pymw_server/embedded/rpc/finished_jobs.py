@@ -14,6 +14,7 @@ from functools import partial
 
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.markup import Fields, block, element, elements
+from pymw.system.files import free_bytes
 from pymw_worker import names
 
 from pymw_server.embedded.http.news import News
@@ -59,7 +60,11 @@ class FinishedJobs:
                 await self._news.wait_for_end(seen, end - time.monotonic())
         since = time.time() - pauses.silence(self._settings.next_rpc_delay)
         processors = await self._read(partial(job_queries.processors, since=since))
-        return element("sequence", sequence) + element("processors", processors) + "".join(jobs)
+        room = await self._read(lambda _: free_bytes(self._layout.folder, self._settings.disk_reserve * 1e6))
+        facts = (
+            element("sequence", sequence) + element("processors", processors) + element("free_bytes", room)
+        )
+        return facts + "".join(jobs)
 
     def _ended(
         self, db: sqlite3.Connection, prefixes: tuple[str, ...], sequence: int

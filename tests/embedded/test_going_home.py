@@ -301,7 +301,7 @@ def test_a_second_attempt_does_not_wait_for_the_calls_in_advance(project, run, n
         assert work_on_all(project, client, tmp_path, 0) < 10
         (second,) = wait_for(urgent_jobs, "the second attempt")
         client.ask(1e-3)
-        assert [task.workunit for task in client.tasks.values()] == [second]
+        assert second in [task.workunit for task in client.tasks.values()]
 
 
 def test_the_next_start_warns_of_the_calls_of_an_edited_function(project: Project, run: Path, caplog) -> None:

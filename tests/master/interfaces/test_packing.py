@@ -5,10 +5,11 @@ from __future__ import annotations
 import dataclasses
 import math
 import pickle
+import random
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import chain
 from pathlib import Path
 from types import SimpleNamespace
@@ -29,6 +30,7 @@ from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 from pymw_worker.wrappers import calls
 
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -449,7 +451,7 @@ class Lasting(FakeVolunteer):
 def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None:
     first = Lasting({})
     master = pymw.Master(first, run=tmp_path / "run")
-    master.map(square, range(500))
+    master.map(pow, range(500), [2] * 500)
     wait_for(lambda: first.sent)
     first.work()
     wait_for(lambda: any(isinstance(job, Job) for job in first.sent))
@@ -461,12 +463,12 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
     master._dispatcher._recorder.close()  # type: ignore[attr-defined]
     second = Lasting(left)
     with pymw.Master(second, run=tmp_path / "run") as again:
-        mapped = again.map(square, range(500))
+        mapped = again.map(pow, range(500), [2] * 500)
         second.finish(again)
         assert list(mapped) == [x * x for x in range(500)]
     assert sum(first.sizes) + sum(second.sizes) == 500, "nothing is computed again"
     with pymw.Master(FakeVolunteer(), run=tmp_path / "run") as third:
-        assert list(third.map(square, range(500))) == [x * x for x in range(500)]
+        assert list(third.map(pow, range(500), [2] * 500)) == [x * x for x in range(500)]
         assert third.status()["submitted"] == 500
     master.cancel()
 
@@ -474,7 +476,7 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
 def replacing(interface: FakeVolunteer) -> Callable[[list[Task], list[Task]], None]:
     def replace(old: list[Task], new: list[Task]) -> None:
         for job in old:
-            del interface.sent[job]
+            interface.sent.pop(job, None)
         interface.start(new)
 
     return replace
@@ -487,6 +489,12 @@ def refuse(old: list[Task], new: list[Task]) -> None:
 def sent_calls(interface: FakeVolunteer) -> list[list[int]]:
     """The arguments of the calls in each job, in the project's order."""
     return [[pickle.loads(task.call)[0][0] for task in calls_of(job)] for job in list(interface.sent)]
+
+
+def wait_for_first_jobs(interface: FakeVolunteer, calls: int) -> None:
+    """Wait until the packer has all calls, and has sent as many as it does without knowing their pace."""
+    wait_for(lambda: len(interface.sent) == 10)
+    wait_for(lambda: sum(group.without_job() for group in interface.listener._all_groups()) == calls - 10)
 
 
 def finish_first(interface: FakeVolunteer, jobs: int) -> None:
@@ -509,7 +517,7 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
     interface.seconds, interface.job_seconds = first, 20
     with pymw.Master(interface, run=tmp_path / "run") as master:
         mapped = master.map(square, range(600))
-        wait_for(lambda: len(interface.sent) == 10 and master._dispatcher.state()["waiting"] == 0)
+        wait_for_first_jobs(interface, 600)
         assert sent_calls(interface) == [[x] for x in range(10)], "no job can give calls back"
         finish_first(interface, 1)
         wait_for(lambda: sum(map(len, sent_calls(interface))) == 599, "all calls")
@@ -542,6 +550,37 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
     assert sum(interface.sizes) == 600
 
 
+@pytest.mark.parametrize("seed", [0, *more(*range(1, 20))])
+@pytest.mark.usefixtures("prompt")
+def test_each_wanted_call_is_in_one_job_whatever_is_replaced(tmp_path: Path, seed: int) -> None:
+    chance, interface = random.Random(seed), Lasting({})
+    interface.job_seconds = 20
+    with ExitStack() as stack:
+        master = pymw.Master(interface, run=tmp_path / "run")
+        stack.callback(master.shutdown, cancel_futures=True)
+        many = master.for_many_calls()
+        tasks = [many.submit(abs, x) for x in range(400)]
+        wait_for_first_jobs(interface, 400)
+        finish_first(interface, 1)
+        wait_for(lambda: sum(map(len, sent_calls(interface))) == 399 and interface.listener._starting is None)
+
+        def replace(old: list[Task], new: list[Task]) -> None:
+            chance.choice(calls_of(old[0])).cancel()
+            chance.choice([refuse, replacing(interface)])(old, new)
+
+        for _ in range(15):
+            interface.seconds = chance.choice([0.1, 1, 100])
+            finish_first(interface, chance.randrange(4))
+            chance.choice(tasks).cancel()
+            interface.repack(replace)
+            wanted = sorted(chain(*sent_calls(interface)))
+            wait_for(lambda wanted=wanted: wanted == [x for x, task in enumerate(tasks) if not task.done()])
+            assert all(map(calls_of, interface.sent)), "a job without wanted calls is cancelled"
+            handles = master._dispatcher._store.handles()
+            for job, name in interface.sent.items():
+                assert {handles[task.record.number].partition(":")[0] for task in calls_of(job)} == {name}
+
+
 @pytest.mark.parametrize("is_away", [False, True])
 @pytest.mark.usefixtures("prompt")
 def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_path, is_away, monkeypatch):
@@ -553,8 +592,8 @@ def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_pat
     monkeypatch.setattr(calls._CallMarker, "__init__", marker)
     interface = Lasting({})
     master = pymw.Master(interface, run=tmp_path / "run")
-    mapped = master.map(square, range(50), errors="return")
-    wait_for(lambda: len(interface.sent) == 10)
+    mapped = master.map(pow, range(50), [2] * 50, errors="return")
+    wait_for_first_jobs(interface, 50)
     interface.work()
     wait_for(lambda: master.status()["finished"] + sum(map(len, sent_calls(interface))) == 50, "all calls")
     if is_away:
@@ -562,7 +601,7 @@ def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_pat
         master.detach()
         interface = Lasting(left)
         master = pymw.Master(interface, run=tmp_path / "run")
-        mapped = master.map(square, range(50), errors="return")
+        mapped = master.map(pow, range(50), [2] * 50, errors="return")
     with master:
         interface.finish(master)
         wrong = [end for x, end in enumerate(mapped) if end != x * x]

@@ -46,7 +46,17 @@ def test_a_new_client_gets_no_queue_of_unknown_jobs_that_its_stays_would_take_ba
     assert client.ask().names("result_abort") == []
 
 
-def test_neither_does_a_client_that_joins_while_others_stay(new_client, submit):
+def test_a_client_whose_first_job_has_failed_gets_a_queue(new_client, submit):
+    """A job that fails does not stay."""
+    for number in range(8):
+        submit(f"job{number}", rsc_fpops_est=UNKNOWN_FPOPS)
+    client = new_client()
+    (task,) = client.ask().tasks()
+    client.fail(task.name, 195)
+    assert len(client.ask().tasks()) > 1
+
+
+def test_a_client_that_joins_while_others_stay_gets_no_queue_either(new_client, submit):
     submit("first")
     (staying,) = start_workers(new_client())
     staying.finish()

@@ -36,16 +36,19 @@ WHERE stay.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stalled 
 _NEXT_JOB = f"""
 SELECT job FROM workunit
 WHERE id = (SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND card = '' LIMIT 1)"""
+_HAS_REPORTED = "SELECT 1 FROM result WHERE host = ? AND received IS NOT NULL LIMIT 1"
 _HAS_OLDER_JOB = f"SELECT 1 FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d} AND sent < ? LIMIT 1"
 _STAYS_ELSEWHERE = f"SELECT 1 FROM stay WHERE {stays.STAYING} AND host != ? LIMIT 1"
 
 
 def would_be_taken_back(db: sqlite3.Connection, host: Host, now: float) -> bool:
-    """Return whether a computer that has not shown yet whether its jobs stay should get no queue.
+    """Return whether a computer is new, and should get no queue until it has shown whether its jobs stay.
 
     Its volunteer would see all queued jobs aborted. If other computers' jobs stay, its own probably will. If
     the jobs' length is unknown, the first ones soon show both that and whether it stays.
     """
+    if db.execute(_HAS_REPORTED, (host.id,)).fetchone():
+        return False
     row = db.execute(_NEXT_JOB).fetchone()
     if row is None or db.execute(_HAS_OLDER_JOB, (host.id, now - _LONG_SECONDS)).fetchone():
         return False

@@ -79,7 +79,10 @@ class Claim:
         self._path = layout.claims / f"{computer.boot}-{flags}-{secrets.token_hex(4)}-{computer.name}"
         self._handle: int | None = None
         self._process = os.getpid()
-        self._is_released = threading.Event()
+        # Not an Event: the garbage collector may call `release` in a thread that is inside its `wait`.
+        self._until_release = threading.Lock()
+        self._until_release.acquire()
+        self._renewer = threading.Thread(target=self._renew, name="pymw-project-claim", daemon=True)
         # On a full disk the owner must still be able to open the project, in order to make room.
         with contextlib.suppress(OSError):
             self._make(layout)
@@ -94,7 +97,9 @@ class Claim:
         handle, self._handle = self._handle, None
         if handle is None or os.getpid() != self._process:  # a fork must leave it to its parent
             return
-        self._is_released.set()
+        self._until_release.release()
+        with contextlib.suppress(RuntimeError):  # it has not started, or is this thread
+            self._renewer.join(RENEWAL_SECONDS)
         os.close(handle)
         with contextlib.suppress(OSError):
             self._path.unlink()
@@ -107,12 +112,12 @@ class Claim:
                 os.chown(layout.claims, owner.st_uid, owner.st_gid)
         self._handle = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_EXCL, files.PRIVATE)
         with contextlib.suppress(RuntimeError):  # a program that is ending gets no threads any more
-            threading.Thread(target=self._renew, name="pymw-project-claim", daemon=True).start()
+            self._renewer.start()
         if sys.platform != "win32":
             locks.lock(self._handle)
 
     def _renew(self) -> None:
-        while not self._is_released.wait(RENEWAL_SECONDS):
+        while not self._until_release.acquire(timeout=RENEWAL_SECONDS):
             with contextlib.suppress(OSError):  # the folder may be away for a while
                 os.utime(self._path)
 

@@ -16,7 +16,7 @@ from tests.docs.blocks import ROOT
 REFERENCE = (ROOT / "docs" / "api.rst").read_text(encoding="utf-8")
 # Methods without an underscore that only PyMW's own modules call.
 INTERNAL = {
-    "pymw.Master": {"for_many_calls", "keep", "kept"},
+    "pymw.Master": {"add_source", "for_many_calls", "keep", "kept"},
     "pymw.Future": {"run", "settle", "stop", "wait_again"},
     "pymw.Executor": {"is_usable"},
     "pymw.Pool": set(),

@@ -11,14 +11,16 @@ run := .venv/bin/python -m
 # Much of the tests' time is waiting, for clients' own clocks: six files at a time, each file in one process, in order.
 side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 
-.PHONY: help demo quick test soak coverage fault-matrix reach check docs programs clean
+.PHONY: help demo quick test test-all soak coverage fault-matrix reach check docs programs clean
 .DEFAULT_GOAL := help
 
 help:
 	@echo 'make demo    a BOINC project on this machine: server, two volunteers, and a program that uses them'
 	@echo '             (ARGS=--browser: volunteers are web browsers; yours, too)'
 	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
-	@echo 'make test    run every test (PART=worker for those of one part, ARGS="-k checkpoint" for some)'
+	@echo 'make test    test what a user of Linux meets, and a task on each first platform'
+	@echo '             (instead, PART=worker runs all tests of one part, and ARGS="-k checkpoint" those it names)'
+	@echo 'make test-all  run make test, and then all other tests that CI runs'
 	@echo 'make soak    repeat what depends on chance much more often (about three hours)'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
@@ -32,9 +34,14 @@ demo:
 	@scripts/setup $(if $(findstring --browser,$(ARGS)),browser,demo)
 	@.venv/bin/python examples/demo.py $(ARGS)
 
+# PART and ARGS can name tests of the second gate.
 test:
-	@scripts/setup test
-	$(run) pytest $(side_by_side) --durations=10 $(if $(PART),--part=$(PART)) $(ARGS)
+	@scripts/setup $(if $(PART)$(ARGS),test-all,test)
+	$(run) pytest $(side_by_side) --durations=10 --gate=first $(if $(PART),--part=$(PART)) $(ARGS)
+
+test-all: test
+	@scripts/setup test-all
+	$(run) pytest $(side_by_side) --durations=10 --gate=second
 
 quick:
 	@scripts/setup check
@@ -48,15 +55,15 @@ ifdef PYMW_BOINC_PROJECT
 endif
 
 coverage:
-	@scripts/setup test
+	@scripts/setup test-all
 	$(run) tests.support.coverage $(side_by_side) $(ARGS)
 
 fault-matrix:
-	@scripts/setup test
+	@scripts/setup test-all
 	$(run) pytest $(side_by_side) -m fault --fault-matrix=docs/fault-matrix.md $(ARGS)
 
 reach:
-	@scripts/setup test
+	@scripts/setup test-all
 	PYMW_SOAK=1 $(run) pytest $(side_by_side) --timeout=3600 --reach=docs/reach.md tests/reach $(ARGS)
 
 check:

@@ -19,7 +19,8 @@ pytest_plugins = [
     "tests.support.parts",
     "tests.support.prepare",
     "tests.support.selection",
-    "tests.support.order",  # after selection, which it imports
+    "tests.support.gates",  # after selection, which this and the next one import
+    "tests.support.order",
     "tests.faults.plugin",
     "tests.reach.plugin",
     "pytester",

@@ -141,9 +141,7 @@ def _windows(project: Project) -> None:
         wait_for(lambda: project.counts().app_versions > 1, "the app version for Windows", _PATIENCE)
         _row("the first computer with 32-bit Windows waits", f"{time.monotonic() - began:.1f} s")
         files = [Reply(text) for text in computer.ask().blocks("file_info") if "<file_signature>" in text]
-        urls = [
-            file.value("gzipped_url") or file.value("url") or file.value("download_url") for file in files
-        ]
+        urls = [file.value("gzipped_url") or file.value("url") for file in files]
         nbytes = sum(http.get(url).raise_for_status().num_bytes_downloaded for url in urls)
         _row("it downloads", f"{nbytes / 1e6:.1f} MB")
 

@@ -168,12 +168,11 @@ def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
     with suppress(ProjectError):  # a project of PyMW 1.0 may have no key for volunteers
         command = f"boinccmd --project_attach {url} {layout.read_key('volunteer_key')}"
         if is_loopback(url):
-            print(f"a BOINC client on this computer attaches with: {command}")
+            print(f"a BOINC client on this computer attaches with: {command}", flush=True)
         else:
-            print(f"other computers install BOINC, and attach with: {command}")
+            print(f"other computers install BOINC, and attach with: {command}", flush=True)
     if not computes:
-        print("to let this computer run tasks too, start the server with --compute")
-    sys.stdout.flush()
+        print("to let this computer run tasks too, start the server with --compute", flush=True)
 
 
 def _check_sandbox(layout: Layout) -> None:

@@ -109,10 +109,13 @@ def test_without_any_value_all_calls_are_handed_over_and_only_ctrl_c_leaves_them
 
 def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Path, caplog, monkeypatch):
     monkeypatch.setattr("pymw.interfaces.boinc._MAX_JOBS", 10)
+    monkeypatch.setattr("pymw.tasks.dependence.MOST_CALLS", 30)
     with ended_by(NameError, opened(project, run)) as master:
         for number in range(30):
             master.submit(square, number)
         wait_for(lambda: PROMISE in caplog.text and open_calls(project) == 30, "the promise")
+        master.submit(square, 30)
+        wait_for(lambda: NEEDED + "a project gets at most" in caplog.text, "the reason")
     assert open_calls(project) == 30, "an error withdraws only the calls of maps"
 
 

@@ -53,7 +53,8 @@ class PoolExecutor(Executor):
                 self._interface.prepare(work, ([],) if tasks.chunk else (), {})
         width = self._interface.chunk_width or self._interface.width
         feeder = Feeder(tasks, calls, length, chunksize, width, self.can_detach)
-        self.add_source(feeder)
+        if self.can_detach:  # each task's end looks at all sources, and a program may have thousands of maps
+            self.add_source(feeder)
         return feeder
 
     def start_workers(self) -> list[WorkerHandle] | None:

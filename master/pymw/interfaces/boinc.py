@@ -249,7 +249,6 @@ class BOINCInterface(Interface):
             platforms = next(reversed(self._platforms.values()), ())
         applies = {
             dependence.DISK_FULL: self._backend.is_full(),
-            dependence.TOO_MANY: len(self._names) >= dependence.MOST_CALLS,
             dependence.PACKAGES: len(self._held),
             dependence.COMPARES: self._names and self._functions and self.compares_results(),
         }

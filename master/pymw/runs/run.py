@@ -308,6 +308,8 @@ class RunDispatcher(Dispatcher):
         if (of_interface := self._interface.dependence()) is None:
             return None
         reasons = [dependence.RETRIES] if self._has_retries else []
+        if unfinished > dependence.MOST_CALLS and queued + of_interface.calls:
+            reasons.append(dependence.TOO_MANY)
         if self._repairer and self._repairer.holds_any():
             reasons.append(dependence.PACKAGES)
         return Dependence(queued, tuple(reasons)) + of_interface if unfinished else Dependence()

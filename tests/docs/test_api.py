@@ -18,7 +18,7 @@ REFERENCE = (ROOT / "docs" / "api.rst").read_text(encoding="utf-8")
 INTERNAL = {
     "pymw.Master": {"add_source", "for_many_calls", "keep", "kept"},
     "pymw.Future": {"run", "settle", "stop", "wait_again"},
-    "pymw.Executor": {"is_usable"},
+    "pymw.Executor": {"for_many_calls", "is_usable"},
     "pymw.Pool": set(),
     "pymw.runs.loaded.Run": {"arguments", "ending", "outcome"},
     "pymw.runs.loaded.KeptTask": set(),

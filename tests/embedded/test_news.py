@@ -135,7 +135,7 @@ def test_a_small_value_comes_with_the_news(
 def test_a_job_that_ends_before_the_reply_to_its_submission_is_not_missed(
     by_url: Backend, new_client: NewClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client, has_news = new_client(), threading.Event()
+    client, has_news = new_client(ncpus=2), threading.Event()
     submit(by_url)
     (first,) = client.ask().tasks()
     submit_batch, wait_for_jobs = Rpc.submit_batch, Rpc.wait_for_jobs

@@ -18,12 +18,14 @@ SOURCE = """
 import os, subprocess, sys, time
 from pymw_worker import checkpoint
 jobs = []
-ticker = "import time\\nwhile True:\\n    print(time.time(), file=open('ticks', 'a'))\\n    time.sleep(0.02)"
-open("ticks", "a").close()
-subprocess.Popen([sys.executable, "-c", ticker])
+ticker = "import time\\nwhile True:\\n    print(time.time(), file=open(%r, 'a'))\\n    time.sleep(0.02)"
+TICKS = "__pycache__/ticks"  # elsewhere, it would be a file that calls have left
+os.makedirs("__pycache__", exist_ok=True)
+open(TICKS, "a").close()
+subprocess.Popen([sys.executable, "-c", ticker % TICKS])
 
 def ticks():
-    with open("ticks") as lines:
+    with open(TICKS) as lines:
         return [float(line) for line in lines if line.endswith("\\n")]
 
 def task(word, seconds=0):

@@ -98,7 +98,7 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
     """A client reports everything at once, again and again until it is acknowledged."""
     names = [f"wu{number}" for number in range(200)]
     for name in names:
-        submit(name, max_error_results=0)
+        submit(name, max_error_results=0, memory_bound=1e6)  # all must fit into one computer
     client = new_client(ncpus=200)
     while len(client.tasks) < len(names):
         client.ask()
@@ -195,7 +195,7 @@ def test_many_reports_are_recorded_once_in_several_transactions(
     project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     for number in range(90):
-        submit(f"wu{number}", max_error_results=0)
+        submit(f"wu{number}", max_error_results=0, memory_bound=1e6)
     client = new_client(ncpus=90)
     while len(client.tasks) < 90:
         client.ask()

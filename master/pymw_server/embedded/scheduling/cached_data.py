@@ -90,10 +90,8 @@ class CachedData:
         """Free `needed` bytes for a workunit as far as possible, and count its files as in use."""
         if not self._is_limited:
             return
-        for name in self._unneeded(workunit) if needed > self._free else ():
-            if needed > self._free:
-                self._free += self._files.pop(name)
-                self.evicted.append(name)
+        if needed > self._free:
+            self._evict(self._unneeded(workunit), needed)
         for name, size in self._sizes(workunit).items():
             if name in self.evicted:  # for an earlier job of this reply
                 self.evicted.remove(name)
@@ -101,6 +99,14 @@ class CachedData:
                 self._free -= size
                 self._files[name] = size
             self._admitted.add(name)
+
+    def _evict(self, names: list[str], needed: float) -> None:
+        """Give up the first of these files, until `needed` bytes are free."""
+        for name in names:
+            if needed <= self._free:
+                return
+            self._free += self._files.pop(name)
+            self.evicted.append(name)
 
     def _sizes(self, workunit: Workunit) -> dict[str, float]:
         names = [file.file for file in workunit.inputs if file.sticky and not file.is_layer]

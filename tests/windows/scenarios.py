@@ -75,12 +75,14 @@ def suspend_and_resume(client: Any, command: list[str]) -> dict[str, Any]:
 
 
 def quit_and_start_again(client: Any, command: list[str]) -> dict[str, Any]:
-    """Make the application quit when it has reported a checkpoint, and start it again in the same slot."""
+    """Make the application quit when it has saved a checkpoint, and start it again in the same slot."""
     process = client.start(command)
 
     def has_saved() -> bool:
         client.heartbeat()
-        return bool(client.status(SECONDS)["checkpoint_cpu_time"] > 0)
+        is_reported = client.status(SECONDS)["checkpoint_cpu_time"] > 0
+        # A job that stays does not report the checkpoints of a short task.
+        return bool(is_reported or list(Path(client.slot).glob("*.kpt/pymw_checkpoint")))
 
     fake_client.wait_for(has_saved, SECONDS, "a checkpoint")
     client.send("<quit/>")

@@ -1,7 +1,7 @@
 """The compressed copies of app versions' files, which clients download instead of these.
 
 They are a cache: a copy is made when it is first needed, also for an app version of an earlier release, and
-again after the removal of old files has taken it.
+again if it is missing or outdated.
 """
 
 from __future__ import annotations

@@ -17,7 +17,7 @@ from pymw.errors import ProjectError
 
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import bans, stays, submission
+from pymw_server.embedded.records import bans, gzipped_files, stays, submission
 from pymw_server.embedded.records.accounts import OWNER, VOLUNTEERS
 from pymw_server.embedded.records.bans import ACCOUNT, COMPUTER
 from pymw_server.embedded.settings import Settings
@@ -112,6 +112,8 @@ def remove_left_files(db: sqlite3.Connection, layout: Layout, number: int, now: 
 def _is_known(db: sqlite3.Connection, kind: str, path: Path) -> bool:
     name = _PART.sub("", path.name)
     if kind == "download":
+        if gzipped_files.original_of(db, path.name):
+            return True
         return name == path.name and db.execute(_IS_INPUT, {"name": name}).fetchone() is not None
     return is_output(db, name)
 

@@ -178,6 +178,22 @@ def test_the_footer_gives_way_to_the_programs_output_and_leaves_no_trace(monkeyp
     assert sys.stderr is screen and "write" not in vars(screen)
 
 
+@pytest.mark.parametrize("end", ["\r", "\b"])
+def test_the_footer_keeps_a_line_that_the_program_will_overwrite(end):
+    screen = Screen()
+    try:
+        footer.footer.show("bar", ["one"], screen, 24)
+        print("step 7", end=end, file=screen)
+        for lines in (["one"], ["two"], ["two", "three"]):
+            footer.footer.show("bar", lines, screen, 24)
+    finally:
+        footer.footer.remove("bar")
+    later = screen.getvalue().partition("step 7")[2]
+    in_the_cursors_row = re.sub("\x1b7\r\n.*?\x1b8", "", later, flags=re.DOTALL)
+    assert "\x1b[J" not in in_the_cursors_row and "\x1b[K" not in in_the_cursors_row
+    assert "three" in later and later.endswith("\x1b7\r\n\x1b[J\x1b8")
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a pseudo-terminal")
 def test_the_footer_leaves_a_line_editor_alone():
     import tty

@@ -37,6 +37,7 @@ class _Footer:
         self._lines: dict[object, Sequence[str]] = {}  # by their display
         self._drawn: list[str] = []
         self._screen: IO[str] | None = None
+        self._has_text_ahead = False  # of the cursor, in its row, as after print(count, end="\r")
         self._unwatch: list[Callable[[], None]] = []
 
     def show(self, display: object, lines: Sequence[str], screen: IO[str], height: int) -> None:
@@ -44,6 +45,7 @@ class _Footer:
         with self._lock:
             if not self._lines:
                 self._screen = screen
+                self._has_text_ahead = False
                 for stream in {sys.stdout, sys.stderr, screen}:
                     self._watch(stream)
             self._lines[display] = lines
@@ -61,15 +63,18 @@ class _Footer:
     def _draw(self, lines: list[str]) -> None:
         if lines == self._drawn:
             return
-        text = _ERASE_BELOW
-        if lines and len(lines) == len(self._drawn):
-            text = _ERASE_RIGHT  # a terminal that gets the text in pieces would flicker
+        # Old lines that new ones cover stay: a terminal that gets the text in pieces would flicker.
+        is_covered = len(lines) == len(self._drawn)
+        if self._has_text_ahead:
+            text = "" if is_covered else _below([_ERASE_BELOW])
+        else:  # another process's output may have moved the cursor into an old line
+            text = _ERASE_RIGHT if is_covered else _ERASE_BELOW
         if lines:
-            make_room = f"{_DOWN * len(lines)}\x1b[{len(lines)}A"
-            rows = "".join(f"\r\n{_ERASE_RIGHT}{line}" for line in lines)
-            text += f"{make_room}{_SAVE_CURSOR}{rows}{_RESTORE_CURSOR}"
+            text += _below([_ERASE_RIGHT + line for line in lines])
         self._drawn = []  # or `_write` would erase them first
+        has_text_ahead = self._has_text_ahead  # `_write` takes our text for the program's
         terminal.show(self._screen, text)
+        self._has_text_ahead = has_text_ahead
         self._drawn = lines
 
     def _watch(self, stream: Any) -> None:
@@ -87,7 +92,17 @@ class _Footer:
     def _write(self, write: Callable[[str], int], text: str) -> int:
         with self._lock:
             self._draw([])
-            return write(text)
+            written = write(text)
+            if text:
+                self._has_text_ahead = text.endswith(("\r", "\b"))
+            return written
+
+
+def _below(rows: Sequence[str]) -> str:
+    """Return the text that writes rows below the cursor, and leaves the cursor where it is."""
+    make_room = f"{_DOWN * len(rows)}\x1b[{len(rows)}A"
+    text = "".join(f"\r\n{row}" for row in rows)
+    return f"{make_room}{_SAVE_CURSOR}{text}{_RESTORE_CURSOR}"
 
 
 def _is_pipe(stream: Any) -> bool:

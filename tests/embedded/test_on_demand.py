@@ -115,6 +115,14 @@ class TestChoice:
             assert f"type {WINDOWS_32}" in builds.ask(WINDOWS, WINDOWS_32)
             assert LINUX_32 not in builds.builder.problems, "the network would fail it too"
 
+    def test_the_advice_to_build_by_hand_keeps_the_usual_platforms(self, builds: Builds) -> None:
+        builds.add(LINUX)
+        with builds.serving():
+            builds.ask("arm-unknown-linux-gnueabihf")
+            assert "`serve --build-all` finish" in builds.project.delay()
+            builds.add(WINDOWS, "1.00")
+            assert "gnueabihf): build one with `pymw-package" in builds.project.delay()
+
     def test_a_restart_continues_for_the_known_computers(self, builds: Builds) -> None:
         builds.add(LINUX)
         with builds.serving():

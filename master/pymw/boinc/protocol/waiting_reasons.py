@@ -30,6 +30,10 @@ _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
 )
+_BUILD_ALL_FIRST = (
+    "if computers of other types will join, first let `serve --build-all` finish, because serve adds no "
+    "platform after your own build; then "
+)
 _WHY_SUSPENDED = "by default BOINC pauses while a computer is busy or in use, and its user can pause it"
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
@@ -113,6 +117,7 @@ class Situation:
         url: of the project, as clients know it; "" if that is not known.
         builds: the app versions that the server builds and has not added yet, in their order.
         packaging: returns the command that builds app versions, given platforms and a runtime.
+        buildable: returns the platforms that the server would still build by itself.
     """
 
     stopped: str = ""
@@ -126,6 +131,7 @@ class Situation:
     builds: Sequence[Build] = ()
     packaging: Callable[[Iterable[str], str], str] | None = None
     suspended: float | None = None
+    buildable: Callable[[], Sequence[str]] = tuple
 
 
 @dataclass(frozen=True, slots=True)
@@ -298,7 +304,8 @@ def _no_version(project: Situation) -> Reason:
         lack = f"no {kind}app version for any known computer ({', '.join(sorted(own_platforms)[:5])})"
     runtime = "" if project.runtime == NATIVE else project.runtime
     tool = "pymw-package" if project.packaging is None else f"`{project.packaging(own_platforms, runtime)}`"
-    return Reason("version", f"{lack}: build one with {tool}", True)
+    first = _BUILD_ALL_FIRST if (project.versions or project.runtime) and project.buildable() else ""
+    return Reason("version", f"{lack}: {first}build one with {tool}", True)
 
 
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:

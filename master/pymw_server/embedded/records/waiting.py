@@ -135,15 +135,15 @@ def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: s
     """
     situation = _situation(db, settings, now, stopped)
     reasons = list(waiting_reasons.obstacles(situation, now))
-    if stopped and _will_be_built(db, situation):
+    if stopped and _will_be_built(situation):
         # Its advice is a build by hand, after which the server would build nothing any more.
         return [reason for reason in reasons if reason.kind != "version"]
     return reasons
 
 
-def _will_be_built(db: sqlite3.Connection, situation: Situation) -> bool:
+def _will_be_built(situation: Situation) -> bool:
     """Return whether the next server builds an app version that the project's computers can use."""
-    buildable = set(packaging.buildable(db, database.layout_of(db)))
+    buildable = set(situation.buildable())
     if not situation.computers:
         return bool(buildable)
     return any(buildable.intersection(platforms) for platforms in situation.computers)
@@ -178,6 +178,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         builds=() if stopped else builds.unfinished(db),
         packaging=partial(packaging.command, db, database.layout_of(db), settings),
         suspended=attendance.all_paused_since(db, active_since(settings, now), now),
+        buildable=partial(packaging.buildable, db, database.layout_of(db)),
     )
 
 

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path
@@ -165,6 +166,21 @@ def test_a_sandbox_that_lets_tasks_read_the_keys_is_pointed_out(serve, stopped, 
     assert ("can read the keys" in caplog.text) == ("reading" not in str(stopped))
 
 
+def test_computing_without_any_app_version_is_pointed_out(serve, caplog) -> None:
+    serve("--compute")
+    assert "leave out --no-build" in caplog.text
+
+
+def test_a_taken_port_is_changed_in_the_url_that_clients_use(tmp_path: Path, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        url = f"http://127.0.0.1:{other.getsockname()[1]}/pymw/"
+        with Project.create(tmp_path / "lab", name="Lab", url=url) as project:
+            assert main(["project", "serve", str(project.folder), "--no-build"]) == 2
+    said = capsys.readouterr().err
+    assert f"the port of url in {Layout(project.folder).settings}" in said and "--port" not in said
+
+
 def test_no_sandbox_hides_a_project_among_installed_software(monkeypatch) -> None:
     monkeypatch.setattr(sandbox_check, "_stopped_here", lambda: "reading, writing, network")
     assert sandbox_check.hides(Path("/srv/lab/keys")) and not sandbox_check.hides(Path("/opt/lab/keys"))
@@ -196,8 +212,8 @@ def test_without_boinc_and_apt_the_server_says_where_to_get_it(project: Project,
 @pytest.mark.parametrize(
     ("words", "complaint"),
     [
-        (["--compute", "lab"], "put the directory first"),
-        (["lab", "--compute", "0"], "'0' is not a number of processors"),
+        (["--compute", "."], "put the directory first, as in `serve . --compute`"),
+        (["lab", "--compute", "0"], "'0' is not a number of processors; give a whole number"),
         (["lab", "--compute", "--browser"], "--compute does not work with --browser"),
         (["lab", "--build-all", "--files"], "--build-all does not work with --files"),
         (["lab", "--build-all", "--no-build"], "not allowed with"),

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import os
 from functools import partial
 from importlib import import_module
 from typing import Any
 
+from pymw.terminal import typed
 from pymw_packager.user_path import user_path
 
 DESCRIPTION = """\
@@ -205,9 +207,10 @@ def _processors(text: str) -> int:
 
         return cores.usable()
     if not text.isdecimal() or int(text) < 1:
-        raise argparse.ArgumentTypeError(
-            f"{text!r} is not a number of processors; put the directory first, as in `serve lab --compute 4`"
-        )
+        remedy = "give a whole number from 1 up, or none to use all"
+        if os.path.isdir(text):  # noqa: PTH112  Path's raises an error without permission
+            remedy = f"put the directory first, as in `serve {typed(text)} --compute`"
+        raise argparse.ArgumentTypeError(f"{text!r} is not a number of processors; {remedy}")
     return int(text)
 
 

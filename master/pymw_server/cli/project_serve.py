@@ -97,8 +97,21 @@ def serve(options: argparse.Namespace) -> int:
         _check_address(settings.url, listening.port, layout)
     with _building(layout, key, options) as awaited:
         ready = _ready(layout, settings.url, options)
-        server.serve(layout, listening, options.browsers, awaited, ready)
+        try:
+            server.serve(layout, listening, options.browsers, awaited, ready)
+        except server.PortInUse as error:
+            if options.port is not None:
+                raise
+            raise ProjectError(_port_in_use(listening.port, layout)) from error
     return OK
+
+
+def _port_in_use(port: int, layout: Layout) -> str:
+    """Return what to do if the URL's port is taken. With --port, clients would ask the other program."""
+    return (
+        f"another program listens at port {port}, perhaps the server of another project: stop it. If no "
+        f"other computer has attached yet, you can instead change the port of url in {layout.settings}"
+    )
 
 
 def _check_combination(options: argparse.Namespace) -> None:
@@ -129,6 +142,8 @@ def _warn_at_start(project: Administration, options: argparse.Namespace) -> None
         log.warning(
             "the app versions for %s are from another release of PyMW: %s", ", ".join(outdated), action
         )
+    if options.compute and not options.build and not project.counts().app_versions:
+        log.warning("no task can run, because the project has no app version: leave out --no-build")
     if options.build_all and project.has_owners_versions():
         log.warning("--build-all builds nothing, because you have built app versions yourself")
 

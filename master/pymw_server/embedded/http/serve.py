@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import errno
 import gc
 import ipaddress
 import logging
@@ -55,6 +56,10 @@ _OBJECTS = 5_000  # new objects between two garbage collections
 
 
 _LARGEST_BODY = 10_000_000_000  # bytes of a body, which clients send before they follow
+
+
+class PortInUse(ProjectError):
+    """Another program listens at the server's port."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,7 +313,8 @@ def bound(listening: Listening) -> Iterator[socket.socket]:
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     except OSError as error:
         address = f"{listening.host} port {listening.port}".strip()
-        raise ProjectError(
+        kind = PortInUse if error.errno == errno.EADDRINUSE else ProjectError
+        raise kind(
             f"the server cannot listen at {address}: {error.strerror}. Stop what listens there, or choose "
             "another --host or --port"
         ) from error

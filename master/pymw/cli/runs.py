@@ -9,15 +9,17 @@ import argparse
 import os
 import sys
 from dataclasses import asdict
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pymw_packager import command
 from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.user_path import user_path
 
+from pymw.errors import RunError
 from pymw.runs import run_folder, run_status
 from pymw.system import files
-from pymw.terminal import visible
+from pymw.terminal import typed, visible
 
 if TYPE_CHECKING:
     from pymw.runs.loaded import KeptTask
@@ -88,6 +90,7 @@ def _runs(options: argparse.Namespace) -> int:
 
 def _status(options: argparse.Namespace) -> int:
     folder = run_folder.find(options.run)
+    _check_not_a_project(options.run, folder)
     facts = run_status.status(folder)
     facts["project"] = None
     if facts["running"] and not facts["in_use"]:  # a running program knows more, and collects the values
@@ -102,6 +105,16 @@ def _status(options: argparse.Namespace) -> int:
 
         runs_tables.print_status(facts)
     return FAULTY if facts["failed"] else OK
+
+
+def _check_not_a_project(name: str, folder: Path) -> None:
+    """Raise RunError if the user has named a project, and no run has the same name."""
+    if os.path.isfile(folder / run_folder.DATABASE):  # noqa: PTH113  Path's raises an error without permission
+        return
+    from pymw_packager.private_files.own_keys import PROJECT_MARK
+
+    if os.path.isfile(Path(name, PROJECT_MARK)):  # noqa: PTH113
+        raise RunError(f"{name} is a project, not a run: use `pymw project status {typed(name)}`")
 
 
 def _export(options: argparse.Namespace) -> int:

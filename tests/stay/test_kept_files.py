@@ -26,10 +26,10 @@ def program(tmp_path, monkeypatch):
     """Return a function that makes a module which is sent by value, like __main__."""
     monkeypatch.chdir(tmp_path)
 
-    def make(text):
+    def make(text, file="<string>"):
         module = types.ModuleType("script")
         monkeypatch.setitem(sys.modules, "script", module)
-        exec(HEAD + text, vars(module))
+        exec(compile(HEAD + text, file, "exec"), vars(module))
         return module
 
     return make
@@ -71,6 +71,47 @@ def test_a_process_serves_no_later_map_when_an_input_file_has_changed(program):
         execute("INSERT INTO rows VALUES (1)")
         second = mapped()
         assert (first[1], second[1], mapped()) == (0, 1, second)
+
+
+LOOKING = """
+import glob
+@functools.cache
+def index(folder):
+    return {found}
+def look(folder):
+    return os.getpid(), index(folder)
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("found", "added"),
+    [
+        ("len(glob.glob(folder + '/**/*.fa', recursive=True))", "refs/human/2.fa"),
+        *more(
+            ("len(list(Path(folder).glob('*.fa')))", "refs/2.fa"),
+            ("sum(len(names) for _, _, names in os.walk(folder))", "refs/human/2.fa"),
+            ("os.path.exists(folder + '/mask.npy')", "refs/mask.npy"),
+        ),
+    ],
+)
+def test_a_process_serves_no_later_map_when_a_file_has_appeared_where_calls_look(
+    program, tmp_path, found, added
+):
+    source = LOOKING.format(found=found)
+    write(tmp_path, {"refs/1.fa": "A", "refs/human/1.fa": "C", "script.py": HEAD + source})
+    script = program(source, file=tmp_path / "script.py")
+
+    def mapped():
+        (value,) = set(master.map(script.look, ["refs"] * 2))
+        return value
+
+    with pymw.Master(keeping(), files=True) as master:
+        first = mapped()
+        write(tmp_path, {"round_1.csv": ""})
+        assert mapped() == first
+        write(tmp_path, {added: "G"})
+        assert mapped()[1] == first[1] + 1
 
 
 LEAVING = """

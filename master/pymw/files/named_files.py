@@ -250,9 +250,8 @@ class NamedFiles:
             if in_place:
                 task.originals = tuple(reading.originals for reading in readings if reading.originals)
             else:
-                task.bundle = self._bundle(
-                    code, function, shared, of_call, self._input_version(task, of_call)
-                )
+                version = self._input_version(task, of_call, uses, search)
+                task.bundle = self._bundle(code, function, shared, of_call, version)
                 self._add_parcels(task, self._parcels_of(of_call))
                 self._expect_outputs(task, uses, search)
                 held = function.in_objects | strings.in_library_objects(arguments)
@@ -431,7 +430,7 @@ class NamedFiles:
         # A folder of links would give a warning for each.
         self._warnings.warn(terminal.visible(message), topic=link.parent)
 
-    def _input_version(self, task: Task, of_call: list[_Reading]) -> int:
+    def _input_version(self, task: Task, of_call: list[_Reading], uses: CallUses, search: Search) -> int:
         """Return a number that keeps a call out of processes that have had other versions of its files."""
         if not (self._interface.has_runtimes and (task.work.shares_jobs or task.options.keep_process)):
             return 0
@@ -439,6 +438,7 @@ class NamedFiles:
         if not self._has_checked_inputs:
             versions.check()
             self._has_checked_inputs = self._folders_of_map is not None
+        versions.add_places(used_paths.places(uses.own, search))
         for reading in of_call:
             if reading.parcel is not None:
                 versions.add(reading.parcel)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw_packager.warn_once import WarnOnce
@@ -26,6 +27,7 @@ _MAX_IDLE = 3
 
 _HAS_ENDING = re.compile(r"[^\s:]*[^\s:/]\.[a-z]\w{0,7}")
 _UNKNOWN_PARTS = re.compile(f"[{ANY}{DIGITS}]+")
+_WILDCARD = re.compile(f"[*?[{ANY}{DIGITS}]")
 _GUESSES = {
     Doubt.NONE: "",
     Doubt.CONDITION: "the task reads it under a condition that PyMW cannot evaluate",
@@ -136,6 +138,21 @@ def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[N
 def of_inputs(uses: Iterable[Use]) -> frozenset[Use]:
     """Return those uses that may send a file."""
     return frozenset(use for use in uses if use.kind in INPUTS and use.doubt is not Doubt.NEVER)
+
+
+def places(uses: Iterable[Use], search: Search) -> set[Path]:
+    """Return where some code looks for its inputs: their paths, and for a pattern its folder."""
+    paths = set()
+    for use in uses:
+        is_looking = use.kind in INPUTS or use.kind is Kind.FOLDER  # an empty listing is only the latter
+        if not is_looking or use.doubt is Doubt.NEVER or use.found_by:
+            continue
+        name = search.name_for(use.path)
+        if name is None or name.startswith(ANY):
+            continue
+        fixed, *after_wildcard = _WILDCARD.split(use.path, maxsplit=1)
+        paths.add(os.path.dirname(fixed) if after_wildcard else fixed)  # noqa: PTH120
+    return {Path(os.path.abspath(path)) for path in paths}  # noqa: PTH100  links stay as they are
 
 
 def _wanted(uses: Iterable[Use], search: Search) -> set[Wanted]:

@@ -524,6 +524,6 @@ class Master(concurrent.futures.Executor):
             return
         try:
             if self._dispatcher.can_detach:
-                leaving.by_exception(self._dispatcher.sources, kind)
+                leaving.by_exception(self._dispatcher.sources, error)
         finally:
             self.detach()

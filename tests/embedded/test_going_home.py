@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import multiprocessing
 import shutil
 import socket
 import subprocess
@@ -105,6 +106,7 @@ def test_without_any_value_all_calls_are_handed_over_and_only_ctrl_c_leaves_them
     assert caplog.text.count(PROMISE) == 1 and f"all {CALLS} unfinished calls" in caplog.text
     assert ("continue without this program" in caplog.text) == bool(left)
     assert "for the next start" not in caplog.text
+    assert (f"has withdrawn {CALLS} tasks" in caplog.text) == (not left)
 
 
 def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Path, caplog, monkeypatch):
@@ -200,6 +202,37 @@ def test_a_program_that_catches_ctrl_c_leaves_its_calls_unless_it_maps_again(pro
             with suppress(KeyboardInterrupt):
                 next(values)
     assert open_calls(project) == 5
+
+
+@pytest.mark.parametrize("begin", [by_map, *more(by_pool, by_executor)])
+def test_an_exit_in_the_handler_of_ctrl_c_leaves_the_calls(begin, project: Project, run: Path) -> None:
+    master, _values = begin(project, run)
+    with pytest.raises(SystemExit), master:
+        wait_for(lambda: open_calls(project) == CALLS)
+        try:
+            raise KeyboardInterrupt
+        except KeyboardInterrupt:
+            sys.exit(130)
+    assert open_calls(project) == CALLS
+
+
+@pytest.mark.parametrize("way", ["map_async", *more("imap")])
+@pytest.mark.parametrize("waits_again", [False, True])
+def test_a_pool_whose_last_wait_ends_by_ctrl_c_leaves_its_calls(way, waits_again, project, run, monkeypatch):
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    with pymw.Pool(interface="boinc", project=project.folder, run=run, portable=True) as pool:
+        result = getattr(pool, way)(square, range(5), 1)
+        wait_for(lambda: open_calls(project) == 5)
+        wait = result.next if way == "imap" else result.get
+        with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
+            patch.setattr(result._changed if way == "imap" else result._event, "wait", interrupt)
+            wait()
+        if waits_again:
+            with pytest.raises(multiprocessing.TimeoutError):
+                wait(0)
+    assert open_calls(project) == (0 if waits_again else 5)
 
 
 @pytest.mark.parametrize(

@@ -170,7 +170,8 @@ class Pool(multiprocessing.pool.Pool):
         if is_async:
             feeder.start(result, first_here=True)
         else:
-            feeder.run(result)
+            with self._handler.noting_ctrl_c():
+                feeder.run(result)
         return result
 
     def imap(  # type: ignore[override]
@@ -234,10 +235,14 @@ class Pool(multiprocessing.pool.Pool):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, frames: TracebackType | None
     ) -> None:
-        if kind is not None and self._executor.can_detach:  # volunteers' jobs of a run continue
+        is_leaving = kind is not None or self._handler.is_interrupted  # the program may have caught Ctrl-C
+        if is_leaving and self._executor.can_detach:  # volunteers' jobs of a run continue
             self._state = TERMINATE
             self._handler.stop()
-            self._executor.__exit__(kind, error, frames)
+            if kind is None:
+                self._executor.detach()
+            else:
+                self._executor.__exit__(kind, error, frames)
         self.terminate()
 
     def __repr__(self) -> str:

@@ -8,8 +8,9 @@ import multiprocessing.pool
 import queue
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import CancelledError, Future
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, Generic, TypeVar
 
@@ -30,6 +31,9 @@ class Handler:
 
     Callbacks have their own thread, as in multiprocessing. So they run one at a time, and may take long or
     terminate the pool.
+
+    Attributes:
+        is_interrupted: Whether Ctrl-C has ended the program's latest wait for a result.
     """
 
     def __init__(self) -> None:
@@ -37,7 +41,17 @@ class Handler:
         self._pending = 0
         self._calls: queue.SimpleQueue[Callable[[], object] | None] = queue.SimpleQueue()
         self._thread: threading.Thread | None = None
-        self.is_stopped = False
+        self.is_stopped = self.is_interrupted = False
+
+    @contextmanager
+    def noting_ctrl_c(self) -> Iterator[None]:
+        """Set `is_interrupted` for a block in which the program waits for a result."""
+        self.is_interrupted = False
+        try:
+            yield
+        except KeyboardInterrupt:
+            self.is_interrupted = True
+            raise
 
     def count(self, change: int) -> None:
         """Count results that have begun (1) or become ready (-1)."""
@@ -116,7 +130,8 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
 
     def wait(self, timeout: float | None = None) -> None:
         """Wait until the call has ended, at most `timeout` seconds."""
-        self._event.wait(checks.waiting_time("timeout", timeout))
+        with self._handler.noting_ctrl_c():
+            self._event.wait(checks.waiting_time("timeout", timeout))
 
     def get(self, timeout: float | None = None) -> T:
         """Return the value, or raise the call's exception.
@@ -217,8 +232,9 @@ class IMapIterator(Generic[T]):
         with self._changed:
             if not self._ready:
                 seconds = checks.waiting_time("timeout", timeout)
-                if not self._changed.wait_for(lambda: self._ready or self._is_complete, seconds):
-                    raise multiprocessing.TimeoutError
+                with self._handler.noting_ctrl_c():
+                    if not self._changed.wait_for(lambda: self._ready or self._is_complete, seconds):
+                        raise multiprocessing.TimeoutError
                 if not self._ready:
                     raise StopIteration
             value: T

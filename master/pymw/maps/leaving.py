@@ -17,11 +17,22 @@ from pymw.maps.mapping import Map
 from pymw.system import program_end
 
 
-def by_exception(sources: TaskSources, kind: type[BaseException]) -> None:
-    """Withdraw the calls of all maps, unless the exception is Ctrl-C."""
-    if not issubclass(kind, KeyboardInterrupt):
+def by_exception(sources: TaskSources, error: BaseException | None) -> None:
+    """Withdraw the calls of all maps, unless Ctrl-C has led to the exception."""
+    if not _follows_ctrl_c(error):
         for source in sources:
             source.withdraw()
+
+
+def _follows_ctrl_c(error: BaseException | None) -> bool:
+    """Return whether it is Ctrl-C, or was raised while one was handled, as by `sys.exit` in a handler."""
+    seen = set()  # a program may link its exceptions in a circle
+    while error is not None and id(error) not in seen:
+        if isinstance(error, KeyboardInterrupt):
+            return True
+        seen.add(id(error))
+        error = error.__context__
+    return False
 
 
 def watch_program_end(sources: TaskSources) -> None:
@@ -32,8 +43,8 @@ def watch_program_end(sources: TaskSources) -> None:
 def _at_program_end(sources: TaskSources) -> None:
     # An interactive session or a notebook remembers exceptions that it has long survived.
     is_interactive = hasattr(sys, "ps1")
-    if not is_interactive and (kind := getattr(sys, "last_type", None)):
-        by_exception(sources, kind)
+    if not is_interactive and (error := getattr(sys, "last_value", None)) is not None:
+        by_exception(sources, error)
         return
     for source in sources:
         if isinstance(source, Map) and source.is_left:

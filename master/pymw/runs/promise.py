@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import time
 from contextlib import suppress
 from dataclasses import asdict, replace
@@ -14,6 +15,8 @@ from pymw.errors import RunError
 from pymw.runs.store import NEEDS_PROGRAM, Store
 from pymw.tasks.dependence import Dependence, only_for
 from pymw.terminal import typed, visible
+
+log = logging.getLogger("pymw")
 
 _STEADY = 1.0  # seconds without a new call: the program may be in a loop that submits them
 _PERIOD = 0.5  # seconds between two looks, at least
@@ -28,6 +31,7 @@ class Promise:
         self._saved: Dependence | None = None
         self._state: tuple[str, ...] | int | None = None
         self._since = self._next_look = 0.0
+        self._is_given = False
 
     def is_due(self) -> bool:
         """Return whether it is time for `look`."""
@@ -55,12 +59,23 @@ class Promise:
             self._store.set(NEEDS_PROGRAM, json.dumps(asdict(dependence)))
             self._saved = dependence
 
+    def take_back(self, cancelled: int) -> None:
+        """At the program's end, correct the promise if tasks were cancelled: the user may rely on it."""
+        if self._is_given and cancelled:
+            tasks = "1 task" if cancelled == 1 else f"{cancelled:,} tasks"
+            message = (
+                f"the program has withdrawn {tasks} of the run {self._store.folder} from the project, by "
+                "leaving a map early or by cancelling: if you still need their values, start it again"
+            )
+            log.warning("%s", visible(message))
+
     def _speak(self, dependence: Dependence, unfinished: int) -> None:
         folder = self._store.folder
         for reason in dependence.reasons:
             message = f"the run {folder} finishes only while this program is running: {reason}"
             self._said.warn(visible(message), topic=reason)
         if not dependence.reasons:
+            self._is_given = True
             self._said.warn(_promise(folder, unfinished, dependence), topic="promise")
 
 

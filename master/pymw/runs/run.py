@@ -291,6 +291,7 @@ class RunDispatcher(Dispatcher):
         of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks() or Dependence()
         if self.is_program:
             self._promise.save(of_maps, of_tasks)
+            self._promise.take_back(self.counts["cancelled"])
         # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
         waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
         needs = of_maps + replace(of_tasks, calls=waiting)

@@ -8,7 +8,7 @@ from pymw.boinc.protocol.jobs import Output, Workunit
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
 from pymw_server.embedded.settings import Settings
-from pymw_worker.stay.messages import DONE, JOB, LEAVE, NOTHING, RUNNING, Ask
+from pymw_worker.stay.messages import DONE, JOB, LEAVE, NOTHING, RUNNING, STARTED, Ask
 
 from tests.embedded.server_core import INPUTS, KEY, ServerCore, given_in
 
@@ -145,3 +145,29 @@ def test_the_account_follows_what_the_volunteer_lends_at_the_moment(volunteer):
     assert (worker.ask(kept=2000 * MB, lent=800 * MB), worker.allowance) == (NOTHING, 800 * MB)
     computer.submit(1, 900 * MB)
     assert worker.ask(lent=800 * MB) == LEAVE  # the client starts it when the computer is idle
+
+
+def with_large_job(computer):
+    """Return the workers of a job of 2,000 MB and of a small one."""
+    computer.submit(1, 2000 * MB)
+    (large,) = computer.fetch()
+    computer.submit(1, 100 * MB)
+    (small,) = computer.fetch()
+    return large, small
+
+
+def test_a_job_that_waits_until_more_is_lent_holds_up_no_smaller_one(volunteer):
+    computer = volunteer(3, 6000 * MB)
+    _, small = with_large_job(computer)
+    computer.submit(2, 100 * MB)
+    assert small.ask(DONE, lent=800 * MB) == JOB
+    assert len(computer.fetch()) == 1
+
+
+def test_a_job_that_has_started_counts_although_its_bound_is_above_what_is_lent(volunteer):
+    computer = volunteer(3, 6000 * MB)
+    large, small = with_large_job(computer)
+    large.ask(STARTED)
+    computer.submit(1, 100 * MB)
+    assert small.ask(DONE, lent=800 * MB) == LEAVE
+    assert len(computer.fetch()) == 1, "no worker would tell when more is lent again"

@@ -30,13 +30,16 @@ from pymw_server.embedded.scheduling.request import SchedulerRequest
 
 _WORKERS = f"""
 SELECT name, memory, guest IS NOT NULL, kept, claim FROM stay WHERE host = ? AND {stays.STAYING}"""
-_LENT_NOW = "SELECT max(lent) FROM stay WHERE host = ? AND ended IS NULL"
+# A job that needs more starts only when the figure is out of date, and would preserve it until its end.
+_LENT_NOW = """
+SELECT max(lent) FROM stay WHERE host = ? AND ended IS NULL AND (began IS NOT NULL OR memory <= lent)"""
 # A client may have hundreds of jobs, but few kinds of them.
 _KINDS_OF_JOBS = f"""
-SELECT count(*) AS number, workunit.job, result.card, stay.memory AS invited_with
+SELECT count(*) AS number, workunit.job, result.card, stay.memory AS invited_with,
+    stay.name IS NOT NULL AND stay.started IS NULL AS is_unstarted
 FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN stay ON stay.name = result.name
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = ''
-GROUP BY result.card, result.program, workunit.function, workunit.memory_bound, stay.memory"""
+GROUP BY result.card, result.program, workunit.function, workunit.memory_bound, stay.memory, is_unstarted"""
 
 
 class _Worker(NamedTuple):
@@ -150,6 +153,8 @@ class VolunteerMemory:
         for_processors, for_cards = list[float](), list[float]()
         for row in self._db.execute(_KINDS_OF_JOBS, (self._host.id,)).fetchall():
             need = max(estimates.apply(jobs.read(row["job"])).memory_bound, row["invited_with"] or 0.0)
+            if row["is_unstarted"] and need > self._lent:
+                continue  # it waits until the volunteer lends more, whatever gives way
             if row["card"]:
                 for_cards.append(need)
                 continue

@@ -3,6 +3,8 @@
 import os
 import signal
 import time
+from contextlib import suppress
+from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
@@ -12,9 +14,9 @@ from pymw_worker.formats import bundle
 from pymw_worker.posix import landlock
 from pymw_worker.stay import messages
 
-from tests.stay.bench import COUNT, log_in, value_in
+from tests.stay.bench import COUNT, RETURN, http_reply, log_in, value_in
 from tests.support.soak import more
-from tests.worker.job import alive
+from tests.worker.job import alive, processes_in
 
 pytestmark = pytest.mark.slow
 
@@ -165,6 +167,30 @@ def test_a_long_suspension_ends_the_processes_that_the_guest_does_not_use(carrie
     carrier.client.send("<resume/>")
     (carrier.guest_slot / "enough").touch()
     assert value_in(carrier.hear(guest, messages.DONE)) == "enough"
+
+
+@pytest.mark.parametrize("reason", ["allowance", "suspension"])
+def test_the_warm_process_of_other_guests_gives_way_beside_a_kept_one(carrier, project, reason):
+    carrier.begin(seconds={"lease.PAUSE": 0}).call(RETURN)
+    (warm,) = filter(is_warm, processes_in(carrier.slot))
+    guest = project.offer(job_of(project, "time.sleep(600)"))
+    carrier.attend(lambda: any(carrier.slot.glob(f"*{names.KEPT_FOLDER}")), "the guest's folder")
+    beats = len(project.asks) + 1  # one may be on its way
+    carrier.attend(lambda: len(project.asks) > beats, "a beat")
+    assert alive(warm) and project.asks[-1].kept > 0
+    if reason == "suspension":
+        carrier.client.send("<suspend/>")
+    else:
+        answer = messages.Answer(messages.NOTHING)
+        answer.allowance = 1
+        project.raw.append(http_reply(answer.pack()))
+    carrier.attend(lambda: not alive(warm) and not project.asks[-1].kept, "the warm process to end")
+    assert not project.heard(guest, messages.DONE, messages.DROPPED)
+
+
+def is_warm(pid):
+    with suppress(OSError):  # it has just ended
+        return b"warm_process" in Path(f"/proc/{pid}/cmdline").read_bytes()
 
 
 def test_a_changed_variable_gets_a_new_process_that_is_still_a_warm_fork(carrier):

@@ -38,7 +38,8 @@ class KeptMemory(object):
         ask.lent = self._client.lent_memory
         ask.memory = self._keeper.job_memory if ask.job else 0.0
         ask.kept = self._keeper.kept_memory()
-        if ask.state not in (messages.RUNNING, messages.SUSPENDED):  # a guest shares the warm process's pages
+        has_guest = bool(ask.job) and ask.state in (messages.RUNNING, messages.SUSPENDED)
+        if self._is_starter_idle(has_guest):
             ask.kept += self._starter.memory()
 
     def obey(self, answer, has_guest):
@@ -50,13 +51,24 @@ class KeptMemory(object):
         self._keeper.memory = answer.allowance
         if answer.next == messages.JOB:  # the Keeper makes room when it knows which process that job needs
             self._keeper.needed = answer.needed
-        elif has_guest:
-            self._keeper.make_room(self._keeper.job_memory)
-        else:
-            if self._keeper.kept_memory() + self._starter.memory() > answer.allowance:
-                self._starter.close()
+            return
+        if not has_guest:
             self._keeper.needed = 0
-            self._keeper.make_room(0)
+        running = self._keeper.job_memory if has_guest else 0
+        held = max(running, self._keeper.needed) + self._keeper.kept_memory()
+        if self._is_starter_idle(has_guest) and held + self._starter.memory() > answer.allowance:
+            self._starter.close()
+        self._keeper.make_room(running)
+
+    def release(self):
+        """End all processes that the present guest does not use."""
+        self._keeper.release()
+        if self._is_starter_idle(has_guest=True):
+            self._starter.close()
+
+    def _is_starter_idle(self, has_guest):
+        """Return whether no guest can be a fork of the starter's warm process, and share its pages."""
+        return not has_guest or self._keeper.has_job()  # a KeptFolder has its own starter
 
 
 def _lent_to_processor(text):

@@ -332,7 +332,7 @@ class Stay(object):
             self._note_checkpoint()
         self._obey()
         if self._lease.is_suspended_for_long():  # the client leaves the job in memory for its guest's sake
-            self._keeper.release()
+            self._memory.release()
         self._keep_in_touch()
         return clients.ABORT if self._guest.is_cancelled else self._lease.ending
 

@@ -105,6 +105,10 @@ class Keeper(object):
         """Return the bytes of the processes that no job uses now."""
         return sum([_memory_of(folder) for folder in self._idle()])
 
+    def has_job(self):
+        """Return whether a job runs in one of its folders."""
+        return len(self._idle()) < len(self._folders)
+
     def release(self):
         """End all processes that no job uses now."""
         for folder in self._idle():

@@ -133,6 +133,31 @@ def test_a_task_of_root_has_no_capabilities(jobs: Jobs) -> None:
     assert job.log().facts["sandbox-stopped"] == "reading, writing, network"
 
 
+GIVE_AWAY = """
+import os
+def task():
+    open("own", "w").close()
+    try:
+        os.chown("own", 54321, 54321)
+    except PermissionError:
+        return "refused"
+"""
+# CLONE_NEWNS, and MS_PRIVATE | MS_REC so that only this process loses /proc.
+WITHOUT_PROC = """
+import ctypes
+libc = ctypes.CDLL(None)
+assert libc.unshare(0x20000) == 0 and libc.mount(None, b"/", None, 0x44000, None) == 0
+assert libc.mount(b"none", b"/proc", b"tmpfs", 0, None) == 0
+"""
+
+
+@pytest.mark.usefixtures("small_disk")  # which requires the right to mount
+def test_root_gives_up_its_capabilities_where_proc_does_not_show_them(jobs: Jobs) -> None:
+    job = jobs(GIVE_AWAY)
+    assert run(job, WITHOUT_PROC) == 0, job.stderr()
+    assert job.value() == "refused"
+
+
 def test_reading_is_not_stopped_where_root_cannot_give_up_its_capabilities(jobs: Jobs) -> None:
     require(os.geteuid() == 0, "root")
     job = jobs(AS_ROOT, os.getpid())

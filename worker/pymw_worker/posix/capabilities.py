@@ -13,15 +13,16 @@ from pymw_worker.system import durable
 
 _VERSION_3 = 0x20080522  # linux/capability.h
 _IGNORE_FILE_MODES = 1 << 1  # CAP_DAC_OVERRIDE
+_ALL = (1 << 64) - 1
 _NO_NEW_PRIVILEGES = 38  # prctl
 
 
 def held():
-    """Return the bits of the capabilities that this process may use; 0 if the system does not tell."""
+    """Return the bits of the capabilities that this process may use. In doubt, root has all."""
     try:
         lines = durable.read_bytes("/proc/self/status").decode("latin-1").splitlines()
-    except EnvironmentError:
-        return 0
+    except EnvironmentError:  # there is no /proc
+        return _ALL if os.geteuid() == 0 else 0
     return sum([int(line.split()[1], 16) for line in lines if line.startswith("CapPrm:")])
 
 

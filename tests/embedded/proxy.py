@@ -14,6 +14,7 @@ class Proxy:
     uplink: bytes a second that all connections to the server share; 0 for no limit.
     largest_body: bytes of a request, above which it answers as nginx does; 0 for no limit.
     may_cut: until it is set, the connection that is to be cut only stalls.
+    stalled_file: part of a name. The download of such a file stalls until `may_download` is set.
     """
 
     def __init__(self, target: int, cut: int, blocked: bytes = b"", largest_body: int = 0) -> None:
@@ -25,6 +26,8 @@ class Proxy:
         self._cut = cut
         self._has_cut = False
         self.may_cut = threading.Event()
+        self.stalled_file = b""
+        self.may_download = threading.Event()
         self.offsets: list[int] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.port: int = self._listener.getsockname()[1]
@@ -50,7 +53,8 @@ class Proxy:
         client.settimeout(60)
         with client, suppress(OSError), socket.create_connection(("127.0.0.1", self.target), 10) as server:
             server.settimeout(120)  # an upload through a slow uplink is answered late
-            back = threading.Thread(target=self._pass_back, args=(server, client), daemon=True)
+            is_stalled = threading.Event()
+            back = threading.Thread(target=self._pass_back, args=(server, client, is_stalled), daemon=True)
             back.start()
             seen, uploading, size = b"", False, 0
             while data := client.recv(4096 if self.uplink else 65_536):
@@ -60,6 +64,8 @@ class Proxy:
                     break
                 if self._refuses(data, client):
                     break
+                if self.stalled_file and re.match(rb"GET \S*" + re.escape(self.stalled_file), data):
+                    is_stalled.set()
                 seen = (seen + data)[-70_000:]
                 size += len(data)
                 if match := re.search(rb"<offset>([0-9]+)</offset>\n<data>\n", seen):
@@ -91,9 +97,11 @@ class Proxy:
                 self._line_free_at = until = max(self._line_free_at, time.monotonic()) + nbytes / self.uplink
             time.sleep(max(0.0, until - time.monotonic()))
 
-    def _pass_back(self, server: socket.socket, client: socket.socket) -> None:
+    def _pass_back(self, server: socket.socket, client: socket.socket, is_stalled: threading.Event) -> None:
         with suppress(OSError):
             while data := server.recv(65_536):
+                if is_stalled.is_set():
+                    self.may_download.wait(280)  # a client gives up after 300 s
                 client.sendall(data)
         with suppress(OSError):
             client.shutdown(socket.SHUT_RDWR)

@@ -44,7 +44,7 @@ _OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
 _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
 _BYTES = re.compile("[0-9]{1,18}\\Z")
 _MOST_BYTES_IN_FACT = 10**18 - 1
-_MEMORY = ("memory", "kept", "lent")  # the facts of an ask that workers of PyMW 1.4 lack
+_MEMORY = ("memory", "kept", "lent")  # the facts of an ask that are left out if they are 0
 _LARGEST = 999999999.0
 _EMPTY = "".encode("ascii")
 
@@ -106,7 +106,8 @@ class Ask(object):
         for name in _NUMBERS:
             facts[name] = "%.6f" % min(max(0.0, getattr(self, name)), _LARGEST)
         for name in _MEMORY:
-            facts[name] = "%d" % getattr(self, name)
+            if getattr(self, name):
+                facts[name] = "%d" % getattr(self, name)
         members = {"stderr": text.to_bytes(self.stderr), "message": self.message}
         for name, data in self.outputs.items():
             members["outputs/" + name] = data

@@ -32,13 +32,14 @@ def crash_at(faulty: int, number: int) -> int:
 
 @pytest.mark.parametrize("lab", [2], indirect=True)
 def test_a_call_that_crashes_holds_up_no_other_call_of_its_job(lab: Site, caplog) -> None:
-    """Nothing waits for a third computer, except the faulty call."""
+    """Nothing waits for a third computer; the faulty call does only if one has completed no other call."""
     with pymw.Master("boinc", project=lab.url) as master:
         calls = master.for_many_calls()
         futures = [calls.submit(crash_at, 45, number) for number in range(300)]
-        wait_for(lambda: sum(future.done() for future in futures) == 299, "the others", 6 * SOON, master.why)
-        assert [future.result() for future in futures if future.done()] == [*range(45), *range(46, 300)]
-        futures[45].cancel()
+        faulty = futures.pop(45)
+        wait_for(lambda: all(future.done() for future in futures), "the others", 6 * SOON, master.why)
+        assert [future.result() for future in futures] == [*range(45), *range(46, 300)]
+        assert faulty.cancel() or isinstance(faulty.exception(0), pymw.WorkerDied)
         master.shutdown(cancel_futures=True)
     assert "of this job)" in caplog.text
 

@@ -99,7 +99,7 @@ def test_json_says_the_same(tmp_path: Path) -> None:
     (built,) = facts["app_versions"]
     assert facts["errors"] == []
     assert (built["version"], built["version_num"], built["python"]) == ("1.04", 104, None)
-    assert built["download"] == sum(file["size"] for file in built["files"])
+    assert built["download"] == sum(file["size"] - file["saved"] for file in built["files"])
     (verdict,) = json.loads(run("--check", tmp_path, "--json").stdout)
     hashes = {file["name"]: file["sha256"] for file in verdict["files"]}
     assert {file["name"]: file["sha256"] for file in built["files"]}.items() <= hashes.items()

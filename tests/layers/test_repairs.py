@@ -173,7 +173,7 @@ def test_the_note_sends_a_program_that_no_package_has_installed(tmp_path, monkey
 
 
 class TestOtherCases:
-    pytestmark = only_soaking("make test has another case of each kind")
+    pytestmark = only_soaking("make test-all has another case of each kind")
 
     def test_a_package_beyond_the_limit_gets_a_note(self, master, monkeypatch, caplog):
         monkeypatch.setattr(additions, "MAX_BYTES", 10)

@@ -69,7 +69,7 @@ def generated(seed):
     for number in range(chance.randint(1, 3)):
         a, b = (chance.choice(["argument", *3 * [expression(2 * EXISTING + NEW)]]) for _ in range(2))
         folder, word = expression(["data", "logs", "results"]), repr(f"{name}_{number}")
-        # The first statements take turns, so that the few seeds of `make test` run each of them.
+        # The first statements take turns, so that the few seeds of `make test-all` run each of them.
         statement = chance.choice(statements) if number else statements[seed % len(statements)]
         lines.append(statement.format(a=a, b=b, folder=folder, word=word))
     lines.append("raise ValueError(seen)" if chance.random() < 0.2 else "return seen")

@@ -25,7 +25,7 @@ from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 fault = pytest.mark.fault
-VARIATION = only_soaking("make test has another case of its kind")
+VARIATION = only_soaking("make test-all has another case of its kind")
 
 
 @pytest.fixture

@@ -39,7 +39,7 @@ def timed(seconds):
 def compare(project, master: pymw.Master, processors: int, calls: int) -> None:
     """Compute in rounds, and compare the project's account with the tasks' and the program's own clocks.
 
-    A busy machine delays values, which the program's clock counts. So `make test` checks only bounds.
+    A busy machine delays values, which the program's clock counts. So `make test-all` checks only bounds.
     """
     opened_at = time.time()
     measured = master.submit(timed, 0.1).result(timeout=240)

@@ -50,7 +50,7 @@ MARKERS = (
     "slow: not in make quick; for tests that take a second or more, and files with hardly any others",
     "small_build: in make quick despite the fixture `packages`, of which it needs no embedded Python",
     "needs(flag, ...): only for test classes in which these attributes are true",
-    "sampled: of this class's inherited tests, make test runs only those marked `sample`",
+    "sampled: of this class's inherited tests, make test-all runs only those marked `sample`",
     "real_parts: needs a Windows client or a Python 2.5, which environment variables name",
     "sample: see `sampled`",
     "only_if(condition, reason=...): deselected otherwise; for what no installation can change",
@@ -77,7 +77,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 @pytest.hookimpl(tryfirst=True)  # before `-m soak` looks at the marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in filter(_is_beyond_sample, items):
-        for mark in only_soaking("make test runs it in another class"):
+        for mark in only_soaking("make test-all runs it in another class"):
             item.add_marker(mark)
     quick = config.getoption("--quick")
     left_out = {item for item in items if not _applies(item) or (quick and not _is_quick_here(item))}

@@ -1,4 +1,4 @@
-"""Sets how often random tests are repeated: `make soak` has time for them, `make test` does not."""
+"""Sets how often random tests are repeated: `make soak` has time for them, `make test-all` does not."""
 
 import os
 
@@ -18,6 +18,6 @@ def only_soaking(reason: str) -> list[pytest.MarkDecorator]:
 
 
 def more(*cases: object) -> list[object]:
-    """Return further cases of a parametrized test, for `make soak`: `make test` tries each promise once."""
-    marks = only_soaking("make test has another case of its kind")
+    """Return further cases of a parametrized test, for `make soak`: CI tries each promise once."""
+    marks = only_soaking("make test-all has another case of its kind")
     return [pytest.param(*(case if isinstance(case, tuple) else (case,)), marks=marks) for case in cases]

@@ -21,7 +21,7 @@ help:
 	@echo 'make test    test what a user of Linux meets, and a task on each first platform'
 	@echo '             (instead, PART=worker runs all tests of one part, and ARGS="-k checkpoint" those it names)'
 	@echo 'make test-all  run make test, and then all other tests that CI runs'
-	@echo 'make soak    repeat what depends on chance much more often (about three hours)'
+	@echo 'make soak    run the variations, and repeat what depends on chance much more often'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/reach.md'

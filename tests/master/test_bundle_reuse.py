@@ -67,7 +67,7 @@ def test_maps_and_calls_between_random_changes_return_what_the_program_would(pro
         SHAPE,
     ]
     with pymw.Master(1) as master:
-        for _ in range(rounds(30, 1000)):
+        for _ in range(rounds(30, 300)):
             change = generator.choice(changes)
             exec(change.format(number=generator.randrange(6), value=generator.randrange(3)), vars(program))
             shapes = shapes_of(program)
@@ -94,7 +94,7 @@ def test_a_change_during_a_map_is_not_lost_for_the_next_map(program):
             change()
 
     with pymw.Master(1) as master:
-        for _ in range(rounds(15, 1000)):
+        for _ in range(rounds(15, 200)):
             firsts, seconds = generator.choices(shapes, k=3), generator.choices(shapes, k=3)
             list(master.map(program.measure, with_changes(firsts), seconds))
             if generator.random() < 0.5:

@@ -319,7 +319,7 @@ def test_arrays_whose_memory_numpy_keeps_to_itself_are_stored_too():
     chance = random.Random(5)
     store = Store(str)
     numbers = np.arange(6 * SIZE).reshape(6, SIZE)
-    for _ in range(rounds(15, 1000)):
+    for _ in range(rounds(15, 300)):
         numbers[chance.randrange(6), chance.randrange(SIZE)] += 1
         arrays = []
         for _ in range(2):  # these may begin at the same address

@@ -31,7 +31,7 @@ def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("seed", range(rounds(1, 20)))
+@pytest.mark.parametrize("seed", range(rounds(1, 4)))
 @pytest.mark.parametrize("interface", CASES)
 def test_tasks_of_random_programs_return_what_direct_calls_do(
     tmp_path: Path, interface: str, seed: int

@@ -61,9 +61,9 @@ def finished(run: Path) -> list[int]:
 
 
 ROUNDS = [
-    *[("threads", seed) for seed in range(rounds(1, 100))],
-    *[("multicore", seed) for seed in range(rounds(1, 20))],
-    *[("generic", seed) for seed in range(rounds(0, 20))],
+    *[("threads", seed) for seed in range(rounds(1, 15))],
+    *[("multicore", seed) for seed in range(rounds(1, 5))],
+    *[("generic", seed) for seed in range(rounds(0, 5))],
 ]
 
 

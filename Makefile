@@ -17,7 +17,7 @@ side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 help:
 	@echo 'make demo    a BOINC project on this machine: server, two volunteers, and a program that uses them'
 	@echo '             (ARGS=--browser: volunteers are web browsers; yours, too)'
-	@echo 'make quick   run the fast tests: no BOINC client, no Wine, no chroot'
+	@echo 'make quick   run the tests that take no time'
 	@echo 'make test    test what a user of Linux meets, and a task on each first platform'
 	@echo '             (instead, PART=worker runs all tests of one part, and ARGS="-k checkpoint" those it names)'
 	@echo 'make test-all  run make test, and then all other tests that CI runs'
@@ -45,7 +45,7 @@ test-all: test
 
 quick:
 	@scripts/setup check
-	$(run) pytest $(side_by_side) --quick $(ARGS)
+	$(run) pytest $(side_by_side) -n 3 --quick -m "not moderate" $(ARGS)
 
 soak:
 	@scripts/setup soak

@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 from pymw_worker import old_paths
 
+pytestmark = pytest.mark.moderate
+
 ROOT = Path(__file__).parent.parent
 
 # Import package: its folder, and which import packages of the project it may use.

@@ -14,7 +14,7 @@ from tests.support.chroot import Chroot
 from tests.support.fake_client import is_all_read
 from tests.support.packages import Packages, job_of, log_facts, value_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 Volunteer = Callable[[Job], Trial]
 

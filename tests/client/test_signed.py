@@ -18,6 +18,8 @@ from pymw_packager.trial import Trial
 from tests.client import jobs
 from tests.support.packages import job_of, value_in
 
+pytestmark = pytest.mark.usual
+
 TIMEOUT = 60  # seconds
 
 

@@ -13,6 +13,8 @@ import pytest
 
 from tests.docs.blocks import ROOT
 
+pytestmark = pytest.mark.moderate
+
 REFERENCE = (ROOT / "docs" / "api.rst").read_text(encoding="utf-8")
 # Methods without an underscore that only PyMW's own modules call.
 INTERNAL = {

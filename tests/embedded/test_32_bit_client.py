@@ -3,11 +3,14 @@
 from pathlib import Path
 
 import pymw
+import pytest
 from pymw.interfaces.boinc import BOINCInterface
 
 from tests.embedded.conftest import Lab
 from tests.support.chroot import Chroot
 from tests.support.packages import Packages
+
+pytestmark = pytest.mark.usual
 
 PLATFORM = "i686-pc-linux-gnu"
 

@@ -9,6 +9,8 @@ from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
+pytestmark = pytest.mark.usual
+
 PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest()
 WRONG = hashlib.md5(b"other", usedforsecurity=False).hexdigest()
 

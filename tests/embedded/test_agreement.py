@@ -26,6 +26,8 @@ from tests.embedded.volunteering import work
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.usual
+
 NewClient = Callable[..., FakeVolunteer]
 
 

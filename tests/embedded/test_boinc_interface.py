@@ -28,6 +28,8 @@ from tests.embedded.endings import Lost, die_at_once, fail, greet, unreturnable,
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.usual
+
 SOON = 240.0  # seconds for some tasks through a real client, on a busy machine
 
 

@@ -16,6 +16,8 @@ from tests.embedded.conftest import served
 from tests.embedded.site import Site
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 REQUEST = (
     "<scheduler_request>\n<authenticator>{}</authenticator>\n<platform_name>wasm32-browser</platform_name>\n"
     "<work_req_seconds>1</work_req_seconds>\n</scheduler_request>\n"

@@ -23,6 +23,8 @@ from tests.reach.first_hour import PROGRAM_ON_VOLUNTEERS, PROJECT
 from tests.support.ordinary_user import ordinary_user
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 SOON = 500.0
 
 
@@ -72,6 +74,7 @@ def client_of(server: Server) -> int:
     return 0
 
 
+@pytest.mark.usual
 @pytest.mark.slow
 def test_the_client_is_the_same_computer_after_each_kind_of_end(
     boinc_client: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -4,6 +4,8 @@ import pytest
 
 from tests.embedded.situations import tidy
 
+pytestmark = pytest.mark.usual
+
 CRASH = 195
 
 

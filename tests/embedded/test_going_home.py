@@ -29,7 +29,7 @@ from tests.embedded.volunteering import work_on_all
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 CALLS = 100
 PROMISE = "you may now stop this program"

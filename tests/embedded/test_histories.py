@@ -29,7 +29,7 @@ from pymw_worker.stay.messages import Ask
 from tests.embedded.server_core import INPUTS, KEY, Given, ServerCore, empty_project, given_in
 from tests.support.soak import rounds
 
-pytestmark = [pytest.mark.slow, pytest.mark.soak]
+pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.usual]
 
 HOSTS = 5
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1/pymw/", deadline_grace=1, max_in_progress=3)

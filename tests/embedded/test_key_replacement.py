@@ -27,6 +27,8 @@ from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 from tests.embedded.site import OWNER, Site
 from tests.support.packages import Packages
 
+pytestmark = pytest.mark.moderate
+
 NewClient = Callable[..., FakeVolunteer]
 HALVES = ("code_sign_private", "code_sign_public")
 

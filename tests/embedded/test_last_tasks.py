@@ -24,6 +24,8 @@ from pymw_worker import names
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server_core import empty_project
 
+pytestmark = pytest.mark.moderate
+
 STEP = 10  # seconds between a client's requests
 CRASHED = 195
 

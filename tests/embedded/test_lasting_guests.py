@@ -26,6 +26,8 @@ from pymw_worker.stay.messages import (
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server_core import INPUTS, KEY, ServerCore, given_in
 
+pytestmark = pytest.mark.moderate
+
 STEP = 4  # seconds between the asks of workers, and the requests of clients
 HOUR = 3600
 TOOK_TOO_LONG, TOO_MUCH_MEMORY = 197, 198

@@ -25,6 +25,8 @@ from pymw_worker.formats import log
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server_core import empty_project
 
+pytestmark = pytest.mark.moderate
+
 DAY = 86_400.0
 GB = 1_000_000_000
 

@@ -30,7 +30,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 NewClient = Callable[..., FakeVolunteer]
 BATCH = "pymw_0123456789ab"

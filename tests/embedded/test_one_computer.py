@@ -19,6 +19,8 @@ from pymw_server.embedded.project import Project
 
 from tests.support.soak import more
 
+pytestmark = pytest.mark.moderate
+
 NODE = claims.Computer("0" * 16, is_boot_invented=False, has_local_disk=False, name="node7")
 OPEN = "import sys; from pymw_server.embedded.project import Project; Project.open(sys.argv[1]).counts()"
 

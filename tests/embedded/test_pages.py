@@ -15,6 +15,8 @@ from pymw_server.embedded.web import display, plots
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read
 
+pytestmark = pytest.mark.moderate
+
 # What clients read.
 
 

@@ -26,6 +26,8 @@ from tests.embedded.situations import change
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
+pytestmark = [pytest.mark.usual, pytest.mark.moderate]
+
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 

@@ -14,7 +14,7 @@ from pymw_server.embedded.validation import transitions
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
-pytestmark = pytest.mark.small_build
+pytestmark = [pytest.mark.small_build, pytest.mark.moderate]
 
 DATA = Path(__file__).parent / "data"
 NewClient = Callable[..., FakeVolunteer]

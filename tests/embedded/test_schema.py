@@ -7,6 +7,8 @@ from contextlib import closing, contextmanager
 import pytest
 from pymw_server.embedded.records import schema
 
+pytestmark = pytest.mark.moderate
+
 
 def tables(db: sqlite3.Connection) -> set[tuple[str, str]]:
     return set(db.execute("SELECT name, sql FROM sqlite_master WHERE sql IS NOT NULL"))

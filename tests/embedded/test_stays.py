@@ -27,7 +27,7 @@ from tests.support.packages import Packages
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

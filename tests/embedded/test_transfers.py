@@ -16,6 +16,8 @@ from pymw_server.embedded.project import Project
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, upload_request
 from tests.embedded.fake_worker import start_workers
 
+pytestmark = pytest.mark.usual
+
 UPLOAD = "/pymw/file_upload_handler"
 LARGE = random.Random(1).randbytes(1_000_000)
 

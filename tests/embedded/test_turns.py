@@ -14,6 +14,8 @@ from tests.embedded.computers import Bench, Client, opened
 from tests.embedded.simulation import Model, Simulation
 from tests.support.soak import more
 
+pytestmark = pytest.mark.moderate
+
 
 @pytest.fixture
 def bench(tmp_path: Path) -> Iterator[Bench]:

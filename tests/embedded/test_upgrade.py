@@ -23,6 +23,8 @@ from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.support.archives import extract
 
+pytestmark = pytest.mark.moderate
+
 OWNER, WHOLE = "74ef585b1aae2e24dc773a0ef7b80c09", "2953e16b10dbedeb454f9b828d1008bd"
 WEAK = "2_9a2e707beee4bb4d3b776a1754a44420"
 PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest()

@@ -19,7 +19,7 @@ from tests.embedded.server import Server
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 LINUX = "x86_64-pc-linux-gnu"
 # In the place of `pymw-package`: the first three attempts fail.

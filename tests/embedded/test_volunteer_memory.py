@@ -12,6 +12,8 @@ from pymw_worker.stay.messages import DONE, JOB, LEAVE, NOTHING, RUNNING, STARTE
 
 from tests.embedded.server_core import INPUTS, KEY, ServerCore, given_in
 
+pytestmark = pytest.mark.moderate
+
 MB = 1_000_000
 NOW = 1000.0
 

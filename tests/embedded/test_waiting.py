@@ -28,7 +28,7 @@ from tests.embedded.situations import change, why
 from tests.embedded.trickles import message
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]

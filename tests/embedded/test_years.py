@@ -32,6 +32,8 @@ from pymw_worker.formats import outcome
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.situations import change
 
+pytestmark = pytest.mark.moderate
+
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 DAY = 86_400.0

@@ -10,6 +10,8 @@ import pytest
 from tests.faults import catalogue, matrix
 from tests.faults.matrix import Case
 
+pytestmark = pytest.mark.moderate
+
 CATALOGUE = catalogue.load()
 
 

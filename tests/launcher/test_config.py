@@ -7,7 +7,7 @@ from tests.launcher.configurations import GOOD, SHA256
 from tests.launcher.conftest import MakeFake
 from tests.launcher.pythons import forward
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.mark.parametrize(

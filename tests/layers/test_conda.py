@@ -21,7 +21,7 @@ from tests.layers.conda_channel import (
 from tests.layers.index import install, served
 from tests.layers.planning import LINUX, MAC, WINDOWS, files_for, plan
 
-pytestmark = pytest.mark.usefixtures("index", "site")
+pytestmark = [pytest.mark.usefixtures("index", "site"), pytest.mark.moderate]
 
 
 def stated(folder, text, name="environment.yml"):

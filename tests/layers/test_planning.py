@@ -26,7 +26,7 @@ from tests.layers.index import BALLAST, Index, came_from, install, note_conda, s
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, MAC, WINDOWS, files_for, packages_for, plan
 from tests.packager.interpreters import small_wheels
 
-pytestmark = pytest.mark.usefixtures("quick_pip", "index", "site")
+pytestmark = [pytest.mark.usefixtures("quick_pip", "index", "site"), pytest.mark.moderate]
 
 
 @pytest.fixture

@@ -13,6 +13,8 @@ from tests.layers.index import Index, came_from, install
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, WINDOWS, files_for, plan
 from tests.support.soak import more
 
+pytestmark = pytest.mark.moderate
+
 PUBLIC = ("public", "public, also on the lab's index")
 PRIVATE = ("rebuilt", "local version", "a stranger has the name", "only with a login", "edited", "marked")
 

@@ -14,7 +14,7 @@ from pymw_packager.layers.stated import poetry
 
 from tests.layers.index import Index, install
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip"), pytest.mark.usual]
 
 SCRIPT = """\
 # /// script

@@ -25,7 +25,7 @@ from tests.support.packages import log_facts, value_in
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Job
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))

@@ -13,6 +13,8 @@ import pytest
 from tests.master.programs import run_files, run_program, write
 from tests.master.sent_modules import END, call, sent
 
+pytestmark = pytest.mark.moderate
+
 FILES = {
     "helper.py": "def double(x): return 2 * x\n",
     "box/__init__.py": "import pkgutil\n",

@@ -17,6 +17,8 @@ from pymw.tasks.options import Options
 
 from tests.support.soak import rounds
 
+pytestmark = pytest.mark.moderate
+
 PROGRAM = """
 SCALE = 1
 OFFSETS = [0] * 6

@@ -12,6 +12,8 @@ from pymw_worker.task_process import call_checks
 
 from tests.support.soak import rounds
 
+pytestmark = pytest.mark.usual
+
 
 def test_a_cache_is_found_to_differ_exactly_if_a_common_key_has_another_value():
     chance = random.Random(65)

@@ -6,7 +6,7 @@ import pymw
 import pytest
 from pymw.interfaces import cores
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.fixture

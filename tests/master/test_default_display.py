@@ -23,6 +23,8 @@ from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.usual
+
 
 class Screen(io.StringIO):
     def isatty(self):

@@ -20,7 +20,7 @@ from pymw_worker.files import file_watch
 
 from tests.master.in_place_tasks import SOON, task_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 FILES = ["study/tables/a.csv", "study/tables/b.csv", "study/tables/deep/c.csv", "study/notes.txt"]
 FILES += ["me/.config/lab/settings.ini", "me/.netrc", "me/.cache/matplotlib/fonts.json", "disk/grid.dat"]

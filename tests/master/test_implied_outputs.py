@@ -10,7 +10,7 @@ import pytest
 from pymw.files.returning import withheld
 from pymw.files.returning.file_report import inputs_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 SOON = 120
 

@@ -11,7 +11,7 @@ import pytest
 
 from tests.master.in_place_tasks import SOON, task_of
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])

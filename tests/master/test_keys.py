@@ -15,7 +15,7 @@ from pymw.programs.changes import fingerprint
 
 from tests.master.programs import run_program, write
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 SCRIPT = '''
 import abc, dataclasses, enum, functools, pickle, typing

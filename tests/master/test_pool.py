@@ -26,7 +26,7 @@ from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON, touch, wait_for_file
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ from pymw.files import guesses, public_list, used_paths
 from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 SOON = 120  # seconds, on a busy machine
 

@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.master.sent_modules import call
+
+pytestmark = pytest.mark.moderate
 
 PROGRAM = '''
 from __future__ import annotations

@@ -10,6 +10,8 @@ import pymw
 import pytest
 from pymw_server.embedded.project import Project
 
+pytestmark = pytest.mark.moderate
+
 
 def double(x: int) -> int:
     return 2 * x

@@ -20,6 +20,8 @@ from pymw_worker.pickling import values
 
 from tests.master.programs import write
 
+pytestmark = pytest.mark.moderate
+
 forks = pytest.mark.only_if(sys.platform == "linux", reason="the program expects fork")
 
 

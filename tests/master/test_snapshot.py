@@ -20,6 +20,8 @@ from pymw.tasks.options import Options
 
 from tests.support.soak import rounds
 
+pytestmark = [pytest.mark.usual, pytest.mark.moderate]
+
 PROGRAM = """
     import pymw
 

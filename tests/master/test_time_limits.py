@@ -17,7 +17,7 @@ from pymw.dispatching.task_queue import Limits
 from tests.master.interfaces.tasks import wait_for_file
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 class Task(SimpleNamespace):

@@ -11,6 +11,8 @@ from tests.master import whole_programs
 from tests.master.programs import write
 from tests.support.soak import rounds
 
+pytestmark = pytest.mark.moderate
+
 CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
 # In the folder rule_programs, beside the modules that they import.
 RULE_PROGRAMS = [

@@ -28,7 +28,7 @@ from pymw_platforms import Platform, load
 
 from tests.packager.programs import native_program
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 LINUX, MAC = load("x86_64-pc-linux-gnu"), load("i686-apple-darwin")
 SMALL = Recipe(platform=LINUX, version="1.04", interpreter="none")

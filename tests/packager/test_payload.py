@@ -18,7 +18,7 @@ from pymw_platforms import load
 
 from tests.support.archives import extract
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 LINUX, WINDOWS = load("x86_64-pc-linux-gnu"), load("windows_intelx86")
 # More than one job of the compressor, so that threads could make a difference.

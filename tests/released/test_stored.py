@@ -36,6 +36,8 @@ from tests.support.archives import extract
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 HERE = Path(__file__).parent
 OWNER = "ba681160c0b9520220f2be702e3b0c19"  # what `pymw project create` printed for attaching
 

@@ -23,6 +23,8 @@ from pymw_server.embedded.rpc import input_uploads
 
 from tests.remote.uploads import multipart
 
+pytestmark = pytest.mark.moderate
+
 NAMES = st.from_regex(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,30}", fullmatch=True)
 PRINTABLE = st.characters(exclude_categories=["C", "Zl", "Zp", "Zs"], include_characters=" ")
 OUTPUTS = st.builds(Output, NAMES, st.booleans(), st.booleans())

@@ -21,6 +21,8 @@ from tests.remote.conftest import Site
 from tests.remote.uploads import multipart
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.usual
+
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (
     *("create_batch", "submit_batch", "query_batches", "query_batch", "query_batch2", "query_job"),

@@ -18,7 +18,7 @@ from tests.stay.bench import COUNT, RETURN, http_reply, log_in, value_in
 from tests.support.soak import more
 from tests.worker.job import alive, processes_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))
 # Evaluates an expression; returns its process, how many jobs that has run, and the value.

@@ -15,6 +15,8 @@ from pymw_worker.system.clock import Clock
 from tests.stay.bench import RETURN, value_in
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.usual
+
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
 )

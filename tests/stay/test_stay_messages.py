@@ -11,6 +11,8 @@ from pymw_worker.stay.messages import Ask
 from tests.stay.example_messages import SECRET, an_answer
 from tests.support.soak import rounds
 
+pytestmark = pytest.mark.usual
+
 
 def an_ask():
     ask = Ask(SECRET, "job_1_0", messages.DONE)

@@ -16,6 +16,8 @@ from pymw_worker.system.clock import Clock
 
 from tests.support.soak import rounds
 
+pytestmark = pytest.mark.usual
+
 LAB = ProjectUrl("http://lab.example/")
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>1</http_server_port>"

@@ -22,7 +22,7 @@ from pymw_server.stock.xml_edit import XmlText
 from tests.stock.config_shapes import EMPTY, MADE, SHAPES
 from tests.stock.fresh_project import DATA
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 TASKS = Path("/srv/tasks")
 

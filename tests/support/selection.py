@@ -47,7 +47,8 @@ ON_WINDOWS = {
     "test_waiting_tasks.py": (),
 }
 MARKERS = (
-    "slow: not in make quick; for tests that take a second or more, and files with hardly any others",
+    "slow: only in make test-all; for tests that take a second or more, and files with hardly any others",
+    "moderate: not in make quick, but in make test; for files whose tests take tenths of a second each",
     "small_build: in make quick despite the fixture `packages`, of which it needs no embedded Python",
     "needs(flag, ...): only for test classes in which these attributes are true",
     "sampled: of this class's inherited tests, make test-all runs only those marked `sample`",
@@ -58,7 +59,7 @@ MARKERS = (
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--quick", action="store_true", help="only tests that take no time: make quick")
+    parser.addoption("--quick", action="store_true", help="only tests that are not slow")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -98,7 +99,7 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
 
 
 def is_slow(item: pytest.Item) -> bool:
-    """Return whether `make quick` leaves a test out."""
+    """Return whether a test takes a second or more, or needs something that does."""
     marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server", "real_parts"))
     slow_fixtures = SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ()))
     if item.get_closest_marker("small_build"):

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from pymw.tasks.task_keys import TaskKey
 
@@ -9,6 +10,8 @@ from tests.client import jobs
 from tests.support.packages import Packages, value_in
 from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
+
+pytestmark = pytest.mark.usual
 
 
 def test_a_signed_task_continues_from_its_checkpoint(

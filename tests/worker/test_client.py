@@ -11,7 +11,7 @@ import pytest
 from tests.support.fake_client import SECRET
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.mark.fault("the client's process is gone")

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle, container, log, manifest, outcome
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 facts = st.dictionaries(st.from_regex("[a-z][a-z0-9-]{0,10}", fullmatch=True), st.text(), max_size=4)
 names = st.from_regex("[a-z]{1,8}", fullmatch=True).filter(

@@ -9,7 +9,7 @@ from pymw_worker.wrappers import calls
 
 from tests.support.soak import more
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 SOURCE = """
 import os, signal, pymw_calls

@@ -12,6 +12,8 @@ from pymw_worker.system import durable
 
 from tests.worker.job import BOOT, RETURN, Jobs
 
+pytestmark = pytest.mark.moderate
+
 
 def test_success_writes_result_log_last_report_and_finish_file_in_order(jobs: Jobs) -> None:
     job = jobs(RETURN, 7, "x")

@@ -19,7 +19,7 @@ from pymw_worker.task_api import reports
 from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 TALKS = """
 import os, time, pymw_worker

@@ -13,7 +13,7 @@ import pytest
 
 from tests.worker.job import BOOT, COUNT, EMBEDDED, RETURN, ROOT, Jobs, count, processes_in
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 THREADS = """
 import os

@@ -13,6 +13,8 @@ from tests.support.chroot import as_root, can_be_root
 from tests.support.require import require
 from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count, processes_in
 
+pytestmark = pytest.mark.moderate
+
 JUMPING = """
 import sys, time
 sys.path[0] = sys.argv.pop(1)

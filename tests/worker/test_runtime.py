@@ -8,6 +8,8 @@ import pytest
 
 from tests.worker.job import Job, Jobs
 
+pytestmark = pytest.mark.moderate
+
 # Finds out where its snapshot is, and does what a file beside the script says.
 PROGRAM = """#!/bin/sh
 while [ "$1" != --snapshot ]; do shift; done

@@ -14,6 +14,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.forks_too,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
+    pytest.mark.usual,
 ]
 
 TRY = """

@@ -14,7 +14,7 @@ from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, task_states, tasks_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
+pytestmark = [pytest.mark.slow, pytest.mark.forks_too, pytest.mark.usual]
 
 CHECKPOINTED = """
 import time, pymw_worker

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from tests.worker.job import Job, Jobs
 from tests.worker.signing import OTHER, OURS, TASK, TRUST, sign_files
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 SOURCE = "open('../ran', 'w').close()\ndef task(*args):\n    return args\n"
 

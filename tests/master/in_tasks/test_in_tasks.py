@@ -15,7 +15,10 @@ import pytest
 from tests.master.programs import write
 from tests.support import soak
 
-pytestmark = pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own")
+pytestmark = [
+    pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own"),
+    pytest.mark.moderate,
+]
 
 HERE = Path(__file__).parent
 INTERFACES = ("multicore", pytest.param("generic", marks=pytest.mark.slow))  # a process for each task

@@ -14,7 +14,7 @@ from pymw.interfaces.simulation.worker import Execution
 
 from tests.master.simulation.grids import grid_of, placed, run
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 def test_each_task_goes_to_the_worker_that_is_free_first() -> None:

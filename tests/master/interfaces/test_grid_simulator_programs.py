@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.moderate
+
 ROOT = Path(__file__).parents[3]
 
 

@@ -23,9 +23,10 @@ from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, is_alive, read, wait_for_file
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.only_if(
-    sys.platform == "linux", reason="its tests fork, send signals and read /proc"
-)
+pytestmark = [
+    pytest.mark.only_if(sys.platform == "linux", reason="its tests fork, send signals and read /proc"),
+    pytest.mark.moderate,
+]
 
 
 class TestMulticore(Shared, Conformance):

@@ -33,7 +33,7 @@ from pymw_worker.wrappers import calls
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 REST = 0.02  # seconds of a slow call
 

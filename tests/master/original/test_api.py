@@ -14,7 +14,7 @@ from pymw import interfaces, pymw
 from tests.master.original.conftest import Make
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 def null_worker(data):  # type: ignore[no-untyped-def]

@@ -22,7 +22,7 @@ from tests.master.runs.command import pymw
 from tests.master.runs.threads import Threads
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 def simulate(x: int) -> int:

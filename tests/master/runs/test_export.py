@@ -27,7 +27,7 @@ from pymw_worker.pickling import values
 
 from tests.master.runs.conftest import MakeMaster
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 HERE = __name__
 

@@ -25,6 +25,8 @@ from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.jobs import jobs
 from tests.master.runs.threads import Threads
 
+pytestmark = pytest.mark.moderate
+
 
 def write(text: str) -> str:
     Path("out.txt").write_text(text, encoding="utf-8")

@@ -7,9 +7,12 @@ from pathlib import Path
 from typing import Any
 
 import pymw
+import pytest
 from pymw.runs import record
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
+
+pytestmark = pytest.mark.moderate
 
 SOON = 60.0
 

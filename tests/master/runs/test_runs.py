@@ -26,7 +26,7 @@ from tests.master.runs.threads import Threads
 from tests.master.runs.work import calls, draw, fails, fickle, hold, holding, square
 from tests.support.soak import rounds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
 
 @pytest.fixture(autouse=True)

@@ -11,6 +11,8 @@ from pymw_packager.files import sha256_of
 
 from tests.packager.interpreters import small_wheels
 
+pytestmark = pytest.mark.moderate
+
 
 @pytest.fixture
 def pins(wheels: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:

@@ -19,9 +19,10 @@ class EmbeddedJob(Job):
         application.settings["worker_sha256"] = hashlib.sha256(archive).hexdigest()
         application.configure()
         self.launcher = str(application.project / application.launcher)
+        self._emulator = application.command
 
     def run(self, *options: str) -> int:
         """Start the launcher, wait until the worker has ended, and return its exit status."""
         assert self.client
-        self.process = self.client.start([self.launcher, "--python", VERSION, *options])
+        self.process = self.client.start([*self._emulator, self.launcher, "--python", VERSION, *options])
         return self.wait()

@@ -1,4 +1,4 @@
-"""The launcher for 32-bit Macs unpacks its Python, on an emulated Mac (tests/mac32)."""
+"""The launcher for 32-bit Macs runs tasks and unpacks its Python, on an emulated Mac (tests/mac32)."""
 
 import random
 import shutil
@@ -14,6 +14,7 @@ from pymw_platforms import load
 
 from tests.launcher.application import Application
 from tests.launcher.embedded import FILES, age, flip, is_whole, leftovers, prefer_payload, rot, started_from
+from tests.launcher.embedded_job import EmbeddedJob
 
 pytestmark = pytest.mark.slow
 
@@ -25,6 +26,14 @@ RUNNING = "{}.{}".format(*sys.version_info[:2])
 def embedded(mac32: Application) -> Application:
     """An application under a client that prefers its payload."""
     return prefer_payload(mac32)
+
+
+@pytest.mark.usual
+def test_it_runs_a_task_in_the_real_worker(embedded: Application) -> None:
+    """The payload starts this computer's Python: the emulator cannot run a Mac's to its end."""
+    job = EmbeddedJob(embedded, "def task(number):\n    return number * 7\n", 6)
+    assert job.run() == 0
+    assert job.value() == 42
 
 
 @pytest.mark.usual

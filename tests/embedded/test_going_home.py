@@ -109,6 +109,22 @@ def test_without_any_value_all_calls_are_handed_over_and_only_ctrl_c_leaves_them
     assert (f"has withdrawn {CALLS} tasks" in caplog.text) == (not left)
 
 
+@pytest.mark.parametrize("is_watched", [False, True])
+def test_a_start_that_only_collects_repeats_the_promise_only_on_a_terminal(
+    project: Project, run: Path, caplog, monkeypatch, is_watched: bool
+):
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.submit(square, 1)
+        wait_for(lambda: PROMISE in caplog.text, "the promise")
+    caplog.clear()
+    looks = []
+    monkeypatch.setattr("pymw.runs.promise.is_terminal", lambda stream: looks.append(stream) or is_watched)
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.submit(square, 1)
+        wait_for(lambda: len(looks) > 1, "two occasions for the promise")
+    assert (PROMISE in caplog.text) == is_watched
+
+
 def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Path, caplog, monkeypatch):
     monkeypatch.setattr("pymw.interfaces.boinc._MAX_JOBS", 10)
     monkeypatch.setattr("pymw.tasks.dependence.MOST_CALLS", 30)

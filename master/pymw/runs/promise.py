@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import sys
 import time
 from contextlib import suppress
 from dataclasses import asdict, replace
@@ -14,7 +15,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.errors import RunError
 from pymw.runs.store import NEEDS_PROGRAM, Store
 from pymw.tasks.dependence import Dependence, only_for
-from pymw.terminal import typed, visible
+from pymw.terminal import is_terminal, notebook_display, typed, visible
 
 log = logging.getLogger("pymw")
 
@@ -32,6 +33,11 @@ class Promise:
         self._state: tuple[str, ...] | int | None = None
         self._since = self._next_look = 0.0
         self._is_given = False
+        self._has_handed_over = False
+
+    def note_hand_over(self) -> None:
+        """Record that this start gives the project tasks that it did not have."""
+        self._has_handed_over = True
 
     def is_due(self) -> bool:
         """Return whether it is time for `look`."""
@@ -74,7 +80,9 @@ class Promise:
         for reason in dependence.reasons:
             message = f"the run {folder} finishes only while this program is running: {reason}"
             self._said.warn(visible(message), topic=reason)
-        if not dependence.reasons:
+        # A start that only collects has no news for a log, but a person may be waiting for the promise.
+        is_wanted = self._has_handed_over or is_terminal(sys.stderr) or notebook_display() is not None
+        if not dependence.reasons and is_wanted:
             self._is_given = True
             self._said.warn(_promise(folder, unfinished, dependence), topic="promise")
 

@@ -361,6 +361,7 @@ class RunDispatcher(Dispatcher):
         fresh = [task for task in tasks if task not in adopted and not task.cancelled()]
         if fresh:
             self._recorder.hand_over([(task.record, 1) for task in fresh])
+            self._promise.note_hand_over()
         return fresh
 
     def _adopt(self, earlier: list[tuple[Task, str]]) -> set[Task]:

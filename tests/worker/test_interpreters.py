@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import os
 import subprocess
+import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -18,6 +19,7 @@ pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 RUNNER = Path(__file__).parent / "suite" / "run.py"
+RUNNING = "{}.{}".format(*sys.version_info)
 VERSIONS = ("2.6", "3.6", "3.13")
 OTHERS = ("2.7", "3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
 TIME_LIMIT = 550.0
@@ -59,7 +61,11 @@ def _is_newer_syntax(node: ast.AST) -> bool:
 )
 @pytest.mark.parametrize(
     "version",
-    [*VERSIONS, *(pytest.param(version, marks=only_soaking("more versions")) for version in OTHERS)],
+    [
+        pytest.param(RUNNING, marks=pytest.mark.usual),
+        *(version for version in VERSIONS if version != RUNNING),
+        *(pytest.param(other, marks=only_soaking("more versions")) for other in OTHERS if other != RUNNING),
+    ],
 )
 def test_the_suite_passes_under_python(
     version: str, find_python: Callable[[str], Path], tmp_path: Path

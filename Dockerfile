@@ -1,4 +1,4 @@
-# The server of `pymw project` in a container, for those who use one; docs/embedded-project.md says how. It needs none.
+# The server of `pymw project` in a container, for those who use one; docs/owners/embedded-project.md says how. It needs none.
 FROM debian:bookworm-slim AS build
 RUN apt-get update && apt-get install --yes --no-install-recommends python3 python3-venv
 COPY . /src

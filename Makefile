@@ -23,8 +23,8 @@ help:
 	@echo 'make test-all  run make test, and then all other tests that CI runs'
 	@echo 'make soak    run the variations, and repeat what depends on chance much more often'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
-	@echo 'make fault-matrix  bring about every fault, and write docs/fault-matrix.md'
-	@echo 'make reach   run tasks on other systems, and write docs/reach.md'
+	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
+	@echo 'make reach   run tasks on other systems, and write docs/contributors/reach.md'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
 	@echo 'make docs    build the web site with the API reference, in build/site'
 	@echo 'make programs  compile what volunteers run again, after a change in platforms/launcher or platforms/wasi'
@@ -49,7 +49,7 @@ quick:
 
 soak:
 	@scripts/setup soak
-	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 --durations=10 --reach=docs/reach.md $(ARGS)
+	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 --durations=10 --reach=docs/contributors/reach.md $(ARGS)
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
 endif
@@ -60,11 +60,11 @@ coverage:
 
 fault-matrix:
 	@scripts/setup test-all
-	$(run) pytest $(side_by_side) -m fault --fault-matrix=docs/fault-matrix.md $(ARGS)
+	$(run) pytest $(side_by_side) -m fault --fault-matrix=docs/contributors/fault-matrix.md $(ARGS)
 
 reach:
 	@scripts/setup test-all
-	PYMW_SOAK=1 $(run) pytest $(side_by_side) --timeout=3600 --reach=docs/reach.md tests/reach $(ARGS)
+	PYMW_SOAK=1 $(run) pytest $(side_by_side) --timeout=3600 --reach=docs/contributors/reach.md tests/reach $(ARGS)
 
 check:
 	@scripts/setup check

@@ -1,6 +1,6 @@
 """Measures how fast a remote project accepts, lists and removes jobs: remote_rate.py URL [JOBS].
 
-The account key must be where programs look for it (docs/remote.md). The jobs compute nothing, and are
+The account key must be where programs look for it (docs/owners/remote.md). The jobs compute nothing, and are
 removed.
 """
 

@@ -10,6 +10,7 @@ from pymw import __version__
 project = "PyMW"
 release = __version__
 extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx.ext.napoleon"]
+exclude_patterns = ["README.md"]  # the table of contents for those who read the repository
 html_theme = "furo"
 html_title = f"PyMW {release}"
 html_show_copyright = False
@@ -27,8 +28,8 @@ SECTION = re.compile(r"(Args|Attributes|Raises|Returns|Yields):$")
 
 
 def without_links_to_the_repository(app: object, page: str, source: list[str]) -> None:
-    """Keep the text of links that leave this folder: the site has no such files."""
-    source[0] = re.sub(r"\[([^\]]+)\]\(\.\./[^)]+\)", r"\1", source[0])
+    """Keep the text of links that leave the manual: the site has no such files."""
+    source[0] = re.sub(r"\[([^\]]+)\]\(\.\./\.\./[^)]+\)", r"\1", source[0])
 
 
 def docstring_as_rst(

@@ -25,7 +25,7 @@ from pymw_packager.trial import Trial
 from pymw_worker import names
 from pymw_worker.formats import outcome
 
-# The files in the slot folder that let a task continue (docs/worker.md).
+# The files in the slot folder that let a task continue (docs/contributors/worker.md).
 KEPT = (names.STATE, names.SAVED, names.TASK_FOLDER)
 
 

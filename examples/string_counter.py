@@ -1,6 +1,6 @@
 """Counts words in files: map-reduce with the original's names.
 
-python examples/string_counter.py -i multicore -n 2 README.md docs/*.md
+python examples/string_counter.py -i multicore -n 2 README.md docs/*/*.md
 """
 
 import argparse

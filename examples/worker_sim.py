@@ -94,7 +94,7 @@ def parse(args: Sequence[str]) -> tuple[int, int]:
     """Return the numbers of workers and tasks."""
     parser = argparse.ArgumentParser(
         description=__doc__,
-        epilog="Add your own policies to this file: see docs/grid-simulator.md.",
+        epilog="Add your own policies to this file: see docs/scientists/grid-simulator.md.",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument("-t", "--tasks", type=int, default=200, metavar="N", help="number of tasks (200)")

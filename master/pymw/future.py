@@ -167,7 +167,7 @@ class Future(concurrent.futures.Future[T]):
 
     @property
     def log(self) -> dict[str, str]:
-        """Facts from the worker: python, platform, elapsed, cpu and so on (docs/formats.md)."""
+        """Facts from the worker: python, platform, elapsed, cpu and so on (docs/contributors/formats.md)."""
         return self.end.log
 
     @property

@@ -86,7 +86,7 @@ class Master(concurrent.futures.Executor):
             project: The project's directory or URL, for "boinc".
             max_workers: How many tasks run at once, for "multicore", "generic" and "mpi".
             run: The name or directory of a run, which saves tasks and results on disk. When the program
-                starts again, finished tasks do not run again (docs/runs.md).
+                starts again, finished tasks do not run again (docs/scientists/runs.md).
             allow: More classes that volunteers may return instances of, and libraries whose classes they
                 may return: allow=[Model, "lifelines"].
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then

@@ -1,4 +1,4 @@
-"""Writes and reads the launcher's configuration, the text in the launcher that docs/launcher.md describes."""
+"""Writes and reads the launcher's configuration (docs/contributors/launcher.md)."""
 
 import re
 from dataclasses import asdict, dataclass

@@ -102,7 +102,7 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
         "--lean",
         action="store_true",
         help="leave out modules that tasks seldom need: ssl, sqlite3, Asian codecs, developer tools, "
-        "mail, servers (see the list in docs/packaging.md)",
+        "mail, servers (see the list in docs/owners/packaging.md)",
     )
     add(
         "--module",
@@ -122,7 +122,7 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
 
 def add_runtime_options(parser: argparse.ArgumentParser) -> None:
     """Add the options for the wasi runtime to a command line."""
-    add = parser.add_argument_group("the runtime for tasks (docs/wasi.md)").add_argument
+    add = parser.add_argument_group("the runtime for tasks (docs/scientists/wasi.md)").add_argument
     add(
         "--runtime",
         choices=[WASI],

@@ -1,4 +1,4 @@
-"""Reads the public keys whose tasks an app version runs; see docs/security.md."""
+"""Reads the public keys whose tasks an app version runs; see docs/owners/security.md."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-// Writes and reads containers (docs/formats.md) as the messages of a stay use them: unsigned and uncompressed.
+// Writes and reads containers (docs/contributors/formats.md) as the messages of a stay use them: unsigned and uncompressed.
 import { decode, encode } from "./files.js";
 import { sha256 } from "./sha256.js";
 

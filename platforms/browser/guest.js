@@ -1,4 +1,4 @@
-// Runs the module with Python (docs/wasi.md), and answers its calls as platforms/wasi/host/ does.
+// Runs the module with Python (docs/scientists/wasi.md), and answers its calls as platforms/wasi/host/ does.
 import {
   DEVICE,
   FILE,

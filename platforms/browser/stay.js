@@ -1,4 +1,4 @@
-// A task that stays (docs/worker.md): it delivers its result at once, and its processor then runs the project's next
+// A task that stays (docs/contributors/worker.md): it delivers its result at once, and its processor then runs the project's next
 // jobs, its guests. Whatever goes wrong, the stay just ends: the project gives an unfinished guest to others, and the
 // client asks the scheduler again.
 import { GuestFiles } from "./inputs.js";

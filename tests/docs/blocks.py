@@ -9,7 +9,7 @@ from pathlib import Path
 from markdown_it import MarkdownIt
 
 ROOT = Path(__file__).parents[2]
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").glob("*.md"))]
+PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *sorted((ROOT / "docs").rglob("*.md"))]
 # Blocks that run; the output of the program above; blocks for reading.
 RUNS = {"python", "sh", "console"}
 OUTPUT = "output"
@@ -51,7 +51,7 @@ class Block:
 
 
 def name_of(page: Path) -> str:
-    """Return the name of a page, such as docs/runs.md."""
+    """Return the name of a page, such as docs/scientists/runs.md."""
     return page.relative_to(ROOT).as_posix()
 
 

@@ -10,59 +10,83 @@ NOT_RUN = [
     ("CONTRIBUTING.md", "make quick", "the tests do not run themselves"),
     ("CONTRIBUTING.md", "export SOURCE_DATE_EPOCH", "builds a release; tests/packager/test_wheel.py does it"),
     (
-        "docs/boinc-server.md",
+        "docs/owners/boinc-server.md",
         "",
         "sets up a stock BOINC server, as root; tests/stock has a fake one",
     ),
     (
-        "docs/embedded-project.md",
+        "docs/owners/embedded-project.md",
         "pymw project create lab --url https",
         "needs a certificate of Let's Encrypt",
     ),
-    ("docs/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
-    ("docs/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
-    ("docs/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),
-    ("docs/embedded-project.md", "pymw project systemd", "changes the computer's services"),
+    ("docs/scientists/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
+    ("docs/scientists/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
+    ("docs/owners/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),
+    ("docs/owners/embedded-project.md", "pymw project systemd", "changes the computer's services"),
     (
-        "docs/embedded-project.md",
+        "docs/owners/embedded-project.md",
         "pymw project restore",
         "takes two computers; tests/embedded/test_moving.py does it on one",
     ),
-    ("docs/embedded-project.md", "sudo certbot", "needs a name that Let's Encrypt can reach"),
-    ("docs/embedded-project.md", "docker build", "needs Docker"),
+    ("docs/owners/embedded-project.md", "sudo certbot", "needs a name that Let's Encrypt can reach"),
+    ("docs/owners/embedded-project.md", "docker build", "needs Docker"),
     (
-        "docs/interfaces.md",
+        "docs/scientists/interfaces.md",
         "python program.py",
         "needs MPI; tests/master/interfaces/test_mpi.py has it",
     ),
-    ("docs/interfaces.md", "from pymw.interfaces.boinc import Manager", "needs a stock BOINC server"),
-    ("docs/agreement.md", "import pymw", "needs a project with two volunteers; tests/embedded has them"),
     (
-        "docs/tutorial.md",
+        "docs/scientists/interfaces.md",
+        "from pymw.interfaces.boinc import Manager",
+        "needs a stock BOINC server",
+    ),
+    (
+        "docs/scientists/agreement.md",
+        "import pymw",
+        "needs a project with two volunteers; tests/embedded has them",
+    ),
+    (
+        "docs/scientists/tutorial.md",
         "boinccmd",
         "needs the key that `create` printed; tests/embedded has such clients",
     ),
-    ("docs/tutorial.md", "import matplotlib", "needs matplotlib, which .venv lacks"),
-    ("docs/guide-lab.md", "sudo apt", "installs BOINC's client as a service; tests/embedded has clients"),
-    ("docs/guide-class.md", "pymw project create", "needs browsers; tests/embedded/test_browser.py has one"),
-    ("docs/guide-public.md", "sudo systemctl", "changes the computer's services"),
-    ("docs/guide-public.md", "import random", "needs a project with two volunteers; tests/embedded has them"),
+    ("docs/scientists/tutorial.md", "import matplotlib", "needs matplotlib, which .venv lacks"),
     (
-        "docs/coming-from.md",
+        "docs/scientists/guide-lab.md",
+        "sudo apt",
+        "installs BOINC's client as a service; tests/embedded has clients",
+    ),
+    (
+        "docs/scientists/guide-class.md",
+        "pymw project create",
+        "needs browsers; tests/embedded/test_browser.py has one",
+    ),
+    ("docs/scientists/guide-public.md", "sudo systemctl", "changes the computer's services"),
+    (
+        "docs/scientists/guide-public.md",
+        "import random",
+        "needs a project with two volunteers; tests/embedded has them",
+    ),
+    (
+        "docs/scientists/coming-from.md",
         "import random\nfrom distributed",
         "Dask's dashboard listens on all addresses; tests/master/interfaces has a cluster",
     ),
     *(
         (
-            "docs/interfaces.md",
+            "docs/scientists/interfaces.md",
             f"import pymw\nfrom {library}",
             f"needs {library}, which the tests do not install",
         )
         for library in ("distributed", "dask_jobqueue", "parsl", "executorlib")
     ),
-    ("docs/writing-interfaces.md", "from tests.master", "an example for an interface that the reader writes"),
-    ("docs/remote.md", "", "needs an account at a project elsewhere; tests/remote has one"),
-    ("docs/testing.md", "@pytest.mark.fault", "shows how a test is marked"),
+    (
+        "docs/contributors/writing-interfaces.md",
+        "from tests.master",
+        "an example for an interface that the reader writes",
+    ),
+    ("docs/owners/remote.md", "", "needs an account at a project elsewhere; tests/remote has one"),
+    ("docs/contributors/testing.md", "@pytest.mark.fault", "shows how a test is marked"),
 ]
 
 # Command, what the tests make of it, reason. tests/docs/reader.py has the code.
@@ -71,7 +95,7 @@ INSTEAD = [
     (
         "pymw-package",
         "pymw-package --interpreter none",
-        "a Python takes a minute to compress; docs/packaging.md has one",
+        "a Python takes a minute to compress; docs/owners/packaging.md has one",
     ),
     (
         "pymw project serve",

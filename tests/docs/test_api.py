@@ -15,7 +15,7 @@ from tests.docs.blocks import ROOT
 
 pytestmark = pytest.mark.moderate
 
-REFERENCE = (ROOT / "docs" / "api.rst").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "docs" / "scientists" / "api.rst").read_text(encoding="utf-8")
 # Methods without an underscore that only PyMW's own modules call.
 INTERNAL = {
     "pymw.Master": {"add_source", "for_many_calls", "keep", "kept"},

@@ -10,13 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of, name_of
+from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of
 from tests.docs.exceptions import NOT_RUN
 from tests.docs.reader import Reader
 from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
+CONTENTS = ROOT / "docs" / "README.md"
+MANUAL = [page.relative_to(CONTENTS.parent) for page in PAGES[2:] if page != CONTENTS]
 BLOCKS = [block for page in PAGES for block in blocks_of(page)]
 
 
@@ -37,7 +39,7 @@ def running_blocks() -> Iterator[Block]:
 
 RUNNING = list(running_blocks())
 
-PACKAGING = "docs/packaging.md"
+PACKAGING = "docs/owners/packaging.md"
 RUN_PAGES = [
     pytest.param(page, marks=only_soaking("builds several payloads") if page == PACKAGING else [])
     for page in sorted({block.page for block in RUNNING})
@@ -84,7 +86,7 @@ def test_what_does_not_run_here_is_right_as_far_as_one_can_see(block: Block) -> 
         subprocess.run(["bash", "-n", "-c", block.commands], check=True)
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/tutorial.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/scientists/tutorial.md"])
 def test_a_program_moves_to_volunteers_by_one_line_and_prints_the_same(page: str) -> None:
     local, on_volunteers = [block.text for block in blocks_of(ROOT / page) if "pymw.Master(" in block.text]
     line_pairs = zip(local.splitlines(), on_volunteers.splitlines(), strict=True)
@@ -99,11 +101,11 @@ def test_every_exception_is_needed() -> None:
     assert [row for row in NOT_RUN if row not in used] == []
 
 
-def test_every_page_is_in_the_table_of_readme() -> None:
-    readme = PAGES[0].read_text(encoding="utf-8")
-    assert [name_of(page) for page in PAGES[1:] if f"]({name_of(page)})" not in readme] == []
+def test_every_page_is_in_the_table_of_contents() -> None:
+    contents = CONTENTS.read_text(encoding="utf-8")
+    assert [page for page in MANUAL if f"]({page})" not in contents] == []
 
 
 def test_every_page_is_in_the_menu_of_the_site() -> None:
     menu = (ROOT / "docs" / "index.rst").read_text(encoding="utf-8").splitlines()
-    assert [page.name for page in PAGES[2:] if f"   {page.stem}" not in menu] == []
+    assert [page for page in MANUAL if f"   {page.with_suffix('')}" not in menu] == []

@@ -88,7 +88,7 @@ def files_of_the_repository() -> list[str]:
     return [f"/{path}" for path in listed.stdout.split("\0")]
 
 
-@pytest.mark.parametrize("page", ["CONTRIBUTING.md", "docs/architecture.md"])
+@pytest.mark.parametrize("page", ["CONTRIBUTING.md", "docs/contributors/architecture.md"])
 def test_files_that_a_page_names_are_there(page: str) -> None:
     pattern = r"[\w./-]+\.py|[\w.-]+/[\w./-]*"
     words = [text for text in inline_code_of(ROOT / page) if re.fullmatch(pattern, text)]

@@ -1,4 +1,4 @@
-"""Writes docs/fault-matrix.md: each fault, the tests and systems that provoke it, and the outcome."""
+"""Writes docs/contributors/fault-matrix.md: each fault with its tests, their systems and the outcome."""
 
 from __future__ import annotations
 
@@ -28,7 +28,8 @@ The column "where" names the systems on which a fault was caused:
 * *32-bit* is a 32-bit Linux, or an empty root directory that has only our app version.
 * *Wine* is 32-bit Windows under Wine.
 * *real client* is an unmodified BOINC client. The other tests use an imitation of it.
-* *guest* is a task that a [worker that stays](embedded-project.md#workers-that-stay) has got by itself.
+* *guest* is a task that a [worker that stays](../owners/embedded-project.md#workers-that-stay) has got by
+  itself.
 """
 
 

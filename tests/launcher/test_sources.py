@@ -15,7 +15,7 @@ pytestmark = pytest.mark.slow
 ZIG = [sys.executable, "-m", "ziglang"]
 PROBE = (SOURCES / "find" / "probe.zig").read_text()
 START = (SOURCES / "start_worker.zig").read_text()
-DOCUMENT = Path(__file__).parents[2] / "docs" / "launcher.md"
+DOCUMENT = Path(__file__).parents[2] / "docs" / "contributors" / "launcher.md"
 
 
 def question() -> str:

@@ -1,4 +1,4 @@
-"""The fixture `reached`, and the option --reach, which writes docs/reach.md."""
+"""The fixture `reached`, and the option --reach, which writes docs/contributors/reach.md."""
 
 from __future__ import annotations
 

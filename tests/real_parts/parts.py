@@ -1,4 +1,4 @@
-"""Real parts that no package index has. Environment variables name them (docs/testing.md)."""
+"""Real parts that no package index has. Environment variables name them (docs/contributors/testing.md)."""
 
 import os
 import shutil

@@ -38,7 +38,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealServer]:
         rows = made.database.rows(
             "SELECT u.authenticator FROM user u JOIN user_submit s ON s.user_id = u.id WHERE s.submit_all"
         )
-        assert rows, "no account of the project may submit: docs/remote.md says how one may"
+        assert rows, "no account of the project may submit: docs/owners/remote.md says how one may"
         patch.setenv(VARIABLE, rows[0][0])
         yield made
 

@@ -1,6 +1,7 @@
 """Everything on a real BOINC server, with real clients: PYMW_BOINC_PROJECT=DIR pytest -m boinc_server.
 
-The project is spoilt by it: it gets an application, daemons, and jobs. docs/testing.md says what it needs.
+The project is spoilt by it: it gets an application, daemons, and jobs. docs/contributors/testing.md says
+what it needs.
 """
 
 from __future__ import annotations

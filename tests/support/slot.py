@@ -19,7 +19,7 @@ class Slot:
     """Runs one task at a time. folder: for its files, which must be there before it runs."""
 
     def __init__(self, folder: Path, number: int, answered: Callable[[list[str]], None]) -> None:
-        """answered: called with the words of the worker's answers (docs/worker.md)."""
+        """answered: called with the words of the worker's answers (docs/contributors/worker.md)."""
         self.folder = folder / f"slot{number}"
         self.folder.mkdir(parents=True)
         archive = folder / f"worker{number}.zip"

@@ -75,7 +75,7 @@ def test_by_hand_a_killed_task_is_reported_at_once(jobs: Jobs) -> None:
 def test_the_launcher_has_the_same_start_line(start: str) -> None:
     texts = [path.read_text("utf-8") for path in (ROOT / "platforms" / "launcher").rglob("*.zig")]
     assert [text for text in texts if f'"{start}"' in text]
-    assert f"-c '{start}'" in (ROOT / "docs" / "launcher.md").read_text("utf-8")
+    assert f"-c '{start}'" in (ROOT / "docs" / "contributors" / "launcher.md").read_text("utf-8")
 
 
 def test_help_tells_how_to_use_it_by_hand_and_a_wrong_option_is_one_sentence(jobs: Jobs) -> None:

@@ -90,7 +90,7 @@ def test_a_task_reaches_no_other_socket(jobs: Jobs, neighbours: dict[str, Neighb
 def test_older_kernels_let_it_reach_sockets_in_the_file_system(
     jobs: Jobs, neighbours: dict[str, Neighbour]
 ) -> None:
-    """docs/security.md states this limit. If the test fails, a new kernel has lifted it."""
+    """docs/owners/security.md states this limit. If the test fails, a new kernel has lifted it."""
     assert ask(jobs, neighbours["path"]).outcome().status == "value"
 
 

@@ -68,7 +68,8 @@ def parse(arguments):
         "--serve",
         action="store_true",
         default=False,
-        help="keep running, and run the tasks that stdin names; cannot be combined (docs/worker.md)",
+        help="keep running, and run the tasks that stdin names; cannot be combined "
+        "(docs/contributors/worker.md)",
     )
     task_options = options.read(parser, arguments)
     if task_options.serve and len(arguments) > 1:

@@ -134,7 +134,8 @@ class Refusals:
             return None
         if not runtime:
             return InterfaceError(
-                'all tasks of this project run in PyMW\'s own Python: set runtime="wasi" (docs/wasi.md)'
+                'all tasks of this project run in PyMW\'s own Python: set runtime="wasi" '
+                "(docs/scientists/wasi.md)"
             )
         remedy = self._upgrade(f"--runtime {runtime}")
         return InterfaceError(f"the project does not offer runtime={runtime!r}: {remedy}, {_OR_EMBEDDED}")

@@ -140,7 +140,10 @@ class GridSimulatorInterface(Interface):
             self._wake_dispatcher()
 
     def get_status(self) -> dict[str, Any]:
-        """Return statistics of the simulation so far, in simulated seconds (docs/grid-simulator.md)."""
+        """Return statistics of the simulation so far, in simulated seconds.
+
+        See docs/scientists/grid-simulator.md.
+        """
         with self._lock:
             return {**self._grid.figures(), "makespan": self._makespan}
 

@@ -1,4 +1,4 @@
-"""A process of pymw_worker --serve, which runs task after task (docs/worker.md)."""
+"""A process of pymw_worker --serve, which runs task after task (docs/contributors/worker.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Turns a function into the code bundle that volunteers download. docs/formats.md describes the file.
+"""Turns a function into the code bundle that volunteers download (docs/contributors/formats.md).
 
 Two forms: `pickled` accepts any function unchanged, and needs the same minor version of Python on the
 volunteer's computer; `from_source` sends the function's text, which runs under a range of versions.

@@ -35,7 +35,9 @@ class Outputs:
 def read_ending(
     result: Path, log_file: Path | None, limit: int | None = None, files: Outputs | None = None
 ) -> Ending:
-    """Return how a task ended, from its result and its log (docs/formats.md), which may be missing.
+    """Return how a task ended, from its result and its log, which may be missing.
+
+    See docs/contributors/formats.md.
 
     Args:
         limit: maximum bytes of the value; None for no limit.

@@ -97,7 +97,10 @@ class KeptTask:
 
     @property
     def log(self) -> dict[str, str]:
-        """Other facts from the worker: host, python, platform, elapsed, cpu and so on (docs/formats.md)."""
+        """Other facts from the worker: host, python, platform, elapsed, cpu and so on.
+
+        See docs/contributors/formats.md.
+        """
         return self._run.ending(self.number).log
 
     def __repr__(self) -> str:

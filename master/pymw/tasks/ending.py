@@ -43,7 +43,7 @@ class Ending:
         type, message: name and text of the exception, or the reason in one sentence.
         traceback: the worker's.
         stdout, stderr: the end of the task's output.
-        facts: everything else in the worker's log (docs/formats.md).
+        facts: everything else in the worker's log (docs/contributors/formats.md).
         started, finished: unix times, None if the worker did not report them.
         value, error: the value (with data None) or the exception itself, where an interface in this process
             has it.

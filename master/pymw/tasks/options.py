@@ -217,11 +217,11 @@ class Options:
         packages: Packages to send to volunteers, besides those that the task imports, such as "netCDF4".
         environment: A file that lists the task's packages, such as requirements.txt, uv.lock or
             environment.yml. By default, volunteers get the program's own packages. True does the same on
-            generic, and False sends no packages (docs/environments.md).
+            generic, and False sends no packages (docs/scientists/environments.md).
         dep_funcs: With portable, the program's functions and classes that the function calls.
         files: Input files and directories for the task's current directory: a list of paths, or a mapping
             from the names in the task to paths. True, which may also be in the list, sends each call the
-            files that it names (docs/files.md).
+            files that it names (docs/scientists/files.md).
         outputs: Patterns for the files that come back from the task's directory (Future.files), such as
             "*.csv", "plots/" or "**/*.log". With True in the list, they come back in place, and besides those
             that `files=True` brings back.
@@ -229,12 +229,12 @@ class Options:
         fresh: Run the task in a new process.
         keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
             that its imports and caches remain. By default, only calls of a map share processes, if they may
-            share a job (docs/pool.md).
+            share a job (docs/scientists/pool.md).
         live_output: Update future.stdout and future.stderr while the task runs.
         network: Let the task use the network on volunteers' computers. Elsewhere it always may.
         agreement: For boinc, when the results of several computers count as equal: "bitwise", "alike",
             "portable", pymw.Close(...), or your own function of two values. The default is that of
-            set_boinc_args, or else "bitwise" (docs/agreement.md).
+            set_boinc_args, or else "bitwise" (docs/scientists/agreement.md).
         seconds: For boinc, your estimate of the task's run time on a typical computer. This option and the
             next five take their defaults from set_boinc_args.
         memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it.
@@ -245,9 +245,9 @@ class Options:
         cores: For boinc and multicore, how many processors the task uses at once. The default is that of
             set_boinc_args, or else 1.
         runtime: For boinc and generic, "wasi" runs the task in PyMW's own Python, which computes the same
-            bits on all computers (docs/wasi.md).
+            bits on all computers (docs/scientists/wasi.md).
         gpu: For boinc, multicore and generic, give the task a GPU to itself, for "opencl", "webgpu" or "cuda"
-            (docs/gpu.md).
+            (docs/scientists/gpu.md).
         gpu_memory: The bytes of memory that this GPU must have.
 
     Raises:

@@ -1,4 +1,4 @@
-"""Lists what a runtime gets of the standard library, and in which form; see docs/packaging.md.
+"""Lists what a runtime gets of the standard library, and in which form; see docs/owners/packaging.md.
 
 Modules are named by their paths below the library, without ending: `xml/dom` is that package, with all in it.
 """

@@ -1,4 +1,6 @@
-"""The runtime that computes the same bits on every computer: CPython for WASI as a program (docs/wasi.md).
+"""The runtime that computes the same bits on every computer: CPython for WASI as a program.
+
+See docs/scientists/wasi.md.
 
     sources -> module (WebAssembly) -> native program for each platform
                                     -> library.zip, the same for all

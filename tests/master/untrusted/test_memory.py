@@ -1,4 +1,4 @@
-"""No pickle makes the reader take more memory than docs/security.md says."""
+"""No pickle makes the reader take more memory than docs/owners/security.md says."""
 
 from __future__ import annotations
 

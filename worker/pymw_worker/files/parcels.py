@@ -1,7 +1,7 @@
 """Puts the files that a call names into the task's folder, for as long as that call runs.
 
 The pickle of a job's arguments first calls `receive` with all its parcels. The pickle of each call then calls
-`put` with the keys of its own. docs/formats.md describes a parcel.
+`put` with the keys of its own. docs/contributors/formats.md describes a parcel.
 
 The master sends this file with the function, as pymw_parcels.py, so that app versions of any age can run it.
 """

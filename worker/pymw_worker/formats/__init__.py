@@ -1,1 +1,4 @@
-"""The formats of the files that master and worker exchange (docs/formats.md), and their signatures."""
+"""The formats of the files that master and worker exchange, and their signatures.
+
+See docs/contributors/formats.md.
+"""

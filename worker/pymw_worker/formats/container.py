@@ -1,4 +1,6 @@
-"""Writes and reads containers, the format of all files that master and worker exchange (docs/formats.md).
+"""Writes and reads containers, the format of all files that master and worker exchange.
+
+See docs/contributors/formats.md.
 
 A container is read line by line, because Python 2.5 has no json, and its zipfile raises many exceptions for
 damaged files. Sizes are checked before anything is read, and every problem of a file is a FormatError.

@@ -1,4 +1,7 @@
-"""Writes and reads the head of a container: first line, facts, members and seals (docs/formats.md)."""
+"""Writes and reads the head of a container: first line, facts, members and seals.
+
+See docs/contributors/formats.md.
+"""
 
 import re
 

@@ -1,4 +1,4 @@
-"""The graphics card of a task that has the option gpu (docs/gpu.md).
+"""The graphics card of a task that has the option gpu (docs/scientists/gpu.md).
 
     context = gpu.opencl_context()
     device = gpu.webgpu_device()

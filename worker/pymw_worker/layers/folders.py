@@ -1,8 +1,9 @@
 """The folder of an unpacked layer, beside its archive, and the note that vouches for it.
 
 A server can make the client write files into that folder, but it can neither set their times nor forge a
-seal (docs/launcher.md). So the note is a seal with a hash of all names, sizes and times, which each start
-compares. Nothing is synced: after a restart of the computer, and once an hour, all bytes are read instead.
+seal (docs/contributors/launcher.md). So the note is a seal with a hash of all names, sizes and times, which
+each start compares. Nothing is synced: after a restart of the computer, and once an hour, all bytes are read
+instead.
 """
 
 import os

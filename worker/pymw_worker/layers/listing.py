@@ -1,4 +1,4 @@
-"""Writes and reads the fact of a code bundle that lists its layers (docs/formats.md)."""
+"""Writes and reads the fact of a code bundle that lists its layers (docs/contributors/formats.md)."""
 
 import re
 

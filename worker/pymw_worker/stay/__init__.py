@@ -1,1 +1,4 @@
-"""A job that stays: when its task has ended, it asks its project for more jobs (docs/worker.md)."""
+"""A job that stays: when its task has ended, it asks its project for more jobs.
+
+See docs/contributors/worker.md.
+"""

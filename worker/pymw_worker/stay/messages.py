@@ -1,4 +1,4 @@
-"""Writes and reads what a worker that stays and its project say to each other (docs/formats.md).
+"""Writes and reads what a worker that stays and its project say to each other (docs/contributors/formats.md).
 
 Both sides use this module, and neither trusts the other: whatever is read has the stated types and ranges.
 """

@@ -1,6 +1,6 @@
 """The resident worker: runs one task after another for a master, connected through stdin and stdout.
 
-docs/worker.md describes the lines that they exchange.
+docs/contributors/worker.md describes the lines that they exchange.
 """
 
 import os

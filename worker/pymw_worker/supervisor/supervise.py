@@ -5,7 +5,8 @@
                                    +- guard (Unix) or job object (Windows): kills those if this process dies
 
 The supervisor's loop polls, and never blocks on the task. The two share only the slot: the task writes its
-outcome, progress and checkpoints there (docs/worker.md), and the supervisor trusts none of them to be whole.
+outcome, progress and checkpoints there (docs/contributors/worker.md), and the supervisor trusts none of them
+to be whole.
 
 <suspend/> and <resume/> suspend and resume the task; one with a graphics card is ended, and started again.
 <quit/>, <abort/>, a dead client or a signal to this process end it without a result: the tree of its

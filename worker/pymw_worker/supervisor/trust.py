@@ -1,7 +1,7 @@
 """Checks a job's signatures, before any of it is unpacked, unpickled or imported.
 
 The trusted keys are in the app version's configuration, which BOINC's code signature covers; the launcher
-passes them on. Without keys, every job may run. docs/security.md says what this protects against.
+passes them on. Without keys, every job may run. docs/owners/security.md says what this protects against.
 """
 
 import os

@@ -1,4 +1,6 @@
-"""Runs a task in PyMW's wasi runtime, a separate program, instead of a Python process (docs/wasi.md).
+"""Runs a task in PyMW's wasi runtime, a separate program, instead of a Python process.
+
+See docs/scientists/wasi.md.
 
 The program contains a Python. The task sees only the folders and files that are named here, and nothing else
 of the computer. The program can save the task's whole state to a file, a snapshot, and continue from it.

@@ -17,7 +17,7 @@ def say_unloadable(reason, kind):
     """Write why the job cannot run on this computer, and then the line that tells the master the kind.
 
     Write no other message afterwards, and end with exit status 206: a task may have printed such a line
-    before, so the master reads the last one (docs/worker.md).
+    before, so the master reads the last one (docs/contributors/worker.md).
 
     Args:
         kind: as in Unloadable.

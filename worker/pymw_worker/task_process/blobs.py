@@ -1,8 +1,8 @@
 """Reads the large data that a job's pickles name by their SHA-256, and takes the values of a partial.
 
 A *blob* is the contents of one large array, string or pickle. The job's data files bring the blobs into the
-task's folder (docs/formats.md). These files come from the server unsigned, but the signed pickles have each
-blob's hash.
+task's folder (docs/contributors/formats.md). These files come from the server unsigned, but the signed
+pickles have each blob's hash.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.

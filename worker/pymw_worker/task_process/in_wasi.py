@@ -1,4 +1,4 @@
-"""Explains errors of tasks that need a feature which the wasi runtime lacks (docs/wasi.md)."""
+"""Explains errors of tasks that need a feature which the wasi runtime lacks (docs/scientists/wasi.md)."""
 
 import os
 import re

@@ -71,7 +71,8 @@ _REMEDY = (
     "agreement=pymw.Close() allows small differences; a result must not contain times, unseeded random "
     "numbers or anything else that differs between computers"
 )
-# The last line that the launcher and the worker write before they exit with INIT_FAILURE (docs/worker.md).
+# The last line that the launcher and the worker write before they exit with INIT_FAILURE
+# (docs/contributors/worker.md).
 _KIND = re.compile(r"^pymw unloadable: ([a-z]+)\s*$", re.MULTILINE)
 # Older app versions do not write that line: for them, the beginning of the message tells the kind.
 _OLD_MESSAGES = {

@@ -8,6 +8,6 @@
     notes.py       words what the user is told
     repairer.py    holds the task meanwhile, and lets the dispatcher try it again
 
-A report can lead to one action only: a package that is proved to be public is added (docs/security.md).
-Everything else is text that stays on this computer.
+A report can lead to one action only: a package that is proved to be public is added
+(docs/owners/security.md). Everything else is text that stays on this computer.
 """

@@ -119,7 +119,7 @@ def ending_of(report: Report, facts: dict[str, str]) -> Ending:
 
 
 def facts() -> dict[str, str]:
-    """Return the facts about this process, by the names in docs/formats.md."""
+    """Return the facts about this process, by the names in docs/contributors/formats.md."""
     return {
         "python": platform.python_version(),
         "platform": platform.platform(),

@@ -1,7 +1,7 @@
 """Restores cheaply what a task has changed in its process, so that it does not affect the next one.
 
-docs/interfaces.md lists what is restored. Other changes (modules, their globals, threads, open files) stay:
-options(fresh=True) gives a new process.
+docs/scientists/interfaces.md lists what is restored. Other changes (modules, their globals, threads, open
+files) stay: options(fresh=True) gives a new process.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The page by which a browser computes for the project: it is a client like any other (docs/browser.md)."""
+"""The page by which a browser computes for the project: it is a client like any other.
+
+See docs/owners/browser.md.
+"""
 
 from __future__ import annotations
 

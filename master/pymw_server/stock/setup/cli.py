@@ -113,8 +113,8 @@ def _add_application(parser: argparse.ArgumentParser) -> None:
         dest="platform",
         action="append_const",
         const=BROWSER,
-        help="also build for web browsers, and install the page on which they take part (docs/browser.md); "
-        "needs --runtime wasi",
+        help="also build for web browsers, and install the page on which they take part "
+        "(docs/owners/browser.md); needs --runtime wasi",
     )
     add("--all", action="store_true", help="build for all platforms that this computer can build for")
     add(
@@ -128,8 +128,8 @@ def _add_application(parser: argparse.ArgumentParser) -> None:
         nargs="?",
         const=OPENCL,
         choices=[*TITLES, NO_GPU],
-        help="add an application for tasks that ask for a GPU with gpu= (docs/gpu.md). opencl (the "
-        "default) and webgpu use any vendor's GPU, and cuda uses NVIDIA's. Without this option, the "
+        help="add an application for tasks that ask for a GPU with gpu= (docs/scientists/gpu.md). opencl "
+        "(the default) and webgpu use any vendor's GPU, and cuda uses NVIDIA's. Without this option, the "
         "project keeps what it has",
     )
     add(
@@ -178,7 +178,7 @@ def _add_trust(parser: argparse.ArgumentParser) -> None:
 
 def _add_runtime(parser: argparse.ArgumentParser) -> None:
     """Add the options for tasks that run in something other than a normal Python."""
-    add = parser.add_argument_group("what all tasks run in (docs/wasi.md)").add_argument
+    add = parser.add_argument_group("what all tasks run in (docs/scientists/wasi.md)").add_argument
     add(
         "--runtime",
         choices=[WASI, PYTHON],

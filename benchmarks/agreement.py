@@ -6,6 +6,19 @@
 
 Without FMA: GLIBC_TUNABLES=glibc.cpu.hwcaps=-FMA,-AVX2_Usable,-FMA_Usable. With another kernel of OpenBLAS:
 OPENBLAS_CORETYPE=Haswell.
+
+`digests` finds other last bits if computers differ in these, on x86_64 Linux unless another system is named:
+
+FMA (since 2013)      sin, cos, exp, pow, x**3, log2, atan and 11 more of math; random.gauss; numpy's sin
+OpenBLAS's kernel     numpy's solve and inv; on old processors also dot
+Python 3's version    sum of floats (3.12), statistics.stdev (3.11), math.hypot (3.10), erf (3.7)
+Python 2 against 3    random.randrange, shuffle and sample, which return entirely different values
+the math library      sinh, between an embedded Python's own libm and that of Debian 12
+aarch64               exp2, cbrt, erf and erfc
+Windows               24 functions
+32-bit x86            nearly everything, even with SSE2: its only Python is Debian's, which computes with x87
+
+With agreement="portable", all digests are equal on an emulated processor of 2008 and on one with AVX-512.
 """
 
 import hashlib

@@ -6,6 +6,10 @@
 
 A path that is written in the code cannot be changed. The function may compare it with others, so the paths
 above and below it stay as well. `generic` warns of all that stay.
+
+On the way back, the task's folder is replaced in values and in text files, so a checksum that the task has
+computed of such a file no longer matches. In bytes and in binary files the path stays, with a warning.
+Compressed files and exceptions are not searched. Under Python 2 the worker only warns, and only of values.
 """
 
 from __future__ import annotations

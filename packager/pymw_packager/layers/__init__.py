@@ -18,5 +18,13 @@ The way of a task through them:
     planner.py, plan.py   which platforms get the task, and what the user is told
     store.py, workshop.py keep layers in the user's cache
 
-`pymw_worker.layers` is the other end.
+`pymw_worker.layers` is the other end. A layer of packages has the folders `lib` and `bin` (`Scripts` on
+Windows), and one with a Python is laid out like the Python of an app version.
+
+Two kinds of packages don't work in a layer, and must be built into the app version: on 32-bit systems, those
+that need python3.dll or Linux's C++ library; and those that look for their data below `sys.prefix`, if they
+run in a subprocess or together with conda's packages.
+
+A stock server sends no tidying tasks, so its volunteers keep unpacked layers until their next task. If a
+layer's archive is damaged on such a computer, the volunteer must reset the project.
 """

@@ -1,6 +1,6 @@
 """The runtime that computes the same bits on every computer: CPython for WASI as a program.
 
-See docs/scientists/wasi.md.
+platforms/wasi/README.md says why the bits agree, and describes these steps:
 
     sources -> module (WebAssembly) -> native program for each platform
                                     -> library.zip, the same for all

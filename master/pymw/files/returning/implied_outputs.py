@@ -6,6 +6,9 @@
 Its tasks run as if they had `outputs="figures/*.png", in_place=True`, but their keys in a run stay the same,
 and nothing that the user has not asked for can fail them by its size or its name. With
 `outputs=[True, "models/"]`, they come back besides those that the user lists.
+
+Nothing is implied if several results must agree, on another library's executor, or for a function without
+source. The user must then list the outputs.
 """
 
 from __future__ import annotations

@@ -206,7 +206,11 @@ class Future(concurrent.futures.Future[T]):
 
     @property
     def reports(self) -> list[Any]:
-        """The values that the task has reported so far, in order (pymw_worker.report)."""
+        """The values that the task has reported so far, in order (pymw_worker.report).
+
+        Each arrives once, even if the task repeats steps or runs on several computers. A task that dies on a
+        volunteer's computer loses its last ones. A run does not save those of tasks that have ended.
+        """
         with _making:
             if self._reports is None or self._reports.attempt != self.attempts:
                 self._reports = Reports(self.attempts)

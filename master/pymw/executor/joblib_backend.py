@@ -1,4 +1,8 @@
-"""The joblib backend "pymw": with joblib.parallel_config("pymw"), joblib's calls are tasks of an Executor."""
+"""The joblib backend "pymw": with joblib.parallel_config("pymw"), joblib's calls are tasks of an Executor.
+
+On multicore, a call that writes to a numpy.memmap changes its file, as with joblib's own backend. On other
+interfaces it changes only a copy.
+"""
 
 from __future__ import annotations
 

@@ -35,6 +35,10 @@ RUN, CLOSE, TERMINATE = "RUN", "CLOSE", "TERMINATE"
 class Pool(multiprocessing.pool.Pool):
     """A drop-in for multiprocessing.Pool, on this computer's cores or on any other interface.
 
+    Where the original would hang, calls raise: WorkerDied if they kill their worker, and BrokenProcessPool
+    after `terminate` or a failed initializer (with volunteers, the initializer's own exception). The
+    exception of a callback is logged. If several calls of a `map` fail, it raises that of the first item.
+
     This example uses two cores. `pymw.Pool(interface="boinc", project="lab")` would use volunteers.
 
         >>> import pymw
@@ -65,8 +69,10 @@ class Pool(multiprocessing.pool.Pool):
             processes: The number of processes; None: one for each core. With volunteers or a cluster, it is
                 only the size that libraries see.
             initializer: A function that each process calls before its first call.
-            initargs: Its arguments.
-            maxtasksperchild: The number of tasks after which a process is replaced.
+            initargs: Its arguments, as they are now. With volunteers, the global variables that it reads are
+                as they are when you submit.
+            maxtasksperchild: The number of tasks after which a process is replaced. With volunteers, any
+                number means keep_process=False, and 1 means fresh=True, unless you set keep_process=True.
             context: The multiprocessing context of the locks and queues in `initargs`.
             options: As Master's, such as interface="boinc", project="lab" or timeout=60.
 

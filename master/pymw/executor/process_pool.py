@@ -72,7 +72,13 @@ class Executor(Master, ProcessPoolExecutor):
 
     It takes the same arguments, and does what the standard says: running tasks are never stopped, except by
     Ctrl-C and time limits; the end of the program waits for them; what they print is shown; `map` reads
-    generators and files at once, unless it has a `buffersize`.
+    generators and files at once, unless it has a `buffersize`. But a worker that dies costs only one task,
+    which raises a WorkerDied that is also a BrokenProcessPool.
+
+    What an initializer has set stays in its process, even if the program assigns another value later. A lock
+    or a RawArray can be a global variable if the start method is fork, and it exists before the first task;
+    otherwise pass it in `initargs`. With one worker, a task sees what earlier ones have stored in a global
+    variable that starts unset, or as a number, a string, None or an empty container.
 
     This example uses two cores. `pymw.Executor(interface="boinc", project="lab")` would use volunteers.
 

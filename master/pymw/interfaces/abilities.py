@@ -123,7 +123,7 @@ class CombinesCalls:
     """How many tasks run at once, if Master.map may combine many calls into one task; otherwise 0."""
 
     job_seconds: float = 0.0
-    """Minimum seconds of a job if starting one costs seconds: Master.map combines calls to reach it.
+    """The longest run time in seconds that is planned for a job with several calls of a map.
 
     0 if each task is a separate job.
     """

@@ -35,6 +35,10 @@ _OPTIONS = (
 def parse_options(parser: Any = None, args: Sequence[str] | None = None) -> Any:
     """Add PyMW's options to an optparse or argparse parser, by default a new one, and parse.
 
+    `-i NAME` chooses the interface, `-n N` the number of workers, and `-p PROJECT` a BOINC project. `-c DIR`
+    adds a directory of app versions to that project, and `-a ARGS` gives its application more arguments.
+    Avoid `<` and `&` in these, because a BOINC client misreads them after it restarts.
+
     Returns (options, other arguments). An unknown option ends the program with a short message.
     """
     if parser is None:

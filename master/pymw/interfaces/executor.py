@@ -47,6 +47,9 @@ class ExecutorInterface(Interface):
     Each task is one call of the executor's submit. If the executor cannot stop a running task, its value is
     dropped. Threads of this program (ThreadPoolExecutor) use functions and arguments themselves, not copies,
     and their output is not captured, because threads share sys.stdout.
+
+    If the executor breaks, its tasks fail with WorkerDied, and later ones with InterfaceError. The threads of
+    one worker, as in Dask, share their current directory, so tasks with `files` or `outputs` take turns.
     """
 
     kind_with_bundles = Interfaces.EXECUTOR

@@ -40,7 +40,11 @@ class GridSimulatorInterface(Interface):
     """Simulates a grid of computers. A task's value is an Execution: worker, start, finish, wall and cpu.
 
     Without a scheduler function, each task starts on the worker that is free first, in order of submission.
-    With one, simulated time stops while it finds matches, then continues until the next worker is free.
+    With one, simulated time stops while it finds matches, then continues until the next worker is free. It
+    gets the idle workers that are not pausing, first the one that has been ready the longest.
+
+    With `retries=`, a lost task is queued again at the time of its loss, ahead of the others of its priority.
+    When no worker will ever be available again, the waiting tasks raise InterfaceError.
     """
 
     in_process = True
@@ -142,7 +146,9 @@ class GridSimulatorInterface(Interface):
     def get_status(self) -> dict[str, Any]:
         """Return statistics of the simulation so far, in simulated seconds.
 
-        See docs/scientists/grid-simulator.md.
+        The keys are num_total_workers, num_lost_workers, num_executed_tasks, num_lost_attempts,
+        lost_wall_time, cur_sim_time and makespan. The finished tasks have total_wall_time, mean_wall_time,
+        median_wall_time and stddev_wall_time (of the population), and the same four for cpu_time.
         """
         with self._lock:
             return {**self._grid.figures(), "makespan": self._makespan}

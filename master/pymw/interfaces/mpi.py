@@ -35,7 +35,12 @@ class MPIInterface(ExecutorInterface):
 
     MPI cannot kill a single process: cancel and time limits don't stop a running task, but drop its value.
     If a worker dies, MPI ends the others: tasks end with WorkerDied, later ones with InterfaceError, and the
-    program's exit status is 1. Under mpiexec, MPI ends the program at once.
+    program's exit status is 1. Under mpiexec, MPI ends the program at once. PyMW itself detects only the
+    deaths of workers on the program's computer.
+
+    Under mpiexec, the workers share a hash seed only with `-x PYTHONHASHSEED=0`, and OpenMPI needs
+    `--oversubscribe` for more processes than cores. To run as root, OpenMPI needs OMPI_ALLOW_RUN_AS_ROOT=1
+    and OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1.
     """
 
     def __init__(self, num_workers: int = 1) -> None:

@@ -1,7 +1,10 @@
 """Decides what becomes of the calls in a project when a program with a run leaves its maps.
 
-After Ctrl-C they stay, so that the user can go home. After `break` or any other exception, those that no
-computer has taken are withdrawn: a typo must not cost volunteers a night.
+After Ctrl-C they stay, so that the user can go home. After `break` the remaining ones are cancelled. After
+any other exception, those that no computer has taken are withdrawn: a typo must not cost volunteers a night.
+
+Python does not tell a map why its loop has ended. So a Ctrl-C in the body of the loop counts as `break` if
+the program catches it, or takes more than a moment to clean up.
 """
 
 from __future__ import annotations

@@ -401,7 +401,8 @@ def command(
         future = master.submit(simulate, x=1)
         print(future.result().stdout)
 
-    Its value has stdout, stderr and returncode. An exit status other than 0 raises pymw.CommandFailed.
+    Its value has stdout, stderr and returncode. An exit status other than 0 raises pymw.CommandFailed. If a
+    volunteer lacks the program, the task goes to another computer. Workers need Python 3.6 or newer.
 
     Args:
         line: The command line, or a list of its words. {x} stands for the argument x of a call, {1} for the

@@ -2,6 +2,10 @@
 
 A task is identified by its function, its arguments, and the number of equal calls that the program submitted
 before it: so a restarted program finds each of its tasks, and ten equal calls are ten tasks.
+
+At the next start, a task returns its saved value. It runs again if it has failed, if that value cannot be
+loaded any more, or if its output files are missing. If a project still has an unfinished task, the program
+waits for that job instead. Unfinished tasks that the program no longer submits are removed from the run.
 """
 
 from __future__ import annotations

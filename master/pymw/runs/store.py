@@ -2,6 +2,17 @@
 
 The log mode (WAL) allows reading while a program writes. With synchronous=NORMAL a killed program does not
 lose committed data; a power failure may lose the last commits, but never damages the rest.
+
+Users may read the database with other tools, so its tables are a format:
+
+    functions  a row for each version of a function
+    tasks      state is 0 waiting, 1 started, 2 finished or 3 failed; the times are unix times, and elapsed is
+               in seconds; handle is the interface's text for the task; arguments is a pickle
+    endings    log is JSON, and names the output files (record.py); data is the pickled value or exception
+    code       a function's bundle unless it is too large, and the options of its first task as JSON
+    uses       the number of the last program that has called a function
+    sources    a key of a function's text, by which another Python finds its results
+    settings   texts by name, such as the workers' hash seed and how the interface was made
 """
 
 from __future__ import annotations

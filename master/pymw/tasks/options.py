@@ -229,7 +229,7 @@ class Options:
         fresh: Run the task in a new process.
         keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
             that its imports and caches remain. By default, only calls of a map share processes, if they may
-            share a job (docs/scientists/pool.md).
+            share a job (docs/scientists/interfaces.md).
         live_output: Update future.stdout and future.stderr while the task runs.
         network: Let the task use the network on volunteers' computers. Elsewhere it always may.
         agreement: For boinc, when the results of several computers count as equal: "bitwise", "alike",
@@ -238,10 +238,12 @@ class Options:
         seconds: For boinc, your estimate of the task's run time on a typical computer. This option and the
             next five take their defaults from set_boinc_args.
         memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it.
-        disk: For boinc, the bytes that the task may write besides its result.
+        disk: For boinc, the bytes that the task may write besides its result. A task that writes more fails
+            only if the computer's disk runs out.
         deadline: For boinc, the seconds that a computer may keep the task before another computer gets it.
         max_result: For boinc, the largest size of the result, in bytes.
         max_error_results: For boinc, on how many computers the task may fail and still be sent to another.
+            On a stock server, computers that lack a Python or memory count too.
         cores: For boinc and multicore, how many processors the task uses at once. The default is that of
             set_boinc_args, or else 1.
         runtime: For boinc and generic, "wasi" runs the task in PyMW's own Python, which computes the same

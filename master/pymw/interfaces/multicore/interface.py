@@ -45,7 +45,13 @@ class MulticoreInterface(Interface):
     """Runs tasks in worker processes on this computer.
 
     If a process dies, only its current task fails; others run its waiting tasks. Short tasks are sent in
-    batches.
+    batches. Cancelling a task kills its process and all that it has started; a time limit sends SIGTERM
+    first. A future has the last megabyte of what its task has printed, but the output of C code and of
+    subprocesses goes to the terminal.
+
+    A task runs in the directory that was current at its submission, unless it has a list in `files=`, or
+    `outputs=`. It may use multiprocessing, or have its own Master, whose workers come in addition to these.
+    Sets have the same order in all workers: their hash seed is PYTHONHASHSEED if that is a number, or else 0.
     """
 
     kind_with_bundles = Interfaces.MULTICORE

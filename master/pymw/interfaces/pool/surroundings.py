@@ -1,7 +1,8 @@
 """Restores cheaply what a task has changed in its process, so that it does not affect the next one.
 
-docs/scientists/interfaces.md lists what is restored. Other changes (modules, their globals, threads, open
-files) stay: options(fresh=True) gives a new process.
+That is the current directory, the umask, environment variables, sys.path, the recursion limit, the socket
+timeout, context variables, warnings filters, signal handlers and alarms. Other changes (modules, their
+globals, the state of `random`, threads, open files) stay: options(fresh=True) gives a new process.
 """
 
 from __future__ import annotations

@@ -6,6 +6,11 @@
 
 pymw_worker/task_process/call_checks.py makes the checks, and pymw/dispatching/task_findings.py warns. The
 checks are pickled together with their objects, so that they refer to the task's copies.
+
+The checks have known gaps. A function that appears to seed generators itself gets no warning about those with
+a `seed` method. Settings that a call leaves are found by names in the program's code, so one that only a
+library's function makes is missed. So are the class attributes of a module that is imported by a computed
+name. Tasks with portable=True make no checks.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@
         futures = [master.submit(associate, table, marker) for marker in markers]
 
 Pickle's protocol 5 hands over the memory of arrays by itself. Here it is stored, and the pickle says where.
-Each task maps the file copy-on-write, so it may change what it was given.
+Each task maps the file copy-on-write, so it may change what it was given. Bytes, arrays of Python objects,
+polars DataFrames and astropy quantities are not mapped: each task gets its own copy.
 
 This happens only within `storing`, which the multicore interface enters for each `submit`. It then applies to
 all of PyMW's picklers in that thread, also to the one that looks for changes (changes/watch.py): a changed

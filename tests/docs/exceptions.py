@@ -36,11 +36,6 @@ NOT_RUN = [
         "needs MPI; tests/master/interfaces/test_mpi.py has it",
     ),
     (
-        "docs/scientists/interfaces.md",
-        "from pymw.interfaces.boinc import Manager",
-        "needs a stock BOINC server",
-    ),
-    (
         "docs/scientists/agreement.md",
         "import pymw",
         "needs a project with two volunteers; tests/embedded has them",
@@ -68,17 +63,9 @@ NOT_RUN = [
         "needs a project with two volunteers; tests/embedded has them",
     ),
     (
-        "docs/scientists/coming-from.md",
-        "import random\nfrom distributed",
-        "Dask's dashboard listens on all addresses; tests/master/interfaces has a cluster",
-    ),
-    *(
-        (
-            "docs/scientists/interfaces.md",
-            f"import pymw\nfrom {library}",
-            f"needs {library}, which the tests do not install",
-        )
-        for library in ("distributed", "dask_jobqueue", "parsl", "executorlib")
+        "docs/scientists/interfaces.md",
+        "import pymw\nfrom dask_jobqueue",
+        "needs dask_jobqueue, which the tests do not install",
     ),
     (
         "docs/contributors/writing-interfaces.md",

@@ -380,17 +380,19 @@ def test_the_time_before_a_restart_does_not_count_as_a_pause(site):
     assert list(client.tasks) == ["wu_0"] and not idle.tasks
 
 
-def test_a_computer_on_which_all_tasks_are_overdue_counts_as_slow(site):
+def test_a_computer_that_has_taken_far_too_long_counts_as_slow(site):
     site.submit("a", "b", seconds=10)
-    site.join(2)
+    slow = site.join(2)
     site.submit(*(f"wu{number}" for number in range(30)), seconds=10)
-    site.clients[0].no_new_tasks = True
+    slow.no_new_tasks = True
     fast = site.join()
     while names := [name for name in fast.tasks if name.startswith("wu")]:
         site.wait(10)
         fast.returns(names[0], seconds=10)
-    (copy,) = fast.tasks
-    assert site.why(copy[0]) == "computer 1 is slow; computer 2 has a copy"
+    slow.returns("a_0", seconds=300)
+    site.wait(10)
+    assert list(fast.tasks) == ["b_1"]
+    assert site.why("b") == "computer 1 is slow; computer 2 has a copy"
 
 
 def test_a_task_goes_elsewhere_only_while_it_is_postponed(site):

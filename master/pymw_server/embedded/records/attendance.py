@@ -26,7 +26,7 @@ _LAST_PAUSE = "SELECT max(paused_since) FROM host WHERE last_rpc >= ?"
 _EARLIER = "SELECT clocks_read, period, paused_since, session, uptime, active_time FROM host WHERE id = ?"
 _NOTE = """
 UPDATE host SET clocks_read = ?, period = ?, paused_since = ?, session = ?, uptime = ?, active_time = ?,
-    usage = ?, availability = ? WHERE id = ?"""
+    usage = ? WHERE id = ?"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,10 +61,9 @@ def note(
     paused_since = None
     if attendance.is_paused:
         paused_since = min(earlier["paused_since"] or previous, now)
-    clocks, computer = request.clocks, request.computer
-    availability = min(1.0, computer.on_fraction / computer.usage)
+    clocks = request.clocks
     values = (now, period, paused_since, clocks.session, clocks.uptime, clocks.active_time)
-    db.execute(_NOTE, (*values, computer.usage, availability, host))
+    db.execute(_NOTE, (*values, request.computer.usage, host))
     return attendance
 
 

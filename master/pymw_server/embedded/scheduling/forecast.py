@@ -27,17 +27,16 @@ from pymw_server.embedded.scheduling import paces
 from pymw_server.embedded.scheduling.paces import Pace, benchmark
 
 _PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
-UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
-_SESSION = 4 * 3600.0  # seconds; a task of this length meets half of its computer's usual pauses
+_UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
 _LEAST_PROGRESS = 0.05  # below which a task's own report says little about its length
 _MOST_RESULTS = 2000  # those with the nearest deadlines, which were mostly sent first
 _MOST_HOSTS = 1000  # the most recently seen ones
 _ACTIVE = (Stage.COMPUTING.value, Stage.HELD.value)
 
-_COMPUTER = "SELECT id, fpops, processors, usage, availability, last_rpc, period, paused_since FROM host"
+_COMPUTER = "SELECT id, fpops, processors, usage, last_rpc, period, paused_since FROM host"
 _RECENT = f"{_COMPUTER} WHERE last_rpc > ? ORDER BY last_rpc DESC LIMIT {_MOST_HOSTS}"
-_RESULTS = f"""
-SELECT result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
+_COLUMNS = f"""
+    result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
     result.stay, result.started, result.stalled, workunit.job, workunit.calls, workunit.function,
     workunit.min_quorum, {program_of("workunit")} AS program,
     coalesce((SELECT since FROM suspension WHERE result = result.id),
@@ -46,10 +45,14 @@ SELECT result.id, result.workunit, result.host, result.card, result.stage, resul
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT total(state != {State.OVER:d}) FROM result AS other WHERE workunit = workunit.id) AS pending,
     (SELECT total(outcome = {Outcome.SUCCESS:d}) FROM result AS other WHERE workunit = workunit.id)
-        AS successes
-FROM result INDEXED BY result_deadline CROSS JOIN workunit ON workunit.id = result.workunit
+        AS successes"""
+_RESULTS = f"""
+SELECT {_COLUMNS} FROM result INDEXED BY result_deadline CROSS JOIN workunit ON workunit.id = result.workunit
 WHERE result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0
 ORDER BY result.deadline LIMIT {_MOST_RESULTS}"""
+_ON_PROCESSORS = f"""
+SELECT {_COLUMNS} FROM result JOIN workunit ON workunit.id = result.workunit
+WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.card = '' AND error_mask = 0"""
 
 
 class Function(NamedTuple):
@@ -67,6 +70,7 @@ class Computer:
     Attributes:
         stalled: The seconds for which it has been suspended or silent; None if it computes.
         busy: For each function that it runs, the seconds until each of those processors is free.
+        longest_run: For each function that it has, the most seconds for which one of those tasks has run.
         held: The number of results that it has for its processors.
     """
 
@@ -74,27 +78,23 @@ class Computer:
     fpops: float
     processors: int
     usage: float
-    availability: float
     last_rpc: float
     period: float
     paused_since: float | None
     stalled: float | None = None
     busy: dict[Function, list[float]] = field(default_factory=dict)
+    longest_run: dict[Function, float] = field(default_factory=dict)
     held: int = 0
-
-    def with_pauses(self, seconds: float) -> float:
-        """Return how long it takes to compute for this long. Short tasks rarely meet one of its pauses."""
-        exposure = seconds / (seconds + _SESSION)
-        return seconds * (1 + exposure * (1 / self.availability - 1))
 
 
 class Projection(NamedTuple):
     """The expected end of a result in progress.
 
     Attributes:
-        row: Its row of _RESULTS.
+        row: Its _COLUMNS.
         operations: The size of its task.
         wait: The seconds until its end.
+        pauses: The part of them in which its computer is expected to pause.
         stalled: The seconds for which it has not advanced, although it should; 0 if it advances.
         is_unstarted: Whether it will still be unstarted when its computer can next be told to drop it.
     """
@@ -103,45 +103,35 @@ class Projection(NamedTuple):
     function: Function
     operations: float
     wait: float
+    pauses: float
     stalled: float
     is_unstarted: bool
 
 
-class Forecast:
-    """The project's computers and the projections of their results, at one moment.
+class Predictor:
+    """Predicts run times and ends, at one moment. It reads computers and paces when they are first needed.
 
     Attributes:
         time: That moment.
-        computers: The recently seen ones and those that have results, by id.
-        projections: Of the results that their workunits wait for. Of a task and its copy, that is the
-            earlier.
-        rows_read: A measure of what it has cost.
+        computers: The ones that it has read, by id.
     """
 
-    def __init__(self, db: sqlite3.Connection, recent: float, serving_since: float, now: float) -> None:
-        """Read the database.
-
-        Args:
-            recent: The unix time after which a computer without results must have asked.
-            serving_since: The unix time of the server's start, before which no computer could ask.
-        """
+    def __init__(self, db: sqlite3.Connection, serving_since: float, now: float) -> None:
+        """Take the unix time of the server's start, before which no computer could ask."""
         self.time = now
+        self.computers: dict[int, Computer] = {}
         self._db = db
         self._serving_since = serving_since
         self._paces: dict[Function, Pace] = {}
-        self.computers = {row["id"]: self._computer(row) for row in db.execute(_RECENT, (recent,))}
-        queues = defaultdict(list)
-        for row in db.execute(_RESULTS).fetchall():
-            queues[row["host"], row["card"]].append(row)
-        by_workunit = defaultdict(list)
-        for (host, _), rows in queues.items():
-            for projection in self._of_queue(self.computer(host), rows):
-                by_workunit[projection.row["workunit"]].append(projection)
-        self.projections = [each for projections in by_workunit.values() for each in _awaited(projections)]
-        self.rows_read = len(self.computers) + sum(map(len, queues.values()))
+
+    def at(self, now: float) -> Predictor:
+        """Return a predictor for a later moment. It shares the paces, which are costly and change slowly."""
+        later = Predictor(self._db, self._serving_since, now)
+        later._paces = self._paces
+        return later
 
     def computer(self, host: int) -> Computer:
-        """Return a computer, which may have joined after the forecast was made."""
+        """Return the computer with this id."""
         if host not in self.computers:
             row = self._db.execute(f"{_COMPUTER} WHERE id = ?", (host,)).fetchone()
             self.computers[host] = self._computer(row)
@@ -160,7 +150,20 @@ class Forecast:
 
     def seconds(self, computer: Computer, function: Function, operations: float) -> float:
         """Return how long a task takes on a computer, from its start to its end."""
-        return computer.with_pauses(operations / self.speed(computer, function))
+        return operations / self.speed(computer, function)
+
+    def usual_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
+        """Return how long a task like this usually takes on a computer, given its `job` and `calls`."""
+        operations = self.pace(function).operations * row["calls"] or jobs.read(row["job"]).rsc_fpops_est
+        if operations != UNKNOWN_FPOPS:
+            return self.seconds(computer, function, operations)
+        # Until a task has ended, the one that has run longest is taken to be half done, and typical.
+        return max(_UNKNOWN_SECONDS, 2 * computer.longest_run.get(function, 0.0))
+
+    def on_processors(self, host: int) -> list[Projection]:
+        """Return the projections of all results that occupy a computer's processors, or wait for them."""
+        rows = self._db.execute(_ON_PROCESSORS, (host,)).fetchall()
+        return list(self._of_queue(self.computer(host), rows)) if rows else []
 
     def _computer(self, row: sqlite3.Row) -> Computer:
         computer = Computer(*row)
@@ -175,42 +178,26 @@ class Forecast:
         """Yield the projections of a computer's results for its processors, or for one type of card."""
         if not rows[0]["card"]:
             computer.held = len(rows)
-        if len(rows) > 1:
-            self._note_running(computer, rows)
         lanes: list[tuple[float, int]] = []  # for each processor: when it is free, and its last result
         functions = {row["id"]: _function(row) for row in rows}
-        # Until a task has ended, the one that has run longest is taken to be half done, and typical.
-        guess = max(UNKNOWN_SECONDS, 2 * max(map(self._worked, rows)))
+        for row in rows:
+            function = functions[row["id"]]
+            computer.longest_run[function] = max(self._worked(row), computer.longest_run.get(function, 0.0))
         for row in sorted(rows, key=lambda row: (_is_in_line(row), row["sent"])):
             start = heapq.heappop(lanes)[0] if lanes and _is_in_line(row) else None
-            projection = self._of_result(computer, row, functions[row["id"]], start, guess)
+            projection = self._of_result(computer, row, functions[row["id"]], start)
             if row["set_aside"] is None:  # otherwise it has left its processor to others
                 heapq.heappush(lanes, (projection.wait, row["id"]))
             yield projection
         for free, result in lanes:
             computer.busy.setdefault(functions[result], []).append(free)
 
-    def _note_running(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> None:
-        operations = defaultdict(list)
-        for row in rows:
-            if row["stay"] or row["stage"] == Stage.COMPUTING.value:
-                believed = benchmark(computer.fpops, bool(row["card"])) * computer.usage
-                operations[_function(row)].append(self._worked(row) * believed / row["calls"])
-        for function, of_calls in operations.items():
-            self.pace(function).note_running(computer.id, of_calls)
-
     def _of_result(
-        self, computer: Computer, row: sqlite3.Row, function: Function, start: float | None, guess: float
+        self, computer: Computer, row: sqlite3.Row, function: Function, start: float | None
     ) -> Projection:
-        """Return a result's projection.
-
-        Args:
-            start: In how many seconds its turn comes, if it is in line.
-            guess: Its run time, if nothing is known about its function.
-        """
-        speed, worked = self.speed(computer, function), self._worked(row)
-        operations = self.pace(function).operations * row["calls"] or jobs.read(row["job"]).rsc_fpops_est
-        seconds = _length(row, guess if operations == UNKNOWN_FPOPS else operations / speed, worked)
+        """Return a result's projection. `start` is the seconds until its turn comes, if it is in line."""
+        worked = self._worked(row)
+        seconds = _length(row, self.usual_seconds(computer, function, row), worked)
         stalled = self.time - _stalled_since(row, self.time)
         if not row["stay"]:  # a guest's worker speaks for itself, also while its client is silent
             stalled = max(stalled, computer.stalled or 0.0)
@@ -221,11 +208,13 @@ class Forecast:
         next_request = max(0.0, computer.last_rpc + computer.period - self.time)
         is_idle = stalled > 0 or row["stage"] not in _ACTIVE
         left = seconds - worked
+        pauses = _further_pauses(computer, row, left)
         return Projection(
             row=row,
             function=function,
-            operations=seconds * speed,
-            wait=start + max(computer.with_pauses(left), left + _further_pauses(computer, row, left)),
+            operations=seconds * self.speed(computer, function),
+            wait=start + left + pauses,
+            pauses=pauses,
             stalled=stalled,
             is_unstarted=not row["stay"] and not worked and is_idle and start > next_request,
         )
@@ -234,6 +223,30 @@ class Forecast:
         """Return the seconds for which a result is known to have run."""
         goes_on = row["stay"] and row["stalled"] is None and row["set_aside"] is None
         return float(row["worked"] + (max(0.0, self.time - row["heard"]) if goes_on else 0.0))
+
+
+class Forecast(Predictor):
+    """The recently seen computers, and the projections of the whole project's results.
+
+    Attributes:
+        projections: Of the results that their workunits wait for. Of a task and its copy, that is the
+            earlier.
+        rows_read: A measure of what it has cost.
+    """
+
+    def __init__(self, db: sqlite3.Connection, recent: float, serving_since: float, now: float) -> None:
+        """Read the database. A computer without results must have asked after the unix time `recent`."""
+        super().__init__(db, serving_since, now)
+        self.computers = {row["id"]: self._computer(row) for row in db.execute(_RECENT, (recent,))}
+        queues = defaultdict(list)
+        for row in db.execute(_RESULTS).fetchall():
+            queues[row["host"], row["card"]].append(row)
+        by_workunit = defaultdict(list)
+        for (host, _), rows in queues.items():
+            for projection in self._of_queue(self.computer(host), rows):
+                by_workunit[projection.row["workunit"]].append(projection)
+        self.projections = [each for projections in by_workunit.values() for each in _awaited(projections)]
+        self.rows_read = len(self.computers) + sum(map(len, queues.values()))
 
 
 def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
@@ -247,7 +260,7 @@ def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
 def _further_pauses(computer: Computer, row: sqlite3.Row, left: float) -> float:
     """Return for how long a task will pause in `left` seconds of computing, judged by its earlier pauses.
 
-    A client averages its availability over days, so that figure does not show that its owner is busy today.
+    The availability that a client states is of no use here: it is an average over days.
     """
     if row["started"] is None or not row["worked"]:
         return 0.0

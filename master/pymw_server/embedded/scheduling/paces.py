@@ -84,16 +84,6 @@ class Pace:
         freedom = sum(sample.tasks - 1 for sample in samples.values())
         self._variance = (squares + _PRIOR_VARIANCE) / (freedom + 1)
 
-    def note_running(self, host: int, operations: Sequence[float]) -> None:
-        """Consider how many operations each running call of a computer has already taken.
-
-        A very slow computer ends no task for a long time. One overdue task may simply be long, but if it has
-        several and all are overdue, the computer is slow.
-        """
-        if host in self._samples or len(operations) < 2 or not 0 < self.operations < min(operations):
-            return
-        self._samples[host] = Sample(len(operations), math.log(min(operations)))
-
     def slowness(self, host: int) -> float:
         """Return how many times longer a computer takes than its benchmark says."""
         if host not in self._slowness and host in self._samples:

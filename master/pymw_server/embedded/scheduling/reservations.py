@@ -4,7 +4,7 @@ A computer's processors become free one at a time. A task that needs several, or
 therefore be overtaken for ever. So it reserves a computer whose other tasks will end soon: enough stays end
 there, and the client gets no later task until it has room. If that drags on, others join, one at a time.
 
-Of the computers whose tasks will not end soon (occupancy.py), only one waits for them. Meanwhile it gets the
+Of the computers whose tasks will not end soon (forecast.py), only one waits for them. Meanwhile it gets the
 later tasks that are expected to end before them, which is called backfilling. Expectations can be wrong, so
 the wait may begin again, or move to another computer, only a few times. After that nothing is backfilled.
 """
@@ -12,9 +12,12 @@ the wait may begin again, or move to another computer, only a few times. After t
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from pymw_server.embedded.scheduling.occupancy import Occupancy
+from pymw.boinc.protocol import jobs
+
+from pymw_server.embedded.scheduling.forecast import Projection
 
 # Processor seconds that are lost when a stay ends and the client starts another job. Programs that cannot
 # share a stay tolerate this much unfairness, or they would end each other's stays after every task.
@@ -23,6 +26,39 @@ _PATIENCE = 20.0  # seconds in which a client fetches a job after a stay has end
 _FORGOTTEN = 600.0  # seconds without a request that has met the result, which was probably cancelled
 SOON = 20.0  # seconds for which processors may idle while other tasks end
 _MOST_WAITS = 4  # of one result, with backfilling
+
+
+class Room:
+    """The room that one computer will have for a task that needs several of its processors.
+
+    Attributes:
+        seconds: Until it has that room, if no other task starts. Its pauses don't count, because they would
+            delay a backfilled task just as much.
+    """
+
+    def __init__(self, tasks: Iterable[Projection], processors: int, cores: int) -> None:
+        """Take the projections of the computer's tasks, and the cores that the waiting task needs."""
+        self._tasks = sorted(tasks, key=_computing_left, reverse=True)
+        self._spare = processors - cores
+        self.seconds = 0.0
+        busy = 0
+        for task in self._tasks:
+            busy += _cores(task)
+            if busy > self._spare:
+                self.seconds = _computing_left(task)
+                break
+
+    def is_blocked_since(self, time: float) -> bool:
+        """Return whether the tasks that were sent by this unix time still leave too few processors."""
+        return sum(_cores(task) for task in self._tasks if task.row["sent"] <= time) > self._spare
+
+
+def _computing_left(task: Projection) -> float:
+    return task.wait - task.pauses
+
+
+def _cores(task: Projection) -> int:
+    return jobs.read(task.row["job"]).cores
 
 
 @dataclass(slots=True)
@@ -97,18 +133,16 @@ class Reservations:
             reservation.stay_ends[host] = []
         return host in reservation.stay_ends
 
-    def gap(
-        self, result: int, program: int, host: int, cores: int, occupancy: Occupancy, now: float
-    ) -> float:
+    def gap(self, result: int, program: int, host: int, room: Room, now: float) -> float:
         """Return the seconds within which later tasks must end, on a computer that will not soon have room.
 
         They are infinite if another computer waits for the result.
         """
-        reservation, seconds = self._meet(result, program, now), occupancy.until_free(cores)
+        reservation, seconds = self._meet(result, program, now), room.seconds
         wait = reservation.wait
         if wait is not None and wait.host != host and not wait.yields_to(seconds, now):
             return math.inf
-        if wait is None or wait.host != host or not occupancy.is_blocked_since(wait.began, cores):
+        if wait is None or wait.host != host or not room.is_blocked_since(wait.began):
             number = 1 if wait is None else wait.number + 1
             wait = reservation.wait = _Wait(host, now, now, number)
         wait.end = now + seconds

@@ -30,13 +30,12 @@ from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
 from pymw_server.embedded.scheduling.cards import ANY, Cards
-from pymw_server.embedded.scheduling.forecast import Function
+from pymw_server.embedded.scheduling.forecast import Function, Projection
 from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
-from pymw_server.embedded.scheduling.occupancy import Occupancy
 from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, Positions, ProgramQueue
 from pymw_server.embedded.scheduling.request import SchedulerRequest
-from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Reservations
+from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Reservations, Room
 from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, TurnOrder, Turns
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
@@ -200,7 +199,7 @@ class _Search:
         gap: the seconds within which further tasks must end, because a result waits for the processors.
     """
 
-    def __init__(self, wanted: WorkRequest) -> None:
+    def __init__(self, wanted: WorkRequest, now: float) -> None:
         self.wanted = wanted
         self.card = wanted.cards.type if wanted.cards else ""
         self.queue = ANY if wanted.cards else ""
@@ -212,7 +211,9 @@ class _Search:
         self.is_too_busy = False
         self.is_reserved = False
         self.gap = math.inf
-        self._occupancy: Occupancy | None = None
+        # The shared forecast may lack the tasks that this computer has got a moment ago.
+        self._predictor = wanted.speculation.forecast.at(now)
+        self._held: list[Projection] | None = None  # read when they first matter
         self._left: set[Function] = set()  # those whose results are for faster computers
 
     def is_over(self) -> bool:
@@ -271,19 +272,20 @@ class _Search:
             return self.cores + cores <= free
         return workload.cores < self.wanted.share.tasks or not workload.is_blocked_by_narrower(cores)
 
-    def occupancy(self, db: sqlite3.Connection, now: float) -> Occupancy:
-        """Return the tasks on the computer's processors, which are read when they first matter."""
-        if self._occupancy is None:
-            wanted = self.wanted
-            self._occupancy = Occupancy(db, wanted.host, wanted.workload.processors, wanted.estimates, now)
-        return self._occupancy
+    def room(self, cores: int) -> Room:
+        """Return the computer's room for a task that needs this many processors."""
+        if self._held is None:
+            self._held = self._predictor.on_processors(self.wanted.host.id)
+        return Room(self._held, self.wanted.workload.processors, cores)
 
-    def outlasts_gap(self, db: sqlite3.Connection, row: sqlite3.Row, offer: _Offer, now: float) -> bool:
+    def outlasts_gap(self, row: sqlite3.Row) -> bool:
         """Return whether a task would delay a result that waits for the computer's processors."""
         if self.gap == math.inf:
             return False
-        seconds = self.occupancy(db, now).seconds(row["program"], row["function"], offer.workunit)
-        return self.wanted.workload.next_start + seconds > self.gap
+        computer = self._predictor.computer(self.wanted.host.id)
+        function = Function(row["program"], row["function"], bool(self.card))
+        seconds = self._predictor.usual_seconds(computer, function, row)
+        return self.wanted.workload.next_start + seconds >= self.gap
 
 
 class ResultQueue:
@@ -298,7 +300,7 @@ class ResultQueue:
 
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
-        search = _Search(wanted)
+        search = _Search(wanted, now)
         self._take_in_turns(db, search, now)
         if not search.is_busy():
             late = wanted.speculation.late(wanted.host.id, bool(wanted.cards), wanted.latency)
@@ -351,7 +353,7 @@ class ResultQueue:
             queue.skip()
         elif offer is _Choice.NEEDS_ROOM:
             if not self._lets_others_go_first(search, order, candidate.row, now):
-                self._make_room(db, search, order, candidate.row, now)
+                self._make_room(search, order, candidate.row, now)
                 queue.postpone()
         else:
             search.is_too_busy |= offer is not _Choice.FOR_OTHERS
@@ -363,16 +365,14 @@ class ResultQueue:
             return False
         return order.defer(SWITCH_COST * (1 + self._reservations.count(order.first.id, now)))
 
-    def _make_room(
-        self, db: sqlite3.Connection, search: _Search, order: TurnOrder, row: sqlite3.Row, now: float
-    ) -> None:
+    def _make_room(self, search: _Search, order: TurnOrder, row: sqlite3.Row, now: float) -> None:
         """Keep the processor that asks free for a result, or limit what it runs until the others are free."""
         result, cores = row["id"], jobs.read(row["job"]).cores
-        if cores == 1 or search.occupancy(db, now).until_free(cores) <= SOON:
+        if cores == 1 or search.room(cores).seconds <= SOON:
             search.is_reserved = self._reserves(search, order, result, cores, now)
         elif search.gap == math.inf:  # a computer waits for one result at a time
-            host, occupancy = search.wanted.host.id, search.occupancy(db, now)
-            search.gap = self._reservations.gap(result, order.first.id, host, cores, occupancy, now)
+            host = search.wanted.host.id
+            search.gap = self._reservations.gap(result, order.first.id, host, search.room(cores), now)
 
     def _reserves(self, search: _Search, order: TurnOrder, result: int, cores: int, now: float) -> bool:
         """Return whether the processor that asks stays free for a result that will soon have room."""
@@ -393,7 +393,7 @@ class ResultQueue:
         if offer is None:
             return _Choice.UNSUITABLE
         obstacle = _obstacle(db, search, row, offer)
-        if obstacle is not _Choice.UNSUITABLE and search.outlasts_gap(db, row, offer, now):
+        if obstacle is not _Choice.UNSUITABLE and search.outlasts_gap(row):
             return _Choice.FOR_OTHERS
         if takeover is not None:
             is_worth_it = takeover.has_stalled_for_long or not _is_costly(db, row, offer, wanted)

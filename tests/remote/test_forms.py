@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import logging
 import re
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -19,7 +21,7 @@ from pymw.boinc.remote.http import Reply
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
 from pymw_server.embedded.http.request_limits import Broken
-from pymw_server.embedded.rpc import input_uploads
+from pymw_server.embedded.rpc import forms
 
 from tests.remote.uploads import multipart
 
@@ -80,26 +82,67 @@ def test_files_arrive_wherever_the_form_is_split(
 ) -> None:
     kind, body = multipart("<request/>", files)
     cuts = [body[at : at + step] for at in range(0, len(body), step)]
-    assert asyncio.run(_read(cuts, input_uploads.boundary_of(kind))) == [b"<request/>", *files.values()]
+    assert asyncio.run(_read(cuts, forms.boundary_of(kind))) == [b"<request/>", *files.values()]
     short = data.draw(st.integers(0, len(body) - 5))
     with pytest.raises((Broken, BadRequest)):
-        asyncio.run(_read([body[:short]], input_uploads.boundary_of(kind)))
+        asyncio.run(_read([body[:short]], forms.boundary_of(kind)))
 
 
-async def _read(pieces: list[bytes], boundary: str) -> list[bytes]:
+async def _read(pieces: list[bytes], boundary: bytes, found: list[bytes] | None = None) -> list[bytes]:
     async def source() -> AsyncIterator[bytes]:
         for piece in pieces:
             yield piece
 
-    found = []
-    async for part in input_uploads.parts(source(), boundary):
+    found = [] if found is None else found
+    async for part in forms.parts(source(), boundary):
         found.append(b"".join([piece async for piece in part.content]))
     return found
 
 
+NAMED = b'Content-Disposition: form-data; name="a"\r\n'
+SCRAPS = st.sampled_from([b"--x", b"\r\n--x", b"\r\n", b"\r", b"--", b":", b" ", b'"', NAMED])
+
+
+@given(st.lists(SCRAPS | st.binary(max_size=5), max_size=20))
+def test_any_bytes_are_read_or_refused(pieces: list[bytes]) -> None:
+    with contextlib.suppress(Broken, BadRequest):
+        asyncio.run(_read([b"--x\r\n", *pieces], b"x"))
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        b"",
+        b"Content-Disposition: form-data\r\n",
+        b"no header\r\n",
+        NAMED + b"a: " + b"b" * 5000 + b"\r\n",
+        NAMED + b"a: b\r\n" * 1000,
+    ],
+    ids=["empty", "nameless", "malformed", "long", "many"],
+)
+def test_a_bad_head_is_refused_quietly_after_the_parts_before_it(head: bytes, caplog) -> None:
+    caplog.set_level(logging.INFO)
+    found = list[bytes]()
+    with pytest.raises(BadRequest):
+        asyncio.run(_read([b"--x\r\n%b\r\none\r\n--x\r\n%b\r\ntwo\r\n--x--" % (NAMED, head)], b"x", found))
+    assert (found, caplog.records) == ([b"one"], [])
+
+
+def test_content_is_passed_on_before_the_next_piece_is_read() -> None:
+    async def source() -> AsyncIterator[bytes]:
+        yield b"--x\r\n" + NAMED + b"\r\n" + bytes(1000)
+        pytest.fail("it has read ahead")
+
+    async def first_piece() -> bytes:
+        part = await anext(forms.parts(source(), b"x"))
+        return await anext(part.content)
+
+    assert asyncio.run(first_piece()) == bytes(1000)
+
+
 @pytest.mark.parametrize("kind", ["", "text/plain", "multipart/form-data", "multipart/form-data; boundary="])
 def test_other_content_types_have_no_boundary(kind: str) -> None:
-    assert input_uploads.boundary_of(kind) == ""
+    assert forms.boundary_of(kind) == b""
 
 
 STOCK = Path(__file__).parent / "data"

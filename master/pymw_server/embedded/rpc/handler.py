@@ -36,9 +36,10 @@ from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import app_versions, collected, input_files
 from pymw_server.embedded.records.removal import PORTION, Leftovers
-from pymw_server.embedded.rpc import commands, input_uploads, queries
+from pymw_server.embedded.rpc import commands, forms, queries
 from pymw_server.embedded.rpc.finished_jobs import FinishedJobs
-from pymw_server.embedded.rpc.input_uploads import InputFiles, Part
+from pymw_server.embedded.rpc.forms import Part
+from pymw_server.embedded.rpc.input_uploads import InputFiles
 from pymw_server.embedded.rpc.queries import Query, Refusal
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import owner
@@ -162,11 +163,11 @@ class RemoteHandler:
         return "".join(markup.element("job_name", markup.escape(name)) for name in released)
 
     async def _job_file(self, http: Request) -> Response:
-        boundary = input_uploads.boundary_of(http.headers.get("content-type", ""))
+        boundary = forms.boundary_of(http.headers.get("content-type", ""))
         if not boundary:
             command, request = await _form(http)
             return await self._answered(command, lambda: self._query_files(http, command, request))
-        parts = input_uploads.parts(request_limits.pieces(http, _UPLOAD), boundary)
+        parts = forms.parts(request_limits.pieces(http, _UPLOAD), boundary)
         return await self._answered("upload_files", lambda: self._upload_files(http, parts))
 
     async def _query_files(self, http: Request, command: str, request: str) -> str:

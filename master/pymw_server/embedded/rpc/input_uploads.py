@@ -1,4 +1,4 @@
-"""Input files that the owner uploads in a form, which is read while it arrives, a piece at a time.
+"""Input files that the owner uploads in a form (forms.py).
 
 Each file gets its name when it is complete, and never changes.
 """
@@ -7,101 +7,29 @@ from __future__ import annotations
 
 import hashlib
 import html
-import re
 import sqlite3
 import time
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import DiskFull
-from pymw.boinc.protocol.markup import BadRequest, Fields, block, element, elements
+from pymw.boinc.protocol.markup import Fields, block, element, elements
 from pymw.system import files
 from pymw.system.files import NewFile
 from pymw_packager import hashing
 
 from pymw_server.embedded.http.disk import Disk
-from pymw_server.embedded.http.request_limits import Broken, TooLarge
+from pymw_server.embedded.http.request_limits import TooLarge
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import input_files
 from pymw_server.embedded.records.input_files import Staged
+from pymw_server.embedded.rpc.forms import Part
 from pymw_server.embedded.rpc.queries import Refusal
 
-_LONGEST_HEAD = 4096  # bytes of the head of a part
-_BOUNDARY = re.compile(
-    r'multipart/form-data;.*\bboundary="?([A-Za-z0-9\'()+_,./:=?-]{1,70})"?\s*(?:;|$)', re.I
-)
-_NAME = re.compile(r'content-disposition:\s*form-data;(?:[^\r\n]*;)?\s*name="([^"\r\n]*)"', re.I)
-
 _FILE_BYTES = 1 << 31  # bytes of a file
-
-
-@dataclass(frozen=True)
-class Part:
-    """A field of a form. Read its content before asking for the next part."""
-
-    name: str
-    content: AsyncIterator[bytes]
-
-
-def boundary_of(content_type: str) -> str:
-    """Return the boundary between the parts of a form; "" if it is not a form with files."""
-    match = _BOUNDARY.match(content_type)
-    return match[1] if match else ""
-
-
-async def parts(pieces: AsyncIterator[bytes], boundary: str) -> AsyncIterator[Part]:
-    """Yield the parts of a form. Raises BadRequest, Broken."""
-    source = _Source(pieces, f"\r\n--{boundary}".encode())
-    async for _ in source.until_boundary():  # the text before the first part has no meaning
-        pass
-    while not (head := await source.head()).startswith("--"):
-        match = _NAME.search(head)
-        if match is None:
-            raise BadRequest("a part of the form has no name")
-        content = source.until_boundary()
-        yield Part(match[1], content)
-        async for _ in content:
-            pass
-
-
-class _Source:
-    def __init__(self, pieces: AsyncIterator[bytes], delimiter: bytes) -> None:
-        self._pieces = pieces
-        self._delimiter = delimiter
-        self._buffer = b"\r\n"  # every boundary except the first follows the end of a line
-
-    async def until_boundary(self) -> AsyncIterator[bytes]:
-        """Yield the bytes up to the next boundary, and consume the boundary."""
-        keep = len(self._delimiter) - 1
-        while (end := self._buffer.find(self._delimiter)) < 0:
-            if len(self._buffer) > keep:
-                piece, self._buffer = self._buffer[:-keep], self._buffer[-keep:]
-                yield piece
-            await self._read()
-        piece, self._buffer = self._buffer[:end], self._buffer[end + len(self._delimiter) :]
-        if piece:
-            yield piece
-
-    async def head(self) -> str:
-        """Return the headers of the next part; "--" after the last."""
-        while not self._buffer.startswith(b"--") and b"\r\n\r\n" not in self._buffer:
-            if len(self._buffer) > _LONGEST_HEAD:
-                raise BadRequest("the head of a part of the form is too long")
-            await self._read()
-        if self._buffer.startswith(b"--"):
-            return "--"
-        head, _, self._buffer = self._buffer.partition(b"\r\n\r\n")
-        return head.decode("latin-1")
-
-    async def _read(self) -> None:
-        try:
-            self._buffer += await self._pieces.__anext__()
-        except StopAsyncIteration:
-            raise Broken("the form has no end") from None
 
 
 class InputFiles:

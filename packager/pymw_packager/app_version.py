@@ -1,5 +1,13 @@
 """Builds one app version: the folder `OUTPUT/pymw/VERSION/PLATFORM/` that BOINC's update_versions takes.
 
+    pymw_1.04_windows_intelx86.exe                      the launcher with its configuration; the main program
+    pymw_worker_HASH.zip                                the worker (worker_archive.py)
+    pymw_python3.11.9_windows_intelx86_HASH.tar.zst     the embedded Python (payload.py)
+    version.xml                                         lists the others; not downloaded
+
+Each name has the version or a hash of the content, so volunteers download a Python again only if it has
+changed. The files have no logical names: the launcher opens them beside itself, in the project's folder.
+
 It is assembled in a temporary folder beside and renamed when it is whole. A folder that is there already is
 never changed: BOINC knows a file by its name and takes no second one of the same name.
 """

@@ -3,7 +3,8 @@
 Only the names, the bytes and the execute bit of the files count: the archive is sorted, without times,
 owners or links. Windows programs are stored as `pe_filter` says. Compressed at level 22 with the largest
 window that the launcher accepts (measured by benchmarks/payload_levels.py: a window as large as the runtime
-saves less than one per cent more).
+saves less than one per cent more). The bytes depend on the version of the package `zstandard`, but not on the
+number of processors.
 """
 
 import gzip

@@ -102,7 +102,7 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
         "--lean",
         action="store_true",
         help="leave out modules that tasks seldom need: ssl, sqlite3, Asian codecs, developer tools, "
-        "mail, servers (see the list in docs/owners/packaging.md)",
+        "mail, servers (see docs/owners/packaging.md)",
     )
     add(
         "--module",

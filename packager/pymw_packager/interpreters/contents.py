@@ -1,6 +1,10 @@
-"""Lists what a runtime gets of the standard library, and in which form; see docs/owners/packaging.md.
+"""Lists what a runtime gets of the standard library, and in which form.
 
 Modules are named by their paths below the library, without ending: `xml/dom` is that package, with all in it.
+
+A lean Python (`--lean`) lacks NOT_LEAN and NOT_LEAN_EXTENSIONS. Without OpenSSL it has no `hashlib.scrypt`
+and no RIPEMD, and from Python 3.12 on no `hashlib.pbkdf2_hmac`. It has no files of the FROZEN modules, so
+`-X frozen_modules=off` does not work. Modules that travel as source are compiled at each import.
 """
 
 from collections.abc import Mapping

@@ -2,7 +2,7 @@
 
 No file holds a time, or names a folder of the machine that made it. Compiled files lack the columns in source
 lines (`-X no_debug_ranges`): these are a quarter of the compressed size, and serve to underline source text
-that is not there. docs/owners/packaging.md has the figures.
+that is not there.
 """
 
 import itertools

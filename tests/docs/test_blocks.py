@@ -54,7 +54,7 @@ def shape(line: str) -> str:
 
 @pytest.mark.parametrize("page", RUN_PAGES)
 def test_all_of_a_page_runs_as_pasted(page: str, tmp_path: Path, request: pytest.FixtureRequest) -> None:
-    if any("pymw_packager.trial" in block.text for block in RUNNING if block.page == page):
+    if any("pymw-package --try" in block.text for block in RUNNING if block.page == page):
         request.getfixturevalue("boinc_client")
     with ExitStack() as running:
         reader = Reader(tmp_path, running)

@@ -1,4 +1,4 @@
-"""Each row of the table in docs/owners/security.md names an existing test, or says that it has none."""
+"""Each row of the table in docs/contributors/threats.md names an existing test, or says it has none."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.docs.blocks import ROOT
 
 
 def test_each_row_names_tests_that_exist() -> None:
-    page = (ROOT / "docs" / "owners" / "security.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "contributors" / "threats.md").read_text(encoding="utf-8")
     table = page.partition("## Who could try what")[2].partition("\n## ")[0]
     rows = [line for line in table.splitlines() if line.startswith("| ")][1:]
     assert len(rows) > 20

@@ -147,7 +147,7 @@ class VolunteerCheck:
             theirs = self._read(data)
         except UntrustedResult as error:
             return f"this task would fail: {error}"
-        # docs/owners/security.md says what exceptions lose.
+        # docs/contributors/threats.md says what exceptions lose.
         if isinstance(value, BaseException) or len(data) > _MOST_COMPARED:
             return ""
         try:

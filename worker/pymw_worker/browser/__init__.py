@@ -1,1 +1,1 @@
-"""Gives the supervisor what it needs of the computer, in a web page (docs/owners/browser.md)."""
+"""Gives the supervisor what it needs of the computer, in a web page (platforms/browser/slot.js)."""

@@ -109,7 +109,7 @@ class Facts:
         min_quorum: results that must agree by default.
         agreements: what it offers besides equal results: CLOSE, ALIKE or FUNCTION (tasks/agreement.py).
         pythons: those of the volunteers' app versions; empty if the project does not report them.
-        messages: whether it answers query_messages (docs/owners/remote.md).
+        messages: whether it answers query_messages (docs/contributors/servers.md).
         output_files: whether tasks may have output files.
         cores: of each task; ANY_CORES if programs choose.
         runtimes: where tasks may run; "" is a normal Python.

@@ -1,4 +1,4 @@
-"""The reader of strangers' pickles. docs/owners/security.md says what it withstands.
+"""The reader of strangers' pickles. docs/contributors/threats.md says what it withstands.
 
 A separate interpreter goes through the pickle's opcodes and builds plain data, numpy arrays, pandas tables,
 exceptions, and instances of classes that are data. Of what the pickle names, it calls only what a description

@@ -2,7 +2,7 @@
 
 Most classes need no description: their instances are data, and are built without a line of the library being
 run. A description is a module that is found by the library's name, here or among the entry points of the
-group "pymw.values". docs/owners/security.md lists its tables; accounting.py runs their functions.
+group "pymw.values". docs/contributors/threats.md lists its tables; accounting.py runs their functions.
 
 The functions get whatever a stranger sends. They must check it, and may only arrange data: no evaluation of
 text, no files, no imports, and no more time and memory than their arguments take.

@@ -2,6 +2,7 @@
 
 app_version_1.3.0.tar.xz is from commit 55ac0e7b:
 `pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.30`.
+test_staying_worker.py describes that of 1.4.0.
 """
 
 import platform
@@ -26,12 +27,13 @@ JOBS = 4  # of quorum_program.py
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-def test_an_app_version_of_1_3_0_agrees_with_a_new_one(
-    boinc_client: None, packages: Packages, tmp_path: Path
+@pytest.mark.parametrize(("release", "number"), [("1.3.0", "1.30"), ("1.4.0", "1.40")])
+def test_a_released_app_version_agrees_with_a_new_one(
+    release: str, number: str, boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:
-    with tarfile.open(HERE / "app_version_1.3.0.tar.xz") as archive:
+    with tarfile.open(HERE / f"app_version_{release}.tar.xz") as archive:
         extract(archive, tmp_path)
-    with opened(tmp_path, packages, version=tmp_path / "apps/pymw/1.30" / LINUX) as lab, lab.explaining():
+    with opened(tmp_path, packages, version=tmp_path / "apps/pymw" / number / LINUX) as lab, lab.explaining():
         command = [sys.executable, HERE / "quorum_program.py", lab.project.folder]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as program:
             try:
@@ -41,10 +43,10 @@ def test_an_app_version_of_1_3_0_agrees_with_a_new_one(
                 old_client.stop(10)
                 assert lab.project.counts().succeeded == 0
 
-                lab.project.add_version(packages.get(LINUX, "none", version="1.40"))
+                lab.project.add_version(packages.get(LINUX, "none", version="9.00"))
                 new_client = lab.add_client()
                 printed, _ = program.communicate(timeout=300)
             finally:
                 program.kill()
         assert printed == "True True ValueError(4) [0, 1, 8, 27]\n"
-        assert "pymw_1.40_" in new_client.log() and "pymw_1.30_" not in new_client.log()
+        assert "pymw_9.00_" in new_client.log() and f"pymw_{number}_" not in new_client.log()

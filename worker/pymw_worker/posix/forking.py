@@ -1,4 +1,9 @@
-"""Unix: starts a task as a fork of this process, which has already imported what tasks need."""
+"""Unix: starts a task as a fork of this process, which has already imported what tasks need.
+
+A fork must look like a new Python. It gets its own session, pipes, folder, environment variables, signal
+handlers, sys.argv and random numbers, and no other descriptors. Three things still differ: the stack is
+deeper, /proc shows the worker's command line, and sys.modules has other entries.
+"""
 
 import errno
 import os

@@ -8,6 +8,16 @@ pandas that earlier tasks with the same code have imported. Other libraries may 
 threads when they are imported, and a fork would repeat the former and lack the latter.
 
 When it finds that a fork would differ from a new process, it ends, and the supervisor starts new processes.
+If a task has set a library's environment variables, has turned warnings into errors or has redirected files,
+it must import the libraries itself. Should they be imported already, its value is discarded, and it runs
+again in a new process.
+
+Besides the differences of any fork (posix/forking.py), earlier tasks can affect a task in two ways:
+
+* A submodule that they have imported, such as numpy.lib.recfunctions, works even if the task forgets to
+  import it.
+* If only some calls turn warnings into errors, inside a `warnings.catch_warnings()` that also imports the
+  library, their filter overrides the library's own. An import at the top of the script avoids that.
 """
 
 import array

@@ -22,13 +22,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.programs import code_bundle
 from pymw.tasks import task_keys
 from pymw.tasks.task_keys import TaskKey
 from pymw_packager.names import APP
+from pymw_server.stock import template_files
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.home import ServerHome
 from rich.console import Console
@@ -42,7 +42,7 @@ KEY = TaskKey(Ed25519PrivateKey.generate())
 
 def one_by_one(home: ServerHome, backend: ServerBackend, jobs: Sequence[Job], batch: str) -> None:
     """Write a file and call create_work for each job."""
-    made = templates.write_templates(home.folder, jobs[0].workunit("arguments", batch))
+    made = template_files.write_templates(home.folder, jobs[0].workunit("arguments", batch))
     for job in jobs:
         path = home.in_download(f"{job.name}_arguments")
         path.parent.mkdir(exist_ok=True)

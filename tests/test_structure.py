@@ -51,7 +51,7 @@ SERVER_LAYERS = """
 cli directories
 stock
 embedded
-comparison
+comparison protocol
 """
 WORKER_LAYERS = """
 embedded single_file browser.page

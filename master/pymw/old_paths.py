@@ -9,6 +9,7 @@ from types import ModuleType
 # The modules inside a package move with it.
 MOVED = {
     "pymw.boinc.embedded": "pymw_server.embedded",
+    "pymw.boinc.protocol.code_signing": "pymw_server.protocol.code_signing",
     "pymw.boinc.stock": "pymw_server.stock",
     "pymw.boinc.stock.setup.findings": "pymw.cli.findings",
     "pymw.changes": "pymw.programs.changes",

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
 import httpx
-from pymw.boinc.protocol import code_signing
+from pymw_server.protocol import code_signing
 from pymw_worker.stay import messages
 
 PLATFORM = "x86_64-pc-linux-gnu"

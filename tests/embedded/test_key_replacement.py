@@ -10,7 +10,6 @@ from pathlib import Path
 
 import httpx
 import pytest
-from pymw.boinc.protocol import code_signing
 from pymw.cli.main import main
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
@@ -22,6 +21,7 @@ from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import app_versions
+from pymw_server.protocol import code_signing
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 from tests.embedded.site import OWNER, Site

@@ -13,6 +13,7 @@ from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, functions, submission, waiting
+from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.scheduling.work_choice import Fit
@@ -182,7 +183,7 @@ def test_the_time_left_on_the_web_page_leaves_out_pauses_and_unknown_totals(site
         client.returns(min(client.tasks), seconds=600)
     assert estimate() == ", about 20\N{NO-BREAK SPACE}minutes left"
     told = rpc_format.counts({"": FunctionCounts(submitted=4, finished=2, is_open=True)})
-    functions.note(site.db, "b", rpc_format.read_counts(Fields(told)["functions"]), site.now)
+    functions.note(site.db, "b", job_format.read_counts(Fields(told)["functions"]), site.now)
     assert estimate() == ""
 
 
@@ -311,7 +312,7 @@ def test_a_task_with_the_network_is_run_again_only_after_a_long_stall(site):
 def test_the_option_network_reaches_the_project_by_url_and_leaves_the_text_unchanged(network):
     plain = Workunit(name="wu", inputs=())
     workunit = replace(plain, network=network)
-    assert rpc_format.read_job(rpc_format.job(workunit).removeprefix("<job>")).network is network
+    assert job_format.read_job(rpc_format.job(workunit).removeprefix("<job>")).network is network
     assert workunit.text() == plain.text()
 
 

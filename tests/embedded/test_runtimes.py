@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from pymw.boinc.protocol import code_signing, jobs
+from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.hashing import hashes
 from pymw_server.embedded.http import serve
@@ -14,6 +14,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import app_versions
 from pymw_server.embedded.records.app_versions import CopiedFile, NewVersion, Signer
+from pymw_server.protocol import code_signing
 
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
 

@@ -4,9 +4,9 @@ import hashlib
 from pathlib import Path
 
 import pytest
-from pymw.boinc.protocol import code_signing
-from pymw.boinc.protocol.code_signing import PublicKey
 from pymw.errors import ProjectError
+from pymw_server.protocol import code_signing
+from pymw_server.protocol.code_signing import PublicKey
 
 VECTORS = Path(__file__).parent / "data" / "vectors"
 

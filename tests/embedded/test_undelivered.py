@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pymw
 import pytest
-from pymw.boinc.protocol import waiting_reasons
 from pymw_server.embedded.http import upload_watch
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.scheduling import job_log
+from pymw_server.protocol import waiting_causes
 from pymw_worker import names
 from pymw_worker.stay import messages
 
@@ -33,7 +33,7 @@ DATA = bytes(300_000)
 def at_once(monkeypatch, running):
     """Shorten the waits after which a missing upload counts."""
     monkeypatch.setattr(upload_watch, "LOOK_SECONDS", 0.05)
-    monkeypatch.setattr(waiting_reasons, "_SECOND_UPLOAD", 0.0)
+    monkeypatch.setattr(waiting_causes, "_SECOND_UPLOAD", 0.0)
 
 
 @pytest.fixture

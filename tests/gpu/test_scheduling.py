@@ -16,6 +16,7 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import cards
 
 from tests.embedded.conftest import http, new_client, project, site, submit  # noqa: F401
@@ -108,7 +109,7 @@ def test_the_project_says_which_card_is_missing(
 def test_a_job_keeps_its_card_by_url(http: httpx.Client, submit: Submit) -> None:
     assert project_facts.parse(http.get("/pymw/pymw.json").content).gpus == ("", "opencl", "webgpu", "cuda")
     job = rpc_format.job(submit(gpu="cuda", gpu_memory=2**34)).removeprefix("<job>")
-    assert (rpc_format.read_job(job).gpu, rpc_format.read_job(job).gpu_memory) == ("cuda", 2**34)
+    assert (job_format.read_job(job).gpu, job_format.read_job(job).gpu_memory) == ("cuda", 2**34)
     assert "gpu" not in json.loads(submit("plain").text())  # older programs' jobs stay the same
 
 

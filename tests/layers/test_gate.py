@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 from pathspec import GitIgnoreSpec
-from pymw.boinc.protocol import code_signing
 from pymw.errors import ArgumentError
 from pymw.files import data_files, publishing
 from pymw.programs import code_bundle
@@ -17,6 +16,7 @@ from pymw.tasks.options import Options
 from pymw_packager import private_files
 from pymw_packager.private_files import IGNORED, OWN_KEY, SECRET, own_keys
 from pymw_packager.warn_once import WarnOnce
+from pymw_server.protocol import code_signing
 from pymw_worker.formats import bundle
 
 from tests.support.waiting import wait_for

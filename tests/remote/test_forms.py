@@ -21,7 +21,7 @@ from pymw.boinc.remote.http import Reply
 from pymw.boinc.remote.replies import Rejected
 from pymw.errors import ProjectError
 from pymw_server.embedded.http.request_limits import Broken
-from pymw_server.embedded.rpc import forms
+from pymw_server.embedded.rpc import forms, job_format
 
 from tests.remote.uploads import multipart
 
@@ -54,7 +54,7 @@ WORKUNITS = st.builds(
 @given(WORKUNITS)
 def test_a_job_is_read_as_it_was_written(workunit: Workunit) -> None:
     text = rpc_format.job(workunit)
-    assert rpc_format.read_job(Fields(text)["job"]) == workunit
+    assert job_format.read_job(Fields(text)["job"]) == workunit
     assert re.search("^<result>$", text, re.MULTILINE) and text.isascii()
     assert not re.search("[\"'\\\\`]", Fields(Fields(text)["job"])["command_line"])  # which SQL gets as it is
 
@@ -70,7 +70,7 @@ def test_a_command_line_that_create_work_cannot_read_is_refused() -> None:
 def test_a_job_that_is_not_understood_is_refused(old: str, new: str) -> None:
     text = Fields(rpc_format.job(Workunit(name="a", inputs=(Input("f", "g"),))))["job"]
     with pytest.raises(BadRequest):
-        rpc_format.read_job(text.replace(old, new, 1))
+        job_format.read_job(text.replace(old, new, 1))
 
 
 FILES = st.dictionaries(NAMES, st.binary(max_size=300) | st.just(b"\r\n--"), max_size=4)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw_server.stock import tools
+from pymw_server.stock import template_files, tools
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.jobs_table import JobsTable
@@ -28,7 +28,7 @@ class Facts:
         path.parent.mkdir(exist_ok=True)
         path.write_bytes(b"given")
         unit = Job(self.batch, "bundle", b"", "", Demand()).workunit(self.file, self.batch)
-        self.templates = templates.write_templates(home.folder, unit)
+        self.templates = template_files.write_templates(home.folder, unit)
 
     def line(self, number: int, command_line: str = "x", files: Sequence[str] = (), more: str = "") -> bytes:
         """A line for a job: with an input elsewhere and a staged one, or with these."""

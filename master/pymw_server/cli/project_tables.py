@@ -18,6 +18,7 @@ from pymw_server.embedded.records.job_queries import Counts, HostSummary
 from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
 from pymw_server.embedded.records.waiting import TaskAccount
 from pymw_server.embedded.settings import Settings
+from pymw_server.protocol import waiting_causes
 
 _STATES = ("waiting", "running", "done", "failed")
 _FUNCTIONS = 20  # rows
@@ -43,7 +44,7 @@ def print_status(
         if share.reason.text != delay:
             print(f"waiting, {in_a_line(share.line)}")
     if not hosts:
-        hint = waiting_reasons.no_computer(settings.url)
+        hint = waiting_causes.no_computer(settings.url)
         if hint != delay:
             print(f"{hint[:1].upper()}{hint[1:]}.")
         return

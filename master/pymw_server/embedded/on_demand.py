@@ -15,12 +15,12 @@ from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 
-from pymw.boinc.protocol.waiting_reasons import Build
 from pymw.errors import ProjectError
 from pymw_packager import usual
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import app_versions, builds, database, packaging
+from pymw_server.protocol.waiting_causes import Build
 
 # Gets a computer's platforms, the best first, and the best of them that has an app version with a Python, or
 # "". Returns the build of a better one, if there is such a build. It is called in a transaction.

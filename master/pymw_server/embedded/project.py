@@ -22,7 +22,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
-from pymw.boinc.protocol import code_signing, waiting_reasons
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -71,6 +70,7 @@ from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import comparisons
 from pymw_server.embedded.validation.comparisons import PendingComparison, Returned
+from pymw_server.protocol import code_signing, waiting_causes
 
 T = TypeVar("T")
 if TYPE_CHECKING:
@@ -436,7 +436,7 @@ class Project:
     def _stopped(self) -> str:
         """Return why the project is stopped, in a sentence; "" if a server runs."""
         if not self._layout.settings.exists():
-            return waiting_reasons.no_folder(self.folder)
+            return waiting_causes.no_folder(self.folder)
         if not self._layout.is_served():
             return f"no server runs for the project: start it with `pymw project serve {typed(self.folder)}`"
         return ""

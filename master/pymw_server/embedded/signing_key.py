@@ -16,8 +16,6 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 
-from pymw.boinc.protocol import code_signing
-from pymw.boinc.protocol.code_signing import PrivateKey, PublicKey
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import typed
@@ -26,6 +24,8 @@ from pymw_packager import hashing
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import app_versions
 from pymw_server.embedded.records.app_versions import AppFile
+from pymw_server.protocol import code_signing
+from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 
 PUBLIC, PRIVATE = "code_sign_public", "code_sign_private"
 _NEXT = "code_sign_private_next"  # the new secret half, until its replacement is recorded

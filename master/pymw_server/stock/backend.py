@@ -14,7 +14,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
-from pymw.boinc.protocol import project_facts, project_status, templates, waiting_reasons
+from pymw.boinc.protocol import project_facts, project_status
 from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
@@ -27,7 +27,8 @@ from pymw.system import files
 from pymw_packager.names import APP
 from pymw_packager.warn_once import WarnOnce
 
-from pymw_server.stock import daemons, jobs_table, tools
+from pymw_server.protocol import waiting_causes
+from pymw_server.stock import daemons, jobs_table, template_files, tools
 from pymw_server.stock.daemons import TRIVIAL
 from pymw_server.stock.home import APPS, ASSIMILATOR, ServerHome, split_command
 from pymw_server.stock.jobs_table import JobsTable
@@ -166,7 +167,7 @@ class ServerBackend(DescribedBackend):
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended, as far as the daemons and the database show it."""
         home = self._home.folder
-        stopped = "" if home.exists() else waiting_reasons.no_folder(home)
+        stopped = "" if home.exists() else waiting_causes.no_folder(home)
         if not stopped and (programs := self._stopped_daemons()):
             start = self._home.start_command
             stopped = f"{', '.join(sorted(programs))} does not run: no results come until `{start}`"
@@ -249,7 +250,7 @@ class ServerBackend(DescribedBackend):
         kind = job.demand, lifetimes, job.layers, workunit.disk_bound
         if kind not in self._templates:
             self._check_quorum(job.demand)
-            self._templates[kind] = templates.write_templates(self._home.folder, workunit)
+            self._templates[kind] = template_files.write_templates(self._home.folder, workunit)
         names = job.bundle, *job.data, *(layer.file for layer in job.layers)
         staged = [self._bundles[name] for name in names]
         bundle, *data = [tools.remote_file(file.url, file.nbytes, file.md5) for file in staged]
@@ -359,7 +360,7 @@ def _check_folders(home: ServerHome, folder: TaskFolder) -> None:
     program = home.folder / "bin" / "create_work"
     if not os.access(program, os.X_OK):
         raise ProjectError(f"{program} is missing or not executable: is {home.folder} a complete project?")
-    for path in (folder.path, home.download_dir, home.folder / templates.FOLDER):
+    for path in (folder.path, home.download_dir, home.folder / template_files.FOLDER):
         if not path.is_dir():
             raise ProjectError(f"the project's directory {path} is missing")
         if not os.access(path, os.W_OK | os.X_OK):

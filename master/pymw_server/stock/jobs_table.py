@@ -17,11 +17,13 @@ from pymw.boinc.protocol import endings, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
-from pymw.boinc.protocol.waiting_reasons import DAY, Holder, JobFacts, Reason, Situation
+from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.gpu.cards import CUDA
 
+from pymw_server.protocol import waiting_causes
+from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation
 from pymw_server.stock.database import Database, marks
 from pymw_server.stock.home import DatabaseAccess
 
@@ -264,7 +266,7 @@ def waiting_reasons_of(
     for name, *result in rows(_RESULTS.format(names=marks(names)), names):
         results.setdefault(name, []).append(tuple(result))
     return {
-        name: waiting_reasons.of_job(situation, _job(its_results, active, unmet.get(name, ""), now), now)
+        name: waiting_causes.of_job(situation, _job(its_results, active, unmet.get(name, ""), now), now)
         for name, its_results in results.items()
     }
 

@@ -1,23 +1,12 @@
-"""Writes BOINC's templates, which describe the input and output files of a kind of workunit.
-
-The server reads an output template again for each result that it creates, so templates are never removed.
-A template is named after its content: all programs that need the same one share the file.
-"""
+"""Writes BOINC's templates, which describe the input and output files of a kind of workunit."""
 
 from __future__ import annotations
 
-import hashlib
 import re
-from pathlib import Path
-
-from pymw_packager.names import APP
 
 from pymw.boinc.protocol.jobs import STICKY_FOR, STICKY_SECONDS, Input, Workunit
 from pymw.boinc.protocol.markup import block, element
-from pymw.system import files
 
-FOLDER = "templates"
-_DIGITS = 24  # of the SHA-256; the database's column for the path has 63 characters
 _SPECIAL = re.compile(rb"[^A-Za-z0-9 _.,:;=+*/@%~^()\[\]{}!?#$|>-]")
 
 
@@ -75,26 +64,6 @@ def output_template(workunit: Workunit) -> str:
             "" if output.validated else "<no_validate/>\n",
         )
     return block("output_template", infos, block("result", "<report_immediately/>\n", references))
-
-
-def write_templates(project: Path, workunit: Workunit) -> tuple[str, str]:
-    """Write the input and output templates of such workunits, unless they exist.
-
-    Returns their paths within the project's folder. Raises ProjectError.
-    """
-    return (
-        _write(project, input_template(workunit), "in"),
-        _write(project, output_template(workunit), "out"),
-    )
-
-
-def _write(project: Path, text: str, suffix: str) -> str:
-    name = f"{FOLDER}/{APP}_{hashlib.sha256(text.encode()).hexdigest()[:_DIGITS]}_{suffix}"
-    path = project / name
-    with files.error_context(path, "written"):
-        if not path.exists():
-            files.write_durably(path, text.encode("ascii"), files.PUBLIC)
-    return name
 
 
 def escape_command_line(command_line: str) -> str:

@@ -8,7 +8,6 @@ import sqlite3
 from collections.abc import AsyncIterator
 from functools import partial
 
-from pymw.boinc.protocol.waiting_reasons import REFUSED
 from pymw.errors import ProjectError
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
@@ -30,6 +29,7 @@ from pymw_server.embedded.http.uploads import (
 )
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import removal
+from pymw_server.protocol.waiting_causes import REFUSED
 
 log = logging.getLogger("pymw.server")
 

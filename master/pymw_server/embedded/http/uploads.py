@@ -17,7 +17,7 @@ from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw.boinc.protocol import code_signing, job_names, markup
+from pymw.boinc.protocol import job_names, markup
 from pymw.boinc.protocol.markup import Fields
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -26,6 +26,7 @@ from pymw_worker.formats import log as logs
 from pymw_worker.formats import manifest, outcome
 
 from pymw_server.embedded.layout import Layout
+from pymw_server.protocol import code_signing
 
 log = logging.getLogger("pymw.server")
 

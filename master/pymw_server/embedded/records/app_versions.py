@@ -10,8 +10,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw.boinc.protocol import code_signing
-from pymw.boinc.protocol.code_signing import PrivateKey, PublicKey
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectConflict, ProjectError
@@ -23,6 +21,8 @@ from pymw_platforms import PlatformError, this_host
 from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded.layout import Layout
+from pymw_server.protocol import code_signing
+from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 
 KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
 # An earlier version has written no `platforms`.

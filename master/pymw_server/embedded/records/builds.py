@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Mapping
 
-from pymw.boinc.protocol.waiting_reasons import Build
+from pymw_server.protocol.waiting_causes import Build
 
 # A version that is built counts as unfinished until the server has added it.
 _UNFINISHED = """

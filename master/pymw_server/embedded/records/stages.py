@@ -17,9 +17,9 @@ from dataclasses import dataclass, field
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.statuses import State
-from pymw.boinc.protocol.waiting_reasons import Stage
 
 from pymw_server.embedded.records.attendance import Attendance
+from pymw_server.protocol.waiting_causes import Stage
 
 _HELD = f"""
 SELECT result.id, result.name, result.sent, result.card, result.stage, result.started, result.worked,

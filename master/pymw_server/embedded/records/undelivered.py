@@ -10,10 +10,10 @@ from __future__ import annotations
 import sqlite3
 
 from pymw.boinc.protocol.statuses import State
-from pymw.boinc.protocol.waiting_reasons import Undelivered
 from pymw.terminal import in_a_line
 
 from pymw_server.embedded.records import removal, stays
+from pymw_server.protocol.waiting_causes import Undelivered
 
 # The error of an upload that a client has announced, and of which the project has seen nothing.
 NOT_ARRIVED = "its upload has not reached the project"

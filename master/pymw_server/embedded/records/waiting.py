@@ -12,7 +12,7 @@ from pymw.boinc.protocol import jobs, waiting_reasons
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
 from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
-from pymw.boinc.protocol.waiting_reasons import DAY, Census, Holder, JobFacts, Reason, Share, Situation, Stage
+from pymw.boinc.protocol.waiting_reasons import Census, Reason, Share
 from pymw_packager import names
 from pymw_worker.stay.messages import SILENCE
 
@@ -37,6 +37,8 @@ from pymw_server.embedded.scheduling import pauses, workload
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.transitions import Role
+from pymw_server.protocol import waiting_causes
+from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation, Stage
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
@@ -106,7 +108,7 @@ def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str
 def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:
     """Return the problems that the owner should fix, a sentence or two each."""
     layout = database.layout_of(db)
-    failed = [waiting_reasons.failed_build(build) for build in builds.unfinished(db) if build.problem]
+    failed = [waiting_causes.failed_build(build) for build in builds.unfinished(db) if build.problem]
     sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
     return [
         *problems.notices(db, now),
@@ -134,7 +136,7 @@ def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: s
         stopped: Why the server does not run; "" if it does.
     """
     situation = _situation(db, settings, now, stopped)
-    reasons = list(waiting_reasons.obstacles(situation, now))
+    reasons = list(waiting_causes.obstacles(situation, now))
     if stopped and _will_be_built(situation):
         # Its advice is a build by hand, after which the server would build nothing any more.
         return [reason for reason in reasons if reason.kind != "version"]
@@ -160,9 +162,9 @@ def of_workunits(
         if row is not None:
             for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
             job = _with_turn(db, _job(db, settings, row, now), row["id"], with_work, now)
-            reasons[name] = waiting_reasons.of_job(for_runtime, job, now)
+            reasons[name] = waiting_causes.of_job(for_runtime, job, now)
         elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
-            reasons[name] = waiting_reasons.of_job(situation, None, now)
+            reasons[name] = waiting_causes.of_job(situation, None, now)
     return reasons
 
 
@@ -195,7 +197,7 @@ def _for_runtime(db: sqlite3.Connection, situation: Situation, runtime: str) -> 
         situation = dataclasses.replace(situation, builds=(), runtime=runtime if situation.builds else "")
     if len(versions) == len(situation.versions):
         return situation
-    return dataclasses.replace(situation, versions=versions, runtime=runtime or waiting_reasons.NATIVE)
+    return dataclasses.replace(situation, versions=versions, runtime=runtime or waiting_causes.NATIVE)
 
 
 def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now: float) -> JobFacts:

@@ -8,7 +8,6 @@ import sqlite3
 from collections.abc import Callable
 from functools import partial
 
-from pymw.boinc.protocol import rpc_format
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, element, elements
 from pymw.errors import ProjectError
@@ -16,7 +15,7 @@ from pymw_packager.names import APP
 
 from pymw_server.embedded.records import functions, programs, removal, submission, tallies
 from pymw_server.embedded.records.removal import Leftovers
-from pymw_server.embedded.rpc import batches
+from pymw_server.embedded.rpc import batches, job_format
 from pymw_server.embedded.rpc.batches import BatchState
 from pymw_server.embedded.rpc.queries import Refusal, batch_of
 from pymw_server.embedded.validation import comparisons
@@ -41,7 +40,7 @@ def prepared(command: str, request: str) -> Step:
         content = fields.get("batch", "")
         batch = Fields(content)
         _check_application(batch)
-        jobs = [rpc_format.read_job(text) for tag, text in elements(content) if tag == "job"]
+        jobs = [job_format.read_job(text) for tag, text in elements(content) if tag == "job"]
         return partial(_submit, batch, jobs)
     if command == "abort_jobs":
         names = [name.strip() for tag, name in elements(request) if tag == "job_name"]
@@ -111,7 +110,7 @@ def _note_calls(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str
     batch = fields.name("batch_name")
     exists = tallies.note_calls(db, batch, ended, calls)
     # A program's first batch is PROGRAM_1.
-    counts = rpc_format.read_counts(fields.get("functions", ""))
+    counts = job_format.read_counts(fields.get("functions", ""))
     functions.note(
         db, batch.removesuffix("_1"), counts, now, fields.text("earlier_programs", _LONGEST_LIST).split()
     )

@@ -19,12 +19,12 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
-from pymw.boinc.protocol.waiting_reasons import Stage
 
 from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import paces
 from pymw_server.embedded.scheduling.paces import Pace, benchmark
+from pymw_server.protocol.waiting_causes import Stage
 
 _PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
 _UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer

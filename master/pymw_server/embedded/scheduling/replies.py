@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from pymw.boinc.protocol import code_signing, job_names, jobs
+from pymw.boinc.protocol import job_names, jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import block, element, escape
 from pymw_packager import gzip_transfer
@@ -15,6 +15,7 @@ from pymw_server.embedded.records import stages
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.input_files import Staged
 from pymw_server.embedded.scheduling.work_choice import Assignment
+from pymw_server.protocol import code_signing
 
 VERSION = 803  # 8.3, the BOINC scheduler whose replies these are like
 TITLE = "PyMW"

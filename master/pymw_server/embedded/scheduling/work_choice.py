@@ -23,7 +23,6 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
-from pymw.boinc.protocol.waiting_reasons import Stage
 
 from pymw_server.embedded.records import programs
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
@@ -40,6 +39,7 @@ from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, TurnOrder, Tu
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
 from pymw_server.embedded.validation import causes, deadlines, transitions
+from pymw_server.protocol.waiting_causes import Stage
 
 # Results that one request may skip. Each program gets its part, so that none can hide the others.
 _MAX_SKIPPED, _LEAST_PART = 2000, 8

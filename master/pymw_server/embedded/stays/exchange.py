@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from pymw.boinc.protocol import jobs, task_messages
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
-from pymw.boinc.protocol.waiting_reasons import Stage
 from pymw_worker.stay import messages as wire
 
 from pymw_server.embedded.http.uploads import Digest
@@ -43,6 +42,7 @@ from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay
 from pymw_server.embedded.stays import client_files, client_queue, fitting, guests
 from pymw_server.embedded.stays.silence import Silence
 from pymw_server.embedded.validation.transitions import Role
+from pymw_server.protocol.waiting_causes import Stage
 
 MAX_STAYS = 2000  # each has a connection, and clients need the others
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count

@@ -8,13 +8,14 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Mapping
 
-from pymw.boinc.protocol import code_signing, jobs
+from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import messages as wire
 
 from pymw_server.embedded.http.uploads import Digest, UploadHead, Uploads
 from pymw_server.embedded.records.stays import Carrier, HeldJob
+from pymw_server.protocol import code_signing
 
 
 def certified(name: str, nonce: int, workunit: Workunit, secret: bytes) -> dict[str, wire.Output]:

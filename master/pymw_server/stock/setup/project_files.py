@@ -8,7 +8,6 @@ import stat
 from collections.abc import Container, Iterable, Iterator
 from pathlib import Path
 
-from pymw.boinc.protocol import templates
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.cli.findings import Finding, fault, ok, repairable
 from pymw.system import files
@@ -16,6 +15,7 @@ from pymw.terminal import typed
 from pymw_packager.names import APP
 from pymw_platforms import Platform
 
+from pymw_server.stock import template_files
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.xml_edit import New, XmlText
 
@@ -103,7 +103,7 @@ def check_sharing(home: ServerHome) -> Iterator[Finding]:
     folders = list(_folders(home))
     closed = [folder for folder in folders if folder.is_dir() and not _is_shared(folder, home)]
     if closed:
-        tops = home.download_dir, home.folder / templates.FOLDER
+        tops = home.download_dir, home.folder / template_files.FOLDER
         places = " ".join(map(typed, tops))
         yield fault(
             f"{len(closed)} directories, such as {closed[0]}, are closed to other users in the project's "
@@ -120,8 +120,8 @@ def _folders(home: ServerHome) -> Iterator[Path]:
     yield home.download_dir
     for number in range(home.fanout):
         yield home.download_dir / f"{number:x}"
-    yield home.folder / templates.FOLDER
-    yield home.folder / templates.FOLDER / "tmp"  # for jobs submitted by URL
+    yield home.folder / template_files.FOLDER
+    yield home.folder / template_files.FOLDER / "tmp"  # for jobs submitted by URL
 
 
 def _is_shared(folder: Path, home: ServerHome) -> bool:

@@ -20,7 +20,6 @@ import re
 from dataclasses import dataclass
 
 from cryptography.hazmat.primitives.asymmetric import padding, rsa, utils
-
 from pymw.errors import ProjectError
 
 BITS = 1024

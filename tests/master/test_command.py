@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pickle
+import signal
 import sys
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
@@ -164,6 +165,13 @@ def test_files_of_the_user_are_never_replaced_or_removed(
     pickle.loads(parcels.completed(parcels.added(pickle.dumps(None), [parcel])).call)
     assert worker.Command(["cat"])("in.txt", "new/a").stdout == "minesent"
     assert Path("in.txt").read_text(encoding="utf-8") == "mine" and not Path("new/a").exists()
+
+
+def test_a_program_that_a_signal_kills_has_failed() -> None:
+    program = pymw.command(["sh", "-c", "echo so far; kill -KILL $$"])
+    with pytest.raises(pymw.CommandFailed, match="was killed by signal 9") as caught:
+        program()
+    assert (caught.value.returncode, caught.value.stdout) == (-signal.SIGKILL, "so far\n")
 
 
 def test_output_can_be_bytes() -> None:

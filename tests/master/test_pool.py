@@ -108,6 +108,14 @@ def test_results_are_ready_after_their_callbacks(pool, tmp_path):
     assert repr(seen[1:]) == "[KeyError(6)]" and not failed.successful()
 
 
+def test_a_starmap_calls_back_with_its_values_or_its_error(pool):
+    values, errors = [], []
+    for numbers in ([1, 2], [1, 6]):
+        arguments = [(number,) for number in numbers]
+        pool.starmap_async(refuse_sevens, arguments, None, values.append, errors.append).wait(SOON)
+    assert (values, repr(errors)) == ([[1, 2]], "[KeyError(6)]")
+
+
 def test_what_cannot_be_sent_is_the_exception_of_its_call(pool):
     values = pool.imap(repr, [1, threading.Lock(), 3], 3)
     assert next(values) == "1"

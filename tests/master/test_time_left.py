@@ -20,9 +20,9 @@ def look(monkeypatch):
     monkeypatch.setattr(time_left, "time", SimpleNamespace(monotonic=lambda: clock.now))
     estimate = time_left.TimeLeft()
 
-    def after(seconds, ended, shares=RUNNING, to_come=0):
+    def after(seconds, ended, shares=RUNNING, to_come=0, cancelled=0):
         clock.now += seconds
-        state = {"submitted": 100, "finished": ended, "failed": 0, "cancelled": 0}
+        state = {"submitted": 100, "finished": ended, "failed": 0, "cancelled": cancelled}
         return estimate.seconds(state, to_come, shares)
 
     return after
@@ -33,6 +33,12 @@ def test_pauses_do_not_count(look):
     assert look(10, 1) == 990
     assert look(86_400, 1, PAUSED) == 990
     assert look(10, 2) == 980
+
+
+def test_cancelled_tasks_are_neither_left_nor_a_sign_of_speed(look):
+    look(0, 0)
+    assert look(10, 1, cancelled=90) == 90
+    assert look(10, 1, cancelled=99) is None
 
 
 def test_a_night_in_which_the_program_was_stopped_does_not_count(look):

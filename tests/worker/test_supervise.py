@@ -226,6 +226,20 @@ def test_quit_and_start_again_continues_from_the_checkpoint_with_cumulative_cpu_
     assert 1e6 < int(job.log().facts["memory"]) < 1e9
 
 
+def test_a_restarted_job_adds_to_its_earlier_cpu_time_even_if_the_client_forgets_it(jobs: Jobs) -> None:
+    job = jobs(CHECKPOINTED, 3, fields={"wu_cpu_time": 1000})
+    job.start()
+    assert job.client
+    client = job.client
+    wait_for(lambda: client.status()["checkpoint_cpu_time"] > 1000, "a checkpoint after the earlier time")
+    client.send("<quit/>")
+    assert job.wait() == 0
+    client.fields["wu_cpu_time"] = 0
+    client.write_init_data()
+    job.start()
+    assert 1000 < client.status()["current_cpu_time"] < 1060
+
+
 @pytest.mark.fault("quit without a checkpoint", "the slot is used again, with leftovers")
 def test_without_a_checkpoint_a_restart_begins_in_an_empty_folder(jobs: Jobs) -> None:
     source = (

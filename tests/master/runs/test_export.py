@@ -12,6 +12,7 @@ import importlib.util
 import json
 import os
 import pickle
+import time
 import tracemalloc
 import uuid
 import zoneinfo
@@ -26,6 +27,7 @@ from pymw.runs.export import Export
 from pymw_worker.pickling import values
 
 from tests.master.runs.conftest import MakeMaster
+from tests.master.runs.threads import Threads
 
 pytestmark = [pytest.mark.slow, pytest.mark.usual]
 
@@ -251,6 +253,21 @@ def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> 
     }
     assert [json.loads(line)["task"] for line in Export(run, only_failed=True).lines()] == [2]
     assert export.unreadable == 0
+
+
+def nap() -> tuple[float, float]:
+    began = time.time()
+    time.sleep(0.01)  # an export shows milliseconds
+    return began, time.time()
+
+
+def test_an_export_says_when_a_task_that_had_to_wait_started(master: MakeMaster, run: Path) -> None:
+    with master(Threads(workers=1, ahead=1)) as each:
+        futures = [each.submit(nap) for _ in range(5)]
+        *_, (_, previous_end), (own_beginning, _) = [future.result() for future in futures]
+    *_, last = map(json.loads, Export(run).lines())
+    started = datetime.datetime.fromisoformat(last["started"]).timestamp()
+    assert previous_end - 0.001 <= started <= own_beginning + 0.001
 
 
 def test_an_export_needs_little_memory(master: MakeMaster, run: Path) -> None:

@@ -26,6 +26,13 @@ def test_plain_data_comes_back_as_it_was(value: Any) -> None:
         assert same(read_untrusted(pickle.dumps(value, protocol)), value)
 
 
+@pytest.mark.parametrize("value", [datetime.datetime(2020, 10, 25, 2), datetime.time(2)], ids=str)
+@pytest.mark.parametrize("fold", [0, 1])
+def test_a_time_in_the_repeated_hour_of_autumn_keeps_its_fold(value: Any, fold: int) -> None:
+    """Times that differ only in `fold` are equal, so no comparison notices its loss."""
+    assert read_untrusted(values.dumps(value.replace(fold=fold))).fold == fold
+
+
 def test_a_week_comes_back_as_the_tuple_that_pickle_makes_of_it() -> None:
     week = datetime.date(2020, 1, 1).isocalendar()
     assert same(read_untrusted(values.dumps(week)), tuple(week))

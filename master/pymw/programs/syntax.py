@@ -46,6 +46,29 @@ def parse_or_empty(source: str | bytes) -> ast.Module:
         return ast.Module([], [])
 
 
+def children(node: ast.AST) -> list[ast.AST]:
+    """Return what `ast.iter_child_nodes` yields, except the contexts `Load`, `Store` and `Del`.
+
+    The first `submit` visits each node of all the program's modules, so Python's nested generators matter.
+    """
+    found = []
+    for field in node._fields:
+        value = getattr(node, field, None)
+        if type(value) is list:
+            found += [item for item in value if isinstance(item, ast.AST)]
+        elif field != "ctx" and isinstance(value, ast.AST):
+            found.append(value)
+    return found
+
+
+def all_nodes(tree: ast.AST) -> list[ast.AST]:
+    """Return the nodes of a tree in the order of `ast.walk`, without those that `children` leaves out."""
+    nodes = [tree]
+    for node in nodes:  # the list grows meanwhile
+        nodes += children(node)
+    return nodes
+
+
 def last_name(node: ast.expr) -> str:
     """Return "b" for the expressions `b` and `a.b`; "" for others."""
     if isinstance(node, ast.Name):

@@ -16,6 +16,7 @@ from pymw.programs.settings.program_text import Dotted, ImportedNames
 from pymw.programs.settings.registrations import Registration, Unrepeated
 
 Imports = tuple[tuple[str, Dotted], ...]  # the items of ImportedNames.paths
+_TARGETS = ast.Attribute, ast.Subscript
 _MOCK_PATCH = ("mock", "patch"), ("unittest.mock", "patch")
 
 
@@ -52,7 +53,7 @@ class Effects(NamedTuple):
 def of_text(source: bytes, package: str, earlier_imports: Imports = ()) -> Effects:
     """Return the effects of a text in a package, given the imports of a notebook's earlier cells."""
     tree = syntax.parse_or_empty(source)
-    nodes = list(ast.walk(tree))
+    nodes = syntax.all_nodes(tree)
     names = ImportedNames(nodes, package, dict(earlier_imports))
     targets = (_assigned_by(node, names) for node in nodes)
     variables = [node for node in nodes if isinstance(node, ast.Name)]
@@ -70,7 +71,7 @@ def of_text(source: bytes, package: str, earlier_imports: Imports = ()) -> Effec
 
 def _assigned_by(node: ast.AST, names: ImportedNames) -> Dotted:
     """Return what a node assigns or deletes in an imported module; () for nothing."""
-    if isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load):
+    if isinstance(node, _TARGETS) and not isinstance(node.ctx, ast.Load):
         return names.path_of(node)
     if not isinstance(node, ast.Call):
         return ()

@@ -224,7 +224,8 @@ def unrepeated_in(tree: ast.Module, names: ImportedNames) -> Iterator[Unrepeated
                 yield Unrepeated(called, runs_at_import)
         if isinstance(node, ast.FunctionDef):
             runs_at_import = node.name in names_called_at_top
-        waiting.extend((child, runs_at_import) for child in ast.iter_child_nodes(node))
+        for child in syntax.children(node):
+            waiting.append((child, runs_at_import))
 
 
 def _called_by(node: ast.AST) -> list[ast.expr]:

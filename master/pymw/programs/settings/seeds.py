@@ -20,6 +20,7 @@ from functools import lru_cache
 from pymw.programs import syntax
 from pymw.programs.settings.program_text import ImportedNames, Text
 
+_FUNCTIONS = ast.FunctionDef, ast.Lambda
 _TOP_LEVEL = "<module>"  # stands for the statements outside of functions
 _RANDOM_SEED = "random.seed"  # stands for a call of it with an argument
 
@@ -58,15 +59,17 @@ def is_random_seeded(texts: Iterable[Text]) -> bool:
 def _calls_in(source: bytes) -> dict[str, set[str]]:
     """Return the names that each function of a text calls."""
     tree = syntax.parse_or_empty(source)
-    names = ImportedNames(list(ast.walk(tree)), "", {"random": ("random",)})  # an earlier cell may import it
+    nodes = syntax.all_nodes(tree) if b"seed" in source else []  # the names serve only to find that call
+    names = ImportedNames(nodes, "", {"random": ("random",)})  # an earlier cell may import it
     calls: defaultdict[str, set[str]] = defaultdict(set)
     waiting: list[tuple[ast.AST, str]] = [(tree, _TOP_LEVEL)]
     while waiting:
         node, function = waiting.pop()
-        if isinstance(node, ast.FunctionDef | ast.Lambda):
+        if isinstance(node, _FUNCTIONS):
             function = getattr(node, "name", "<lambda>")
         elif isinstance(node, ast.Call):
             is_seed = names.path_of(node.func) == ("random", "seed") and bool(node.args or node.keywords)
             calls[function].add(_RANDOM_SEED if is_seed else syntax.last_name(node.func))
-        waiting += [(child, function) for child in ast.iter_child_nodes(node)]
+        for child in syntax.children(node):
+            waiting.append((child, function))
     return dict(calls)

@@ -8,7 +8,6 @@ import importlib
 import os
 import re
 import shlex
-import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -38,7 +37,11 @@ def in_a_line(text: str) -> str:
 
 def typed(word: object) -> str:
     """Quote a word, such as a path, for a shell where necessary."""
-    return subprocess.list2cmdline([str(word)]) if os.name == "nt" else shlex.quote(str(word))
+    if os.name != "nt":
+        return shlex.quote(str(word))
+    import subprocess  # noqa: PLC0415  each worker process imports this module, and few need that one
+
+    return subprocess.list2cmdline([str(word)])
 
 
 class Raw(str):

@@ -41,6 +41,13 @@ def test_engines_and_servers_are_not_imported_before_they_are_needed() -> None:
     assert done.stdout == "[]\n"
 
 
+def test_a_worker_process_imports_nothing_that_only_a_master_needs() -> None:
+    heavy = ("pymw.master", "pymw.files.data_files", "pymw_packager.private_files", "platformdirs")
+    code = f"import sys, pymw.interfaces.pool.process; print(sorted(sys.modules.keys() & {heavy!r}))"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout == "[]\n"
+
+
 def test_a_module_that_has_moved_is_the_same_at_its_old_path() -> None:
     code = "from importlib import import_module as load\n"
     code += f"print([old for old, new in {[*old_paths.MOVED.items()]} if load(old) is not load(new)])"

@@ -52,7 +52,6 @@ _LARGE_IN_CACHE, _MAX_LARGE_IN_CACHE = 4_000_000, 8
 # A data file with a line for each file that has the contents of another one: both names, with a tab between.
 LINKS = "__pycache__/pymw_links"
 
-PATHS = "paths"  # a fact of bundles that stay on this computer: the paths of the large files, in order
 
 # Nanoseconds between two times that a file system can tell apart. One that has only whole seconds may be FAT.
 _SECOND = 1_000_000_000

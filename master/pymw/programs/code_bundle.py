@@ -23,7 +23,7 @@ from pymw_worker.formats import arguments, bundle, container
 
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, spool
-from pymw.files.data_files import PATHS, DataFiles, Files, LargeFile
+from pymw.files.data_files import DataFiles, Files, LargeFile
 from pymw.programs.bundles import older_workers, partials
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
@@ -217,7 +217,7 @@ class CodeBundle:
         """Return the bundle for processes on this computer, with the paths of large data files."""
         whole = self.whole
         paths = "\n".join(str(file.path) for file in whole.large)
-        return whole.changed({}, {PATHS: paths}).data if paths else whole.data
+        return whole.changed({}, {bundle.PATHS: paths}).data if paths else whole.data
 
     @property
     def beside(self) -> tuple[LargeFile, ...]:

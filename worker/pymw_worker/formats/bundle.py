@@ -20,6 +20,8 @@ MODULES, FILES = "modules/", "files/"
 # Facts about data files, with a line for each file: which are executable, when each was changed (unix time),
 # and the SHA-256 and size of those that are too large for the bundle and are sent as separate files.
 EXECUTABLE, TIMES, LARGE = "executable", "times", "large"
+# A fact of bundles that stay on the master's computer: the paths of those large files, in order.
+PATHS = "paths"
 
 
 class Bundle(object):

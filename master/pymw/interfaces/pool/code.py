@@ -26,7 +26,6 @@ from pymw_worker.supervisor import workspace
 from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader
 
-from pymw.files.data_files import PATHS
 from pymw.interfaces.pool import user_modules, variables
 from pymw.interfaces.pool.variables import Owner
 
@@ -208,7 +207,7 @@ class _Loader(Loader):
 
 def _paths_of_large(data: bytes) -> list[str]:
     """Return the paths of the data files beside a bundle (CodeBundle.local)."""
-    paths = container.read(data, bundle.KIND).facts.get(PATHS, "")
+    paths = container.read(data, bundle.KIND).facts.get(bundle.PATHS, "")
     return paths.split("\n") if paths else []
 
 

@@ -3,9 +3,12 @@
 The rule: a slow test belongs to the second gate, unless it is marked `usual`. All others belong to the first.
 """
 
+from functools import cache
+from pathlib import Path
+
 import pytest
 
-from tests.support.selection import is_slow
+from tests.support.selection import is_slow, marks_of_file
 
 FIRST = "first"
 SECOND = "second"
@@ -22,6 +25,17 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", f"usual: {meaning}")
 
 
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Don't even import the files that have no test for the first gate."""
+    is_first = config.getoption("--gate") == FIRST and not _has_chosen_tests(config)
+    return True if is_first and _is_of_second_gate(collection_path) else None
+
+
+@cache
+def _is_of_second_gate(file: Path) -> bool:
+    return "slow" in marks_of_file(file) and "mark.usual" not in file.read_text(encoding="utf-8")
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     gate = config.getoption("--gate")
     if gate is None or _has_chosen_tests(config):
@@ -35,6 +49,8 @@ def gate_of(item: pytest.Item) -> str:
     """Return FIRST or SECOND."""
     if not is_slow(item):
         return FIRST
+    if _is_of_second_gate(item.path):  # even if the test inherits the mark: the first gate has not seen it
+        return SECOND
     is_provided_for = SECOND_GATE_FIXTURES.isdisjoint(getattr(item, "fixturenames", ()))
     return FIRST if item.get_closest_marker("usual") and is_provided_for else SECOND
 

@@ -5,8 +5,10 @@ nothing checks.
 """
 
 import inspect
+import re
 import sys
 from collections.abc import Generator
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -46,6 +48,7 @@ ON_WINDOWS = {
     "test_sources.py": (),
     "test_waiting_tasks.py": (),
 }
+_FILE_MARKS = re.compile(r"^pytestmark = (\[\n(?s:.*?)^\]|.*)", re.MULTILINE)
 MARKERS = (
     "slow: only in make test-all; for tests that take a second or more, and files with hardly any others",
     "moderate: not in make quick, but in make test; for files whose tests take tenths of a second each",
@@ -68,11 +71,31 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """On Windows, --quick doesn't even import the other files, which may name Unix's signals."""
-    if sys.platform == "win32" and config.getoption("--quick") and collection_path.is_file():
-        is_listed = collection_path.parent.name == "master" and collection_path.name in ON_WINDOWS
-        return None if is_listed else True
-    return None
+    """Don't even import the files that have no test for --quick. On Windows they may name Unix's signals."""
+    if not config.getoption("--quick") or not collection_path.is_file():
+        return None
+    is_listed = collection_path.parent.name == "master" and collection_path.name in ON_WINDOWS
+    if sys.platform == "win32" and not is_listed:
+        return True
+    unwanted = {"slow", "moderate"} if config.getoption("markexpr") == "not moderate" else {"slow"}
+    return True if unwanted & marks_of_file(collection_path) else None
+
+
+@cache
+def marks_of_file(path: Path) -> frozenset[str]:
+    """Return the names in a test file's `pytestmark`, without the seconds that importing all files takes."""
+    if not path.match("test_*.py"):
+        return frozenset()
+    statement = _FILE_MARKS.search(path.read_text(encoding="utf-8"))
+    return frozenset(re.findall(r"pytest\.mark\.(\w+)", statement[0]) if statement else ())
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Fail if a file's text misleads `marks_of_file`: other runs would leave that file out in silence."""
+    if lacking := marks_of_file(item.path) - {mark.name for mark in item.iter_markers()}:
+        raise pytest.UsageError(
+            f"{item.nodeid} lacks {sorted(lacking)}, which its `pytestmark` seems to have"
+        )
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m soak` looks at the marks

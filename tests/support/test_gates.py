@@ -47,3 +47,16 @@ def test_a_gate_has_its_tests_unless_the_command_chooses_others(pytester, argume
     pytester.makepyfile(test_some=TESTS)
     passed, _, _ = pytester.inline_run(*arguments, plugins=[gates]).listoutcomes()
     assert sorted(report.nodeid.rpartition("::test_")[2] for report in passed) == names
+
+
+SLOW_FILE = "import pytest\nfrom suite import *\npytestmark = [\n    pytest.mark.slow,\n]\nprint('Hello')"
+SUITE = "import pytest\n@pytest.mark.usual\ndef test_inherited(): pass"
+
+
+@pytest.mark.parametrize(("gate", "passed"), [("first", 0), ("second", 1)])
+def test_a_slow_file_is_imported_only_by_the_gate_that_runs_all_its_tests(pytester, gate, passed):
+    pytester.makeini("[pytest]\nmarkers = slow")
+    pytester.makepyfile(test_some=SLOW_FILE, suite=SUITE)
+    result = pytester.runpytest_inprocess(f"--gate={gate}", "-s", plugins=[gates])
+    result.assert_outcomes(passed=passed)
+    assert ("Hello" in result.stdout.str()) == bool(passed)

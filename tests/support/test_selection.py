@@ -70,3 +70,18 @@ def test_a_test_that_asks_for_its_rounds_is_in_soak_without_a_mark(pytester):
     pytester.makepyfile(test_some="rounds = max\ndef test_random(): rounds(1, 9)\ndef test_plain(): pass")
     passed, _, _ = pytester.inline_run("-m", "soak", plugins=[selection]).listoutcomes()
     assert [report.nodeid.rpartition("::")[2] for report in passed] == ["test_random"]
+
+
+def test_a_quick_run_does_not_import_files_whose_marks_leave_it_nothing(pytester):
+    pytester.makepyfile(
+        test_slow="pytestmark = pytest.mark.slow\nassert False",
+        test_moderate="pytestmark = [pytest.mark.usual, pytest.mark.moderate]\nassert False",
+        test_mixed="import pytest\n@pytest.mark.slow\ndef test_slow(): pass\ndef test_quick(): pass",
+    )
+    result = pytester.runpytest_inprocess("--quick", "-m", "not moderate", plugins=[selection])
+    result.assert_outcomes(passed=1, deselected=1)
+
+
+def test_a_file_that_only_seems_to_be_slow_is_an_error(pytester):
+    pytester.makepyfile(test_some="TEXT = '''\npytestmark = pytest.mark.slow\n'''\ndef test_quick(): pass")
+    assert pytester.runpytest_inprocess(plugins=[selection]).ret == pytest.ExitCode.USAGE_ERROR

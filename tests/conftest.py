@@ -16,11 +16,13 @@ from pymw_packager import locks
 pytest_plugins = [
     "tests.support.fixtures",
     "tests.support.limits",
+    "tests.support.one_program",
     "tests.support.parts",
     "tests.support.prepare",
     "tests.support.selection",
     "tests.support.gates",  # after selection, which this and the next one import
     "tests.support.order",
+    "tests.support.warm_python",
     "tests.faults.plugin",
     "tests.reach.plugin",
     "pytester",

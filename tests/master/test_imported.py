@@ -1,6 +1,5 @@
 """Tasks find the program's modules as the program has them in memory, on each interface."""
 
-import subprocess
 import sys
 import textwrap
 from pathlib import Path
@@ -8,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.master.programs import write
+from tests.support import warm_python
 
 pytestmark = pytest.mark.slow
 
@@ -46,7 +46,7 @@ def run(folder: Path, program: str, *arguments: str, **files: str) -> str:
     for interface in INTERFACES:
         (folder / "program.py").write_text(textwrap.dedent(program).replace("INTERFACE", interface))
         command = [sys.executable, "program.py", *arguments]
-        done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=120)
+        done = warm_python.run(command, cwd=folder, capture_output=True, text=True, check=False, timeout=120)
         assert done.returncode == 0, (interface, done.stderr)
         printed.add(done.stdout)
     assert len(printed) == 1
@@ -99,6 +99,7 @@ def test_assigned_and_computed_variables_of_modules_are_sent(tmp_path: Path, imp
     run(tmp_path, ASSIGNS.replace("IMPORTS", imports))
 
 
+@pytest.mark.real_start
 def test_what_was_assigned_before_pymw_was_imported_travels(tmp_path: Path) -> None:
     program = """
         import conf
@@ -166,6 +167,7 @@ def test_functions_whose_code_was_replaced_travel_as_they_are(tmp_path: Path) ->
     run(tmp_path, program)
 
 
+@pytest.mark.real_start
 def test_a_module_that_fails_has_a_traceback_without_pymw(tmp_path: Path) -> None:
     program = """
         import traceback, pymw
@@ -177,6 +179,7 @@ def test_a_module_that_fails_has_a_traceback_without_pymw(tmp_path: Path) -> Non
     assert run(tmp_path, program, **{"bad.py": "1 / 0"}) == "2\n"
 
 
+@pytest.mark.real_start
 def test_importing_a_module_does_nothing_to_the_objects_of_other_libraries(tmp_path: Path) -> None:
     lazy = """
         class Lazy:

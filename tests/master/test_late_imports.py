@@ -1,13 +1,13 @@
 """What the program has changed in its own modules reaches a task, however late the task imports them."""
 
 import importlib
-import subprocess
 import sys
 
 import pytest
 from pymw.programs.graph.traversal import take_snapshot
 
 from tests.master.programs import write
+from tests.support import warm_python
 
 pytestmark = pytest.mark.slow
 
@@ -72,7 +72,7 @@ assert "model" not in sys.modules
 def run(folder, source, *words):
     write(folder, {**MODULES, "program.py": source})
     command = [sys.executable, "program.py", *words]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=200, check=False)
+    done = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=200, check=False)
     assert done.returncode == 0, done.stderr
     return done
 

@@ -12,6 +12,8 @@ from typing import Any
 import pytest
 from pymw import load_run
 
+from tests.support import warm_python
+
 pytestmark = pytest.mark.slow
 
 
@@ -26,14 +28,14 @@ def here(tmp_path: Path) -> Path:
 
 
 def pymw(here: Path, *words: object, stdin: str = "") -> subprocess.CompletedProcess[str]:
-    return subprocess.run(
+    return warm_python.run(
         [sys.executable, "-m", "pymw.cli.main", *map(str, words)],
         cwd=here,
         capture_output=True,
         text=True,
         check=False,
         timeout=60,
-        input=stdin,
+        input=stdin or None,
         env={**os.environ, "PYTHONUTF8": "1"},
     )
 
@@ -44,6 +46,7 @@ def results(done: subprocess.CompletedProcess[str]) -> list[Any]:
     return sorted(map(json.loads, done.stdout.splitlines()), key=lambda line: line["task"])
 
 
+@pytest.mark.real_start
 def test_all_combinations_are_run_and_each_value_is_one_word(here: Path) -> None:
     found = results(
         pymw(here, "map", "-n", 2, "--", "./sim", "{2}", "-x={1}", ":::", "$(ls)", "a b", ":::", 1, 2)

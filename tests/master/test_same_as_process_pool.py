@@ -1,11 +1,12 @@
 """Programs for a ProcessPoolExecutor print the same with pymw.Executor."""
 
 import os
-import subprocess
 import sys
 import textwrap
 
 import pytest
+
+from tests.support import warm_python
 
 pytestmark = [
     pytest.mark.slow,
@@ -217,7 +218,7 @@ def test_program(name, tmp_path):
     (tmp_path / "lab.py").write_text(MODULE)
     (tmp_path / "program.py").write_text(HEAD + textwrap.dedent(PROGRAMS[name]))
     wanted, found = (
-        subprocess.run(
+        warm_python.run(
             [sys.executable, "program.py", pool],
             cwd=tmp_path,
             env={**os.environ, "PYTHONWARNINGS": "ignore::DeprecationWarning"},  # of fork with threads

@@ -19,6 +19,7 @@ from pymw_packager import quiet_http
 from pymw_worker.pickling import values
 
 from tests.master.programs import write
+from tests.support import warm_python
 
 pytestmark = pytest.mark.moderate
 
@@ -33,7 +34,7 @@ def run(folder: Path, files: dict[str, str], *words: str) -> subprocess.Complete
     """Write files, and run main.py. The packages in the folder `site` count as installed."""
     write(folder, files)
     path = os.pathsep.join(filter(None, [str(folder / "site"), os.environ.get("PYTHONPATH")]))
-    done = subprocess.run(
+    done = warm_python.run(
         [sys.executable, "-B", "-W", "ignore::DeprecationWarning", "main.py", *words],
         cwd=folder,
         env={**os.environ, "PYTHONPATH": path},

@@ -9,6 +9,7 @@ import pytest
 
 from tests.master import whole_programs
 from tests.master.programs import write
+from tests.support import warm_python
 from tests.support.soak import rounds
 
 pytestmark = pytest.mark.moderate
@@ -27,7 +28,7 @@ RULE_PROGRAMS = [
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "program.py", *words]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=250, check=False)
+    done = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=250, check=False)
     assert done.returncode == 0, done.stderr
     return done
 

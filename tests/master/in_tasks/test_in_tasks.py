@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import shutil
 import signal
-import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -13,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.master.programs import write
-from tests.support import soak
+from tests.support import soak, warm_python
 
 pytestmark = [
     pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own"),
@@ -30,7 +29,7 @@ def run(folder: Path, program: str, *words: str, cwd: Path | None = None, more: 
     words: options of Python, and the interface. more: an argument after it.
     """
     shutil.copy(HERE / program, folder)
-    done = subprocess.run(
+    done = warm_python.run(
         [sys.executable, *words[:-1], str(folder / program), words[-1], *([more] if more else [])],
         cwd=cwd or folder,
         capture_output=True,
@@ -119,7 +118,7 @@ def unrelated(): warnings.warn("unrelated", Unrelated)
 def test_a_filter_of_warnings_waits_for_a_library_that_only_the_function_imports(tmp_path: Path) -> None:
     library = {"site/lab.py": LIBRARY_WITH_FILTER, "site/lab-1.dist-info/RECORD": "lab.py,,\n"}
     write(tmp_path, {"main.py": FILTERS, **library})
-    done = subprocess.run(
+    done = warm_python.run(
         [sys.executable, "main.py", "multicore"],
         cwd=tmp_path,
         env={**os.environ, "PYTHONPATH": str(tmp_path / "site")},
@@ -171,7 +170,7 @@ def test_written_or_ambiguous_handles_are_not_reopened(tmp_path: Path, statement
         "with pymw.Master(1) as master:\n"
         "    master.submit(look)\n"
     )
-    done = subprocess.run(
+    done = warm_python.run(
         [sys.executable, "main.py"], cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False
     )
     assert "FunctionError: the function look cannot be pickled" in done.stderr
@@ -179,6 +178,7 @@ def test_written_or_ambiguous_handles_are_not_reopened(tmp_path: Path, statement
 
 @pytest.mark.parametrize("interface", INTERFACES)
 @pytest.mark.slow
+@pytest.mark.real_start
 def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path, interface: str) -> None:
     (tmp_path / "study").mkdir()
     (tmp_path / "study" / "__init__.py").touch()
@@ -196,6 +196,7 @@ def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path
         ),
     ],
 )
+@pytest.mark.real_start
 def test_values_of_the_program_s_classes_are_found_by_a_profiled_program(
     tmp_path: Path, words: list[str], interface: str
 ) -> None:
@@ -203,6 +204,7 @@ def test_values_of_the_program_s_classes_are_found_by_a_profiled_program(
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+@pytest.mark.real_start
 def test_files_in_the_current_folder_are_not_taken_for_modules(tmp_path: Path, interface: str) -> None:
     (tmp_path / "here").mkdir()
     for name in ("token", "random", "queue", "json", "copy", "struct", "mine"):
@@ -211,6 +213,7 @@ def test_files_in_the_current_folder_are_not_taken_for_modules(tmp_path: Path, i
 
 
 @pytest.mark.parametrize("interface", INTERFACES)
+@pytest.mark.real_start
 def test_tasks_work_with_sigchld_ignored(tmp_path: Path, interface: str) -> None:
     before = signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     try:
@@ -244,7 +247,7 @@ def test_a_task_makes_a_master_for_functions_of_its_own_module(tmp_path: Path, i
     (tmp_path / "study.py").write_text(STUDY)
     program = f"import pymw, study\nwith pymw.Master({interface!r}) as master:\n"
     (tmp_path / "main.py").write_text(f"{program}    print(master.submit(study.inner, 5).result(100))\n")
-    done = subprocess.run(
+    done = warm_python.run(
         [sys.executable, "main.py"], cwd=tmp_path, capture_output=True, text=True, timeout=120, check=False
     )
     assert done.stdout == "10\n", done.stderr

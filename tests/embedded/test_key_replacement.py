@@ -18,7 +18,7 @@ from pymw.tasks import task_keys
 from pymw_packager import hashing
 from pymw_server.embedded import backup, upload_secrets
 from pymw_server.embedded.administration import Administration
-from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import app_versions
 from pymw_server.protocol import code_signing
@@ -215,13 +215,6 @@ def test_the_old_key_of_the_owner_stops_working_without_a_restart(project: Proje
     assert site.get(f"{OWNER}/overview").is_redirect and not may_submit(old)
     site.sign_in()
     assert site.get(f"{OWNER}/overview").status_code == 200 and may_submit(project.owner_key())
-
-
-def test_a_server_of_an_earlier_release_must_be_restarted_first(project: Project, capsys) -> None:
-    with held(Layout(project.folder).lock, ""):
-        for option in ("--code-signing", "--upload", "--volunteers"):
-            assert replace_key(project, option) == 2 and "restart it first" in capsys.readouterr().err
-        assert replace_key(project) == 0 and "Restart the server" in capsys.readouterr().err
 
 
 def test_a_restored_backup_has_the_replacements(project: Project, packages: Packages, tmp_path: Path) -> None:

@@ -113,7 +113,7 @@ def part_in_vain(links: Path) -> float:
 def leftovers(lab: Lab) -> list[object]:
     """Return what the project and the clients still have of the programs. Inputs are kept for an hour."""
     with lab.project._reading() as db:
-        tables = ("workunit", "result", "message", "suspension", "postponement", "stay")
+        tables = ("workunit", "result", "message", "pause", "stay")
         found = [table for table in tables if db.execute(f"SELECT 1 FROM {table}").fetchone()]
     found += [path for path in (lab.project.folder / "upload").rglob("*") if path.is_file()]
     for client in lab.clients:

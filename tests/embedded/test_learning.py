@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sqlite3
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing
@@ -16,7 +15,7 @@ from hypothesis import strategies as st
 from pymw.boinc.protocol.job_defaults import DEFAULT_DEADLINE
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS, Input, Workunit
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import database, schema, submission
+from pymw_server.embedded.records import database, submission
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import learning, paces
 from pymw_server.embedded.scheduling.learning import Estimates
@@ -127,15 +126,6 @@ def test_the_last_run_s_figures_apply_until_a_program_has_its_own(learner: Learn
     assert learner.seconds(computer(1), program="second") == 5000, "a short trial no longer counts"
     learner.db.execute("DELETE FROM workunit")
     assert learner.db.execute("SELECT count(*) FROM run_time").fetchone()[0] == 1
-
-
-def test_what_an_earlier_release_has_learned_is_kept() -> None:
-    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
-        db.executescript(schema.TABLES + schema.ADDED["learned"])
-        db.execute("INSERT INTO learned VALUES ('bundle', 1, 500, 4e11, ?, 10, 0)", (GB,))
-        schema.complete(db)
-        pace = paces.read_for(db, 1, "program", "function", "bundle")
-    assert (pace.operations, pace.memory(1)) == (pytest.approx(4e11), GB)
 
 
 def test_stated_sizes_are_not_replaced_by_learned_ones(learner: Learner) -> None:

@@ -149,7 +149,8 @@ def test_a_page_with_errors_does_not_say_that_no_task_has_failed(full: Site) -> 
         db.execute("UPDATE workunit SET error_mask = 0")
     full.sign_in()
     page = read(full, f"{OWNER}/failed")
-    assert "MemoryError: too much" in page and "No task has failed" not in page
+    assert "MemoryError: too much" in page and "No task has failed." not in page
+    assert "No task has failed for good" in page
 
 
 def test_a_task_that_raised_is_not_shown_as_done(full: Site) -> None:

@@ -88,22 +88,7 @@ def test_running_counts_are_right_whatever_happens(
     db.close()
 
 
-def test_a_project_without_counts_gets_them(project: Project) -> None:
-    filled.fill(project)
-    db = database_of(project)
-    counts, hours = tallies.tally(db), db.execute("SELECT * FROM hourly").fetchall()
-    names = db.execute("SELECT name FROM sqlite_master WHERE type = 'trigger'").fetchall()
-    for (name,) in names:
-        db.execute(f"DROP TRIGGER {name}")
-    db.executescript("DROP TABLE tally; DROP TABLE hourly; DROP INDEX host_seen; DROP INDEX workunit_failed")
-    db.close()
-    reopened = database_of(project)
-    assert tallies.tally(reopened) == counts == recounted(reopened)
-    assert [tuple(row) for row in reopened.execute("SELECT * FROM hourly")] == [tuple(row) for row in hours]
-    reopened.close()
-
-
-def test_counts_of_batches_follow_each_change_and_older_projects_get_them(project: Project) -> None:
+def test_counts_of_batches_follow_each_change(project: Project) -> None:
     filled.fill(project)
     db = database_of(project)
     counted = (
@@ -120,9 +105,5 @@ def test_counts_of_batches_follow_each_change_and_older_projects_get_them(projec
     assert agrees()
     project.cancel(batch="sweep/3")
     project.forget("sweep/3")
-    assert agrees()
-    for kind, name in (("TRIGGER", "batch_tally_gone"), ("TABLE", "batch_tally")):
-        db.execute(f"DROP {kind} {name}")
-    schema.complete(db)
     assert agrees() and db.execute("SELECT count(*) FROM batch_tally").fetchone()[0] == 6
     db.close()

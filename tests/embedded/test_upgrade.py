@@ -8,16 +8,26 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import json
+import signal
 import sqlite3
+import stat
+import subprocess
+import sys
 import tarfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import httpx
+import pymw
 import pytest
+from pymw.cli.main import main
 from pymw.errors import ProjectError
+from pymw_server.embedded import backup, backup_archive
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
+from pymw_server.embedded.upgrade import upgrade
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
@@ -44,8 +54,19 @@ def in_clear(folder: Path) -> list[str]:
     return [key for key in (OWNER, WHOLE, WEAK.partition("_")[2]) if key.encode() in content]
 
 
+def dump(path: Path) -> list[object]:
+    """The version and all content of a database."""
+    with contextlib.closing(sqlite3.connect(path)) as db:
+        assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+        return [*db.execute("PRAGMA user_version").fetchone(), *db.iterdump()]
+
+
 def test_old_keys_still_work_and_are_hashed(earlier: Path) -> None:
     assert in_clear(earlier) == [OWNER, WHOLE, WEAK.partition("_")[2]]
+    copy = upgrade(Layout(earlier))
+    with Project.open(earlier) as project:
+        assert f"{copy} has account keys as plain text" in project.weaknesses()[0]
+    copy.unlink()
     with (
         Project.open(earlier) as project,
         served(project) as port,
@@ -73,36 +94,130 @@ def test_old_keys_still_work_and_are_hashed(earlier: Path) -> None:
         )
 
 
-def test_an_old_project_works_before_its_server_is_restarted(earlier: Path) -> None:
+def test_the_upgrade_keeps_a_private_copy_and_happens_once(earlier: Path) -> None:
+    layout = Layout(earlier)
+    before = dump(layout.database)
+    copy = upgrade(layout)
+    assert stat.S_IMODE(copy.stat().st_mode) == 0o600 and dump(copy) == before
+    after = dump(layout.database)
+    assert after[0] == database.SCHEMA and upgrade(layout) is None and dump(layout.database) == after
     with Project.open(earlier) as project:
-        assert project.owner_key() == OWNER
         assert project.state_of(["rest_1"])["rest_1"].state == "unsent"
-        for ask in (project.volunteer_key, project.new_owner_key):
-            with pytest.raises(ProjectError, match="Restart the server"):
-                ask()
-        keys, owner = project.weaknesses()
-        assert "account keys as plain text" in keys and "is on attached computers" in owner
-    with contextlib.closing(sqlite3.connect(earlier / "project.sqlite")) as db:
-        assert db.execute("PRAGMA user_version").fetchone() == (1,)
 
 
-def test_old_computers_get_quotas_even_if_several_programs_upgrade_at_once(earlier: Path) -> None:
-    with ThreadPoolExecutor(4) as pool:
-        for project in pool.map(Project.open, [earlier] * 4):
-            project.close()
-    with contextlib.closing(sqlite3.connect(earlier / "project.sqlite")) as db:
-        assert db.execute("SELECT quota, sent_that_day FROM host").fetchall() == [(24, 0)] * 3
+def test_an_earlier_project_is_shown_without_being_changed(earlier: Path, capsys) -> None:
+    before = dump(earlier / "project.sqlite")
+    assert main(["project", "status", str(earlier), "--json"]) == 0
+    status = json.loads(capsys.readouterr().out)
+    assert (status["counts"]["results_unsent"], len(status["hosts"])) == (1, 3)
+    assert f"upgrade it with `pymw project serve {earlier}`" in status["problems"][0]
+    keys, owner = status["weaknesses"]
+    assert "account keys as plain text" in keys and "is on attached computers" in owner
+    assert main(["project", "accounts", str(earlier)]) == 0 and "v@example.org" in capsys.readouterr().out
+    with Project.open(earlier, to_read=True) as project, pytest.raises(ProjectError, match="readonly"):
+        project.cancel(["rest_1"])
+    assert dump(earlier / "project.sqlite") == before and not (earlier / "keys" / "owner_key").exists()
 
 
-def test_an_upgrade_that_fails_changes_nothing(earlier: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    (earlier / "keys" / "volunteer_key").mkdir()
+def test_everything_else_says_how_to_upgrade_it(earlier: Path, capsys) -> None:
+    """This also keeps new jobs and keys from a server of an earlier release, which may be running."""
+    before, remedy = dump(earlier / "project.sqlite"), f"upgrade it with `pymw project serve {earlier}`"
+    for command, *options in (
+        ("project key", "--new"),
+        ("project key", "--new", "--code-signing"),
+        ("project key", "--new", "--upload"),
+        ("project key", "--new", "--volunteers"),
+        ("project cancel", "rest_1"),
+        ("project serve", "--files"),
+        ("doctor",),
+    ):
+        assert main([*command.split(), str(earlier), *options]) != 0
+        assert remedy in " ".join("".join(capsys.readouterr()).split())
+    with pytest.raises(ProjectError, match=remedy):
+        pymw.Master("boinc", project=earlier)
+    assert dump(earlier / "project.sqlite") == before
+
+
+@pytest.mark.slow
+def test_it_is_not_upgraded_under_an_earlier_server_or_program(earlier: Path) -> None:
+    layout = Layout(earlier)
+    before = dump(layout.database)
+    command = [sys.executable, "-m", "pymw.project", "serve", earlier, "--no-build", "--host", "127.0.0.1"]
+    with contextlib.closing(sqlite3.connect(layout.database)) as idle:
+        idle.execute("SELECT count(*) FROM workunit").fetchall()
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 2 and "a server or a program of an earlier PyMW has it open" in done.stderr
+    assert dump(layout.database) == before and not layout.earlier_database(1).exists()
+
+
+def test_of_two_servers_that_start_at_once_only_one_upgrades(earlier: Path) -> None:
+    def attempt(layout: Layout) -> Path | None:
+        with contextlib.suppress(ProjectError):
+            return upgrade(layout)
+
+    layout = Layout(earlier)
+    before = dump(layout.database)
+    with ThreadPoolExecutor(2) as pool:
+        copies = [*pool.map(attempt, [layout] * 2), upgrade(layout)]
+    (copy,) = filter(None, copies)
+    assert dump(copy) == before
+
+
+def test_an_upgrade_that_fails_changes_nothing(earlier: Path) -> None:
+    layout = Layout(earlier)
+    before = dump(layout.database)
+    layout.key("volunteer_key").mkdir()
+    with pytest.raises(ProjectError, match="cannot be written"):
+        upgrade(layout)
+    assert dump(layout.database) == before
+    layout.key("volunteer_key").rmdir()
+    upgrade(layout)
     with Project.open(earlier) as project:
-        with pytest.raises(ProjectError, match="cannot be written"), served(project):
-            raise AssertionError("it is served")
-        assert project.owner_key() == OWNER
-    (earlier / "keys" / "volunteer_key").rmdir()
-    with Project.open(earlier) as project, served(project):
-        assert project.volunteer_key().startswith("3_")
+        assert project.volunteer_key().startswith("3_") and project.damage() == []
+
+
+# A write beyond the limit fails as on a full disk, or its signal ends the process as a kill does.
+_UPGRADE_WITH_LIMIT = """
+import resource, signal, sys
+from pathlib import Path
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.upgrade import upgrade
+signal.signal(signal.SIGXFSZ, getattr(signal, sys.argv[3]))
+resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+resource.setrlimit(resource.RLIMIT_FSIZE, (int(sys.argv[2]), int(sys.argv[2])))
+upgrade(Layout(Path(sys.argv[1])))"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("handler", ["SIG_IGN", "SIG_DFL"], ids=["no room", "killed"])
+@pytest.mark.parametrize("is_copied", [False, True], ids=["during the copy", "during the replacement"])
+def test_an_interrupted_upgrade_leaves_the_database_whole(earlier: Path, is_copied, handler) -> None:
+    layout = Layout(earlier)
+    before = dump(layout.database)
+    limit = layout.database.stat().st_size + (8192 if is_copied else -8192)  # the new database is larger
+    command = [sys.executable, "-B", "-c", _UPGRADE_WITH_LIMIT, earlier, str(limit), handler]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
+    if handler == "SIG_DFL":
+        assert done.returncode == -signal.SIGXFSZ
+    else:
+        assert "project.sqlite cannot be upgraded" in done.stderr
+    assert dump(layout.database) == before and layout.earlier_database(1).exists() == is_copied
+    assert dump(upgrade(layout)) == before and not list(earlier.glob("*.tmp"))
+    with Project.open(earlier) as project:
+        assert project.damage() == []
+
+
+def test_a_backup_has_the_earlier_database_and_a_restore_upgrades_it(earlier: Path, tmp_path: Path) -> None:
+    before, archive, restored = dump(earlier / "project.sqlite"), tmp_path / "lab.tar", tmp_path / "restored"
+    assert main(["project", "backup", str(earlier), str(archive)]) == 0
+    for member in backup_archive.members(archive):
+        if member.name == "project.sqlite":
+            (tmp_path / "saved").write_bytes(b"".join(member.pieces))
+    assert dump(tmp_path / "saved") == dump(earlier / "project.sqlite") == before
+    backup.restore(archive, restored)
+    assert in_clear(restored) == []
+    with Project.open(restored) as project:
+        assert (project.owner_key(), len(project.hosts()), project.damage()) == (OWNER, 3, [])
 
 
 def test_a_new_owner_s_key_leaves_the_old_one_to_volunteers(project: Project) -> None:

@@ -5,7 +5,6 @@ import os
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
-from contextlib import closing
 from importlib import metadata
 from pathlib import Path
 
@@ -24,9 +23,8 @@ from pymw.tasks.options import Options
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
 from pymw_packager.layers import xz
-from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http.serve import only_server
-from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import input_files
 
@@ -261,16 +259,6 @@ def test_packing_and_uploading_are_in_the_task_s_account_with_their_megabytes(
     packing = f"waiting: preparing packages: packing fitter for {LINUX}, 0.3 of 1.0 MB"
     assert states[0].startswith(packing)
     assert any(state.startswith("waiting: uploading: packages and files, 0.3 of 0.") for state in states)
-
-
-def test_a_server_from_before_layers_gets_no_jobs_with_them(project: Project, packages: Packages) -> None:  # noqa: F811
-    project.add_version(packages.get(LINUX, "none"))
-    layout = Layout(project.folder)
-    with closing(EmbeddedBackend(project.folder)) as backend:
-        with held(layout.lock, "is held"):
-            assert not backend.targets()[0].takes_layers
-        with only_server(layout):
-            assert backend.targets()[0].takes_layers
 
 
 def test_a_project_keeps_a_layer_for_two_weeks_after_its_last_job(

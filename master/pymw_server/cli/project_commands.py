@@ -15,8 +15,7 @@ from pymw_packager.command import OK
 
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
-from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.project import Project
+from pymw_server.embedded.project import Project, existing_project
 
 _KEPT_DAYS = 365  # in new projects; earlier ones keep everything
 _COMPUTERS, _PROGRAMS = 20, 10  # that `status` shows
@@ -61,8 +60,8 @@ def _print_for_scripts(project: Project) -> None:
 
 def backup(options: argparse.Namespace) -> int:
     """Write a backup."""
-    with Project.open(options.folder) as project:
-        damage = backups.write(Layout(project.folder), options.file, allow_damage=options.allow_damage)
+    layout = existing_project(options.folder)
+    damage = backups.write(layout, options.file, allow_damage=options.allow_damage)
     for each in damage:
         print(f"warning: {each.text}")
     print(f"{options.file}: a backup of {options.folder}. It contains the project's keys: keep it private")
@@ -86,7 +85,7 @@ def restore(options: argparse.Namespace) -> int:
 
 def status(options: argparse.Namespace) -> int:
     """Show workunits, results and computers."""
-    with Project.open(options.folder) as project:
+    with Project.open(options.folder, to_read=True) as project:
         hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
         counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
         layers = project.large_files()
@@ -143,7 +142,7 @@ def cancel(options: argparse.Namespace) -> int:
 
 def accounts(options: argparse.Namespace) -> int:
     """List the accounts."""
-    with Administration.open(options.folder) as project:
+    with Administration.open(options.folder, to_read=True) as project:
         every = project.accounts()
     if options.json:
         print(json.dumps([dataclasses.asdict(account) for account in every], indent=2))

@@ -69,8 +69,6 @@ def _new_volunteer_key(project: Administration) -> list[str]:
 
 def _new_owner_key(project: Administration) -> list[str]:
     print(project.new_owner_key())
-    if Layout(project.folder).has_server_with_fixed_keys():
-        return ["Restart the server: until then it accepts the old key.", _of_old_account(project)]
     return [
         "Give this key to programs on other computers: the old one can no longer submit, cancel or sign in.",
         _of_old_account(project),

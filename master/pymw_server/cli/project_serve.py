@@ -34,8 +34,9 @@ from pymw_server.embedded.http import serve as server
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.on_demand import Awaited, Platforms
-from pymw_server.embedded.project import Project, app_versions_in
+from pymw_server.embedded.project import Project, app_versions_in, existing_project
 from pymw_server.embedded.settings import is_loopback, normal_url
+from pymw_server.embedded.upgrade import upgrade
 
 _LOG_DAYS = 30
 _REPETITION_SECONDS = 60.0
@@ -85,6 +86,8 @@ def serve(options: argparse.Namespace) -> int:
         return _serve_files(options)
     if options.compute:
         _require_boinc()
+    if earlier := upgrade(existing_project(options.folder)):
+        log.info("the database is upgraded; %s is a copy from before, which you may delete", earlier)
     with Administration.open(options.folder) as project:
         layout, settings = Layout(project.folder), project.settings
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
@@ -180,7 +183,7 @@ def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[No
 
 
 def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
-    with suppress(ProjectError):  # a project of PyMW 1.0 may have no key for volunteers
+    with suppress(ProjectError):  # the key's file may be lost
         command = f"boinccmd --project_attach {url} {layout.read_key('volunteer_key')}"
         if is_loopback(url):
             print(f"a BOINC client on this computer attaches with: {command}", flush=True)
@@ -258,7 +261,7 @@ def systemd(options: argparse.Namespace) -> int:
         for name, value in given.items()
         for word in (f"--{name}", str(value.absolute() if isinstance(value, Path) else value))
     ]
-    with Project.open(options.folder) as project:
+    with Project.open(options.folder, to_read=True) as project:
         port = _listening(project.settings.url, options).port
         print(systemd_unit.text(project.folder, project.settings, port, words), end="")
     return OK

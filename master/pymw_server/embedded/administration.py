@@ -35,12 +35,10 @@ class Administration(Project):
 
     def new_volunteer_key(self) -> str:
         """Replace the volunteers' key, and return the new one. Raises ProjectError."""
-        self._require_following_server()
         return self._new_account_key(accounts.VOLUNTEERS, "volunteer_key")
 
     def new_upload_secret(self) -> None:
         """Replace the secret that certifies uploads. Raises ProjectError."""
-        self._require_following_server()
         with self._replacing_a_key():
             upload_secrets.replace(self._layout, time.time())
 
@@ -50,7 +48,6 @@ class Administration(Project):
         Args:
             is_lost: Whether to continue without the key that attached clients trust.
         """
-        self._require_following_server()
         with self._replacing_a_key():
             self._add_built_versions()
             with self._reading() as db:  # reading all files takes too long for a transaction
@@ -70,12 +67,6 @@ class Administration(Project):
         for folder in app_versions_in(self._layout):
             with suppress(ProjectError):  # the server reports it
                 self.add_version(folder)
-
-    def _require_following_server(self) -> None:
-        if self._layout.has_server_with_fixed_keys():
-            raise ProjectError(
-                "the running server is from an earlier PyMW, and would keep the old key: restart it first"
-            )
 
     def distrusting(self) -> list[AppVersion]:
         """Return the app versions that volunteers get now and that do not trust the task key."""
@@ -124,6 +115,5 @@ class Administration(Project):
 
         Raises ProjectError.
         """
-        self._require_hashed_keys()
         with self._writing() as db:
             bans.remove(db, *bans.find(db, account, computer), time.time())

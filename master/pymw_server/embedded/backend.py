@@ -10,7 +10,7 @@ import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict, replace
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -70,8 +70,7 @@ class EmbeddedBackend(Backend):
         return self._project.pythons()
 
     def targets(self) -> Sequence[Target]:
-        is_older = Layout(self._project.folder).has_older_server()
-        return [replace(each, takes_layers=False) if is_older else each for each in self._project.targets()]
+        return self._project.targets()
 
     def packaging_command(self) -> str:
         return self._project.replacing_command()

@@ -26,6 +26,7 @@ from pymw_server.embedded.integrity import Damage
 from pymw_server.embedded.layout import Layout, held
 from pymw_server.embedded.records import bans, database
 from pymw_server.embedded.records.bans import COMPUTER
+from pymw_server.embedded.upgrade import upgrade
 
 _UNFINISHED = (".part", ".tmp")
 _SECRET_HALVES = (f"keys/{signing_key.PRIVATE}", "keys/task.pem")  # a project may keep them elsewhere
@@ -115,6 +116,8 @@ def restore(
 ) -> list[Damage]:
     """Restore a project from a backup, in a new or empty folder. Raises ProjectError.
 
+    The database of an earlier PyMW is upgraded, so that the new project is ready for this one.
+
     Args:
         url: Where clients will reach it; "" for the URL that it had.
         is_copy: The original project keeps running, so its computers are left out, and their tasks go to
@@ -132,13 +135,17 @@ def restore(
         with files.error_context(folder, "made"):
             layout.make()
             _unpack(archive, layout, new_settings)
-        with closing(database.connect(layout.database)) as connection:
+        with closing(database.connect(layout.database, accept_earlier=True)) as connection:
             damage = integrity.find(connection, layout, new_settings)
-            if damage and not allow_damage:
-                raise ProjectError(
-                    f"{archive} has a damaged project: {integrity.summary(damage)}. Restore another backup, "
-                    "or give --allow-damage to restore this one as it is"
-                )
+        if damage and not allow_damage:
+            raise ProjectError(
+                f"{archive} has a damaged project: {integrity.summary(damage)}. Restore another backup, "
+                "or give --allow-damage to restore this one as it is"
+            )
+        if earlier := upgrade(layout):
+            with files.error_context(earlier, "removed"):
+                earlier.unlink()  # the backup has it
+        with closing(database.connect(layout.database)) as connection:
             _renumber(connection, is_copy)
         if url:
             change_url(new_settings, url)
@@ -198,7 +205,7 @@ def change_url(path: Path, url: str) -> None:
 def _copy_database(source: Path, target: Path) -> None:
     with (
         database.error_context("copied"),
-        closing(database.connect(source)) as connection,
+        closing(database.connect(source, accept_earlier=True)) as connection,
         closing(sqlite3.connect(target)) as copy,
     ):
         # A transaction that began before the backup's lock may still remove files: wait for its end.

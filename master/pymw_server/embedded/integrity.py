@@ -64,17 +64,18 @@ def find(db: sqlite3.Connection, layout: Layout, settings_file: Path | None = No
     """Return all damage. It reads the whole database, and all files that are still needed.
 
     Args:
-        db: The project's database, or a copy of it. A server may use the project meanwhile.
+        db: The project's database of any version, or a copy of it. A server may use the project meanwhile.
         settings_file: If the settings are not in their usual place.
     """
     try:
         if damage := _in_database(db, layout):
             return [damage]
-        return [
-            *_in_keys(db, layout, settings_file or layout.settings),
-            *_in_downloads(db, layout),
-            *_in_results(db, layout),
-        ]
+        with database.in_current_format(db, layout) as current:
+            return [
+                *_in_keys(current, layout, settings_file or layout.settings),
+                *_in_downloads(current, layout),
+                *_in_results(current, layout),
+            ]
     except (sqlite3.DatabaseError, ProjectError, ValueError) as error:  # SQLite has no checksums of its rows
         return [_damaged_database(layout, str(error))]
 

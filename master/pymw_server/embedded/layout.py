@@ -2,9 +2,9 @@
 
     pymw_project.toml      settings, for the owner to edit
     project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
+    project.sqlite.version2
+                           the database of an earlier PyMW, as it was before its upgrade (or version1)
     server.lock            held by the one server
-    jobs.lock              held by it too, unless it is from before layers and graphics cards
-    keys.lock              held by it too, unless it is from before keys could be replaced under it
     backup.lock            held while a backup is written, or a key is replaced
     server.bell            the port on loopback at which the server and programs wake each other
     open/                  an empty file for each connection to the database, which names its computer
@@ -63,6 +63,10 @@ class Layout:
         """The SQLite database."""
         return self.folder / "project.sqlite"
 
+    def earlier_database(self, version: int) -> Path:
+        """Return the path of the copy that the upgrade of a database of this version keeps."""
+        return self.folder / f"project.sqlite.version{version}"
+
     def database_identity(self) -> tuple[int, int] | None:
         """Return the device and inode of the database, which a restore changes; None if it is missing."""
         try:
@@ -75,16 +79,6 @@ class Layout:
     def lock(self) -> Path:
         """Held by the server."""
         return self.folder / "server.lock"
-
-    @property
-    def jobs_lock(self) -> Path:
-        """Held by a server that can read jobs with layers and graphics cards."""
-        return self.folder / "jobs.lock"
-
-    @property
-    def keys_lock(self) -> Path:
-        """Held by a server that follows the replacement of keys."""
-        return self.folder / "keys.lock"
 
     @property
     def backup_lock(self) -> Path:
@@ -154,14 +148,6 @@ class Layout:
     def is_served(self) -> bool:
         """Return whether a server holds the lock."""
         return files.is_locked(self.lock)
-
-    def has_older_server(self) -> bool:
-        """Return whether a server of an earlier PyMW still runs, which our newer jobs would stop."""
-        return self.is_served() and not files.is_locked(self.jobs_lock)
-
-    def has_server_with_fixed_keys(self) -> bool:
-        """Return whether a server of an earlier PyMW still runs, which reads its keys only at its start."""
-        return self.is_served() and not files.is_locked(self.keys_lock)
 
     def is_copied(self) -> bool:
         """Return whether a backup is being written: until it is complete, no file may be removed."""

@@ -93,27 +93,18 @@ __all__ = [
 _STORED_AT_ONCE = 16  # files, each of which waits for the disk
 _PER_TRANSACTION = 500  # workunits; the server has to wait for each transaction
 _LONGEST_PAUSE = 0.02  # seconds between two transactions
-_KEYS_IN_CLEAR = (
-    "The database is from an earlier PyMW, and stores account keys as plain text. Restart the server: "
-    "it replaces them with hashes."
-)
 
 
 class Project:
     """A project's folder. Any thread may use it; close it, or use it in a `with`."""
 
-    def __init__(self, folder: Path) -> None:
-        """Open a project. Raises ProjectError."""
-        self.folder = folder.absolute()
-        self._layout = Layout(self.folder)
-        with files.error_context(self.folder, "opened"):
-            exists = self._layout.settings.is_file()
-        if not exists:
-            raise ProjectError(missing_project.message(folder))
-        self._layout.require_writable()
-        self._layout.close_to_others()
+    def __init__(self, folder: Path, *, to_read: bool = False) -> None:
+        """Open a project; see `open`."""
+        self._layout = existing_project(folder)
+        self.folder = self._layout.folder
         self.settings: Settings = settings.read(self._layout.settings)
-        self._db = database.connect(self._layout.database)
+        connect = database.connect_to_read if to_read else database.connect
+        self._db = connect(self._layout.database)
         self._identity = self._layout.database_identity()
         self.restored = 0  # how often the database was replaced since it was opened
         self._lock = threading.Lock()
@@ -157,9 +148,13 @@ class Project:
         return cls(folder)
 
     @classmethod
-    def open(cls, folder: Path | str) -> Self:
-        """Open a project. Raises ProjectError if the folder is not one."""
-        return cls(user_path(folder))
+    def open(cls, folder: Path | str, *, to_read: bool = False) -> Self:
+        """Open a project. Raises ProjectError if the folder is not one, or `serve` must upgrade it first.
+
+        Args:
+            to_read: Nothing can be changed, but a project that needs an upgrade opens too, as it is now.
+        """
+        return cls(user_path(folder), to_read=to_read)
 
     def __enter__(self) -> Self:
         return self
@@ -178,9 +173,6 @@ class Project:
 
         Clients can attach with it, too. Raises ProjectError.
         """
-        with self._reading() as db:
-            if database.schema_of(db) == 1:
-                return accounts.owner_key_of_version_1(db)
         return self._layout.read_key("owner_key")
 
     def new_owner_key(self) -> str:
@@ -192,7 +184,6 @@ class Project:
 
     def _new_account_key(self, role: str, file: str) -> str:
         """Replace the key of OWNER or VOLUNTEERS. After each step, the key in its file works."""
-        self._require_hashed_keys()
         with self._replacing_a_key():
             with self._writing() as db:
                 account, key = accounts.create_next(db, role, time.time())
@@ -213,7 +204,6 @@ class Project:
 
         Raises ProjectError.
         """
-        self._require_hashed_keys()
         return self._layout.read_key("volunteer_key")
 
     def problems(self) -> list[str]:
@@ -233,8 +223,12 @@ class Project:
 
     def weaknesses(self) -> list[str]:
         """Return the ways in which this project is less secure than a new one, each with its remedy."""
+        sentences = []
+        if (copy := self._layout.earlier_database(1)).exists():
+            sentences.append(f"{copy} has account keys as plain text. Delete it once the server works.")
         with self._reading() as db:
-            sentences = [_KEYS_IN_CLEAR] if database.schema_of(db) == 1 else []
+            if database.schema_of(db) == 1:
+                sentences.append("The database stores account keys as plain text until it is upgraded.")
             if attached := accounts.computers_of_owner(db):
                 sentences.append(
                     f"The owner's key, which also submits and cancels tasks, is on attached computers "
@@ -288,10 +282,10 @@ class Project:
             return app_versions.targets(db, self._layout)
 
     def gpus(self) -> tuple[str, ...]:
-        """Return the values of the option gpu that its server and its app versions support."""
+        """Return the values of the option gpu that its app versions support."""
         with self._reading() as db:
             versions = app_versions.all_versions(db)
-        return ("",) if self._layout.has_older_server() else app_versions.gpus(self._layout, versions)
+        return app_versions.gpus(self._layout, versions)
 
     def sends_files(self) -> bool:
         """Return whether volunteers get a worker that supports output files."""
@@ -554,11 +548,6 @@ class Project:
         with self._reading() as db:
             return job_queries.hosts(db, limit)
 
-    def _require_hashed_keys(self) -> None:
-        with self._reading() as db:
-            if database.schema_of(db) == 1:
-                raise ProjectError(_KEYS_IN_CLEAR)
-
     @contextmanager
     def _reading(self) -> Iterator[sqlite3.Connection]:
         with self._lock, database.error_context("read", self._layout.database):
@@ -582,6 +571,18 @@ class Project:
         self._db.close()
         self._db, self._identity = new, identity
         self.restored += 1
+
+
+def existing_project(folder: Path) -> Layout:
+    """Return a project's folder, without opening its database. Raises ProjectError if it is not a project."""
+    layout = Layout(folder.absolute())
+    with files.error_context(layout.folder, "opened"):
+        exists = layout.settings.is_file()
+    if not exists:
+        raise ProjectError(missing_project.message(folder))
+    layout.require_writable()
+    layout.close_to_others()
+    return layout
 
 
 def app_versions_in(layout: Layout) -> Sequence[Path]:

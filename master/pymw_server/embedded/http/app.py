@@ -81,7 +81,6 @@ class Application:
         self.settings = settings
         self._urls = ProjectUrls(settings.url)
         self._layout = layout
-        database.upgrade(layout)
         self._files = FileServer(layout, settings)
         self._uploads, disk = self._files.uploads, self._files.disk
         public = signing_key.public(self._files.reader, layout).text()

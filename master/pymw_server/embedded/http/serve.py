@@ -296,8 +296,7 @@ def _is_of_this_computer(host: str) -> bool:
 @contextlib.contextmanager
 def only_server(layout: Layout) -> Iterator[None]:
     """Prevent other servers from serving a project while this block runs. Raises ProjectError if one runs."""
-    problem = f"another server serves {layout.folder}: stop it first"
-    with held(layout.jobs_lock, problem), held(layout.keys_lock, problem), held(layout.lock, problem):
+    with held(layout.lock, f"another server serves {layout.folder}: stop it first"):
         yield
 
 

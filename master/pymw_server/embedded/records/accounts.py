@@ -19,8 +19,6 @@ from dataclasses import dataclass
 
 from pymw.boinc.protocol import markup
 
-from pymw_server.embedded.records import schema
-
 OWNER, VOLUNTEERS = "owner", "volunteers"  # in place of an e-mail address
 NOT_FOUND, NOT_UNIQUE, BAD_EMAIL, BAD_PASSWORD, DISABLED = -136, -137, -205, -206, -208
 _MESSAGES = {
@@ -74,7 +72,7 @@ def create_next(db: sqlite3.Connection, role: str, now: float) -> tuple[int, str
     whole = secrets.token_hex(16)
     weak = _weak(account, whole, "")
     keys = (whole, weak) if role == OWNER else (weak,)
-    _accept(db, account, *keys)
+    accept(db, account, *keys)
     return account, keys[0]
 
 
@@ -92,7 +90,7 @@ def create(db: sqlite3.Connection, email: str, passwd_hash: str, name: str, now:
         return _key(db, row, passwd_hash, NOT_UNIQUE)
     password, key = _derived(passwd_hash, secrets.token_bytes(16))
     account = _insert(db, email, name or "volunteer", password, now)
-    _accept(db, account, key, _weak(account, key, password))
+    accept(db, account, key, _weak(account, key, password))
     return key
 
 
@@ -118,26 +116,6 @@ def computers_of_owner(db: sqlite3.Connection) -> int:
     """Return how many computers are attached with the key of the project's owner."""
     query = "SELECT count(*) FROM host WHERE account = (SELECT id FROM account WHERE email = ?)"
     return int(db.execute(query, (OWNER,)).fetchone()[0])
-
-
-def owner_key_of_version_1(db: sqlite3.Connection) -> str:
-    """Return the owner's key out of a database of version 1."""
-    row = db.execute("SELECT authenticator FROM account WHERE email = ?", (OWNER,)).fetchone()
-    return str(row["authenticator"])
-
-
-def hash_keys(db: sqlite3.Connection) -> str:
-    """Convert the accounts of a version 1 database to hashed keys; return the owner's key."""
-    owner = owner_key_of_version_1(db)
-    keys = db.execute("SELECT id, authenticator, weak FROM account").fetchall()
-    db.execute("ALTER TABLE account RENAME TO account_1")
-    db.execute(schema.ACCOUNT)
-    db.execute(schema.AUTHENTICATOR)
-    db.execute("INSERT INTO account SELECT id, email, name, password, created, credit FROM account_1")
-    for row in keys:
-        _accept(db, row["id"], row["authenticator"], f"{row['id']}_{row['weak']}")
-    db.execute("DROP TABLE account_1")
-    return owner
 
 
 def key_reply(authenticator: str) -> str:
@@ -169,7 +147,7 @@ def _insert(db: sqlite3.Connection, email: str, name: str, password: str, now: f
     return int(account)
 
 
-def _accept(db: sqlite3.Connection, account: int, *keys: str) -> None:
+def accept(db: sqlite3.Connection, account: int, *keys: str) -> None:
     """Add these keys to an account."""
     rows = [(_digest(key), account) for key in keys]
     db.executemany("INSERT OR IGNORE INTO authenticator VALUES (?, ?)", rows)
@@ -201,7 +179,7 @@ def _key(db: sqlite3.Connection, row: sqlite3.Row, passwd_hash: str, refusal: in
     if not hmac.compare_digest(password.encode(), row["password"].encode()):
         raise AccountError(refusal)
     # An earlier version gave the account a random key, which still works.
-    _accept(db, row["id"], key, _weak(row["id"], key, password))
+    accept(db, row["id"], key, _weak(row["id"], key, password))
     return key
 
 

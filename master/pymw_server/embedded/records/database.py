@@ -8,20 +8,20 @@ their tasks, so that lost ones are sent again, and a master submits missing work
 from __future__ import annotations
 
 import sqlite3
-import time
 import weakref
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.system.files import PRIVATE
+from pymw.terminal import typed
 
 from pymw_server.embedded.claims import Claim
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import accounts, schema
-from pymw_server.embedded.records.schema import APPLICATION, OLDEST, SCHEMA
+from pymw_server.embedded.records import migration, schema, triggers
+from pymw_server.embedded.records.schema import APPLICATION, SCHEMA
 
 BUSY_SECONDS = 30.0  # for another program's transaction
 _PAGE_BYTES = 4096
@@ -33,11 +33,13 @@ LOG_BYTES = 4000 * _PAGE_BYTES
 class _Connection(sqlite3.Connection):
     """A connection that keeps other computers from the database while it is open."""
 
-    claim: Claim
+    layout: Layout
+    claim: Claim | None = None  # a temporary copy needs none
 
     def close(self) -> None:
         super().close()
-        self.claim.release()
+        if self.claim is not None:
+            self.claim.release()
 
 
 def create(path: Path) -> None:
@@ -47,13 +49,16 @@ def create(path: Path) -> None:
     except FileExistsError:
         raise ProjectError(f"{path} already exists") from None
     with closing(_open(path)) as connection:
-        connection.executescript(schema.TABLES)
+        connection.executescript(f"BEGIN IMMEDIATE; {schema.TABLES} {triggers.TRIGGERS} COMMIT;")
 
 
-def connect(path: Path) -> sqlite3.Connection:
+def connect(path: Path, *, accept_earlier: bool = False) -> sqlite3.Connection:
     """Open the database. Any thread may use it, one at a time.
 
     Raises ProjectError, also if another computer has it open.
+
+    Args:
+        accept_earlier: Also open the database of an earlier PyMW, whose tables are not those of schema.py.
     """
     if not path.is_file():
         raise ProjectError(f"{path.parent} is not a PyMW project: it has no {path.name}")
@@ -61,31 +66,76 @@ def connect(path: Path) -> sqlite3.Connection:
         connection = _open(path)
         try:
             _check(connection, path)
-            schema.complete(connection)
+            if schema_of(connection) < SCHEMA and not accept_earlier:
+                raise ProjectError(needs_upgrade(Layout(path.parent)))
         except BaseException:
             connection.close()
             raise
     return connection
 
 
+def needs_upgrade(layout: Layout) -> str:
+    """Return the message for a database of an earlier PyMW, whose server may still be running."""
+    return (
+        f"{layout.database} is from an earlier PyMW. Stop its server if that is running, and upgrade it with "
+        f"`pymw project serve {typed(layout.folder)}`"
+    )
+
+
+def connect_to_read(path: Path) -> sqlite3.Connection:
+    """Open the database of this or an earlier PyMW for a short look. Raises ProjectError.
+
+    An earlier one stays as it is: the connection reads a temporary copy in today's format.
+    """
+    with ExitStack() as stack, error_context("read", path):
+        connection = stack.enter_context(closing(connect(path, accept_earlier=True)))
+        if schema_of(connection) < SCHEMA:
+            connection = _migrated(connection, layout_of(connection))
+        else:
+            stack.pop_all()
+        connection.execute("PRAGMA query_only = ON")
+        return connection
+
+
+def in_current_format(db: sqlite3.Connection, layout: Layout) -> AbstractContextManager[sqlite3.Connection]:
+    """Return the database for a block; for an earlier one, a temporary copy. Raises sqlite3.Error."""
+    return nullcontext(db) if schema_of(db) == SCHEMA else closing(_migrated(db, layout))
+
+
+def _migrated(earlier: sqlite3.Connection, layout: Layout) -> sqlite3.Connection:
+    """Return a copy with today's tables, for which `schema_of` still gives the earlier version."""
+    # Without a name, SQLite makes a private file in the system's temporary folder, which no kill can leave.
+    copy = _Connection("", isolation_level=None, check_same_thread=False)
+    try:
+        copy.layout, copy.row_factory = layout, sqlite3.Row
+        (page_bytes,) = earlier.execute("PRAGMA page_size").fetchone()
+        copy.execute(f"PRAGMA page_size = {page_bytes}")  # or it could not replace the earlier one
+        migration.copy(earlier, copy)
+        copy.execute(f"PRAGMA user_version = {schema_of(earlier)}")
+    except BaseException:
+        copy.close()
+        raise
+    return copy
+
+
 def layout_of(connection: sqlite3.Connection) -> Layout:
     """Return the folder of the project whose database this is."""
-    return Layout(Path(connection.execute("PRAGMA database_list").fetchone()["file"]).parent)
+    assert isinstance(connection, _Connection)
+    return connection.layout
 
 
 def schema_of(connection: sqlite3.Connection) -> int:
-    """Return the version of the tables, from OLDEST to SCHEMA."""
+    """Return the version of the database, from 1 to SCHEMA."""
     return int(connection.execute("PRAGMA user_version").fetchone()[0])
 
 
 def _check(connection: sqlite3.Connection, path: Path) -> None:
     application = connection.execute("PRAGMA application_id").fetchone()[0]
-    schema = schema_of(connection)
-    if application == APPLICATION and OLDEST <= schema <= SCHEMA:
-        return
-    if application == APPLICATION and schema > SCHEMA:
+    version = schema_of(connection)
+    if application != APPLICATION or version < 1:
+        raise ProjectError(f"{path} is not the database of a PyMW project")
+    if version > SCHEMA:
         raise ProjectError(f"{path} was made by a newer PyMW: upgrade this one")
-    raise ProjectError(f"{path} is not the database of a PyMW project")
 
 
 def _open(path: Path) -> sqlite3.Connection:
@@ -97,7 +147,7 @@ def _open(path: Path) -> sqlite3.Connection:
     except BaseException:
         claim.release()
         raise
-    connection.claim = claim
+    connection.layout, connection.claim = Layout(path.resolve().parent), claim
     # For a connection that is dropped unclosed. Not at exit, when other exit handlers may still write.
     weakref.finalize(connection, claim.release).atexit = False
     try:
@@ -124,20 +174,3 @@ def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
 def error_context(action: str, database: object = "the project's database") -> AbstractContextManager[None]:
     """Turn SQLite's errors in this block into a ProjectError: "DATABASE cannot be ACTION: reason"."""
     return files.database_context(database, action, ProjectError)
-
-
-def upgrade(layout: Layout) -> None:
-    """Replace the plain account keys of version 1 with hashes. Raises ProjectError; then nothing changes.
-
-    All other changes are additions, which `connect` makes (schema.py). This one waits for the start of a new
-    server, because a running server of version 1 still needs the plain keys.
-    """
-    with closing(connect(layout.database)) as connection:
-        if schema_of(connection) == schema.SCHEMA:
-            return
-        connection.execute("PRAGMA secure_delete = ON")  # or the keys stay in the file's free pages
-        with transaction(connection) as db:
-            layout.write_key("owner_key", accounts.hash_keys(db))
-            layout.write_key("volunteer_key", accounts.create_shared(db, accounts.VOLUNTEERS, time.time()))
-            db.execute(f"PRAGMA user_version = {schema.SCHEMA}")
-        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")  # the log has the keys, too

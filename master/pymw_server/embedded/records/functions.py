@@ -1,6 +1,6 @@
 """Counts the tasks of each program's functions: waiting, running, done and failed.
 
-The project sees jobs, and triggers count them (schema.py). But a job may hold many calls of a map, some of
+The project sees jobs, and triggers count them (triggers.py). But a job may hold many calls of a map, some of
 which fail, and most calls wait in the program. So a running program replaces the counts with its own.
 The calls that wait in a program end with it. If it is started again with its run, the new program counts the
 jobs that it has adopted, and both are shown as one.
@@ -25,8 +25,7 @@ from pymw_server.embedded.records.schema import ACTIVE, program_of
 # Whether a result is being computed, as waiting_reasons decides it. It needs the parameter `since`.
 IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
-AND NOT EXISTS (SELECT 1 FROM suspension WHERE suspension.result = result.id)
-AND NOT EXISTS (SELECT 1 FROM postponement WHERE postponement.result = result.id)
+AND NOT EXISTS (SELECT 1 FROM pause WHERE pause.result = result.id)
 AND NOT EXISTS (SELECT 1 FROM undelivered WHERE undelivered.result = result.id)
 AND {stays.SUSPENDED_SINCE} IS NULL
 AND (SELECT last_rpc FROM host WHERE host.id = result.host AND paused_since IS NULL) >= :since"""

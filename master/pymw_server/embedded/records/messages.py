@@ -11,6 +11,7 @@ from pymw_worker.task_api import reports
 
 _FIND = """
 SELECT id, workunit FROM result WHERE name = ? AND host = ? AND state = ?"""
+_PAUSE = "INSERT INTO pause (result, since, reason) VALUES (?, ?, ?)"
 _KNOWN = "SELECT count(*), total(length(records)), total(records = ?) FROM message WHERE result = ?"
 # A message replaces the earlier ones, except for their reports.
 _REPLACE = (
@@ -26,25 +27,18 @@ _MAX_MESSAGES = 10_000  # messages with reports that are kept of a result
 _AT_ONCE = 500
 
 
-def suspended_since(db: sqlite3.Connection, result: int) -> float | None:
-    """Return since when a volunteer has suspended a result, unix time; None if it is not suspended."""
-    row = db.execute("SELECT since FROM suspension WHERE result = ?", (result,)).fetchone()
-    return None if row is None else float(row["since"])
-
-
 def take(db: sqlite3.Connection, host: int, messages: Iterable[tuple[str, TaskMessages]], now: float) -> None:
     """Store a computer's messages, each with its result's name, if it has these results in progress."""
     for name, message in messages:
         row = db.execute(_FIND, (name, host, State.IN_PROGRESS)).fetchone()
         if row is None:
             continue
-        db.execute("DELETE FROM suspension WHERE result = ?", (row["id"],))
-        db.execute("DELETE FROM postponement WHERE result = ?", (row["id"],))
+        db.execute("DELETE FROM pause WHERE result = ?", (row["id"],))
         if message.postponed:
-            db.execute("INSERT INTO postponement VALUES (?, ?, ?)", (row["id"], now, message.postponed))
+            db.execute(_PAUSE, (row["id"], now, message.postponed))
             continue
         if message.suspended:
-            db.execute("INSERT INTO suspension VALUES (?, ?)", (row["id"], now - message.suspended))
+            db.execute(_PAUSE, (row["id"], now - message.suspended, ""))
         count, size, again = db.execute(_KNOWN, (message.records, row["id"])).fetchone()
         # A client repeats messages until a reply arrives, and a hostile one could fill the disk with them.
         is_too_much = count >= _MAX_MESSAGES or size + len(message.records) > reports.MOST

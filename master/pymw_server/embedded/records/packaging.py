@@ -81,9 +81,7 @@ def renewable(db: sqlite3.Connection, layout: Layout) -> list[str]:
 
 
 def too_old(db: sqlite3.Connection, layout: Layout, settings: Settings) -> list[str]:
-    """Return a message for a server or app versions of an earlier PyMW, each with its remedy."""
-    if layout.has_server_with_fixed_keys():
-        return ["The running server is from an earlier PyMW. Restart it."]
+    """Return a message for app versions of an earlier PyMW, each with its remedy."""
     own = renewable(db, layout)
     return [*_of_own(db, layout, own), *of_others(db, layout, settings, own)]
 

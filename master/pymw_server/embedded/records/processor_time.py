@@ -9,7 +9,7 @@
                                                                     └─── transferring: all the rest
 
 Whenever a computer or one of its workers is heard, `advance` gives the time since then to the jobs that had
-its processors. When a result is over, in whatever way, a trigger adds it to the account (time_schema.py). So
+its processors. When a result is over, in whatever way, a trigger adds it to the account (triggers.py). So
 guests and a client's jobs are counted alike, and the parts add up to the time that was lent.
 
 A client does not say which of its jobs runs. The time of one may therefore go to another, and only the sums
@@ -26,7 +26,7 @@ from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded.http.uploads import LoggedTimes
 from pymw_server.embedded.records import attendance, stays
-from pymw_server.embedded.records.time_schema import DAY
+from pymw_server.embedded.records.schema import DAY
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 
 KEPT_DAYS = 7
@@ -38,9 +38,8 @@ _SAMPLE = 200  # results in progress, whose programs share idle time
 _HOST = "SELECT accounted, idle, period, paused_since, downloading FROM host WHERE id = ?"
 # In the order in which they get processors. A finished job that cannot be delivered has left its processor.
 _JOBS = f"""
-SELECT id, width, stay, stalled IS NOT NULL
-    OR EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
-    OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
+SELECT id, width, stay,
+    stalled IS NOT NULL OR EXISTS (SELECT 1 FROM pause WHERE result = result.id) AS is_paused
 FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d}
     AND NOT EXISTS (SELECT 1 FROM undelivered WHERE result = result.id AND error != '')
 ORDER BY stay = '', started IS NULL, sent"""

@@ -1,6 +1,6 @@
 """The programs that have tasks in the project: the processor time of each, and whether it still runs.
 
-Triggers keep the rows (schema.py). A program without a run holds a lease, which its submissions and its
+Triggers keep the rows (triggers.py). A program without a run holds a lease, which its submissions and its
 heartbeat renew. When the lease expires, the program is *abandoned*: it was killed, or its laptop sleeps. Its
 tasks are not cancelled, because it may come back.
 """

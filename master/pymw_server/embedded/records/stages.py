@@ -27,8 +27,7 @@ SELECT result.id, result.name, result.sent, result.card, result.stage, result.st
     EXISTS (SELECT 1 FROM message WHERE result = result.id) AS has_reported,
     EXISTS (SELECT 1 FROM stay WHERE stay.name = result.name AND stay.started IS NOT NULL) AS is_announced,
     EXISTS (SELECT 1 FROM undelivered WHERE result = result.id) AS is_finished,
-    EXISTS (SELECT 1 FROM suspension WHERE result = result.id)
-        OR EXISTS (SELECT 1 FROM postponement WHERE result = result.id) AS is_paused
+    EXISTS (SELECT 1 FROM pause WHERE result = result.id) AS is_paused
 FROM result JOIN workunit ON workunit.id = result.workunit
     LEFT JOIN app_version ON app_version.id = result.app_version
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = ''"""

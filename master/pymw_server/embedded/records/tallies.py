@@ -1,7 +1,7 @@
 """Running counts, which the database keeps by triggers: a page must not count a million rows.
 
 The triggers run in the transaction that changes the counted rows. So the counts are always exact, after a
-kill too. A project that was made without them gets them when it is opened.
+kill too.
 """
 
 from __future__ import annotations

@@ -25,7 +25,6 @@ from pymw_server.embedded.records import (
     functions,
     hosts,
     load_pauses,
-    messages,
     packaging,
     problems,
     programs,
@@ -33,6 +32,7 @@ from pymw_server.embedded.records import (
     undelivered,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
+from pymw_server.embedded.records.schema import SCHEMA
 from pymw_server.embedded.scheduling import pauses, workload
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
@@ -46,7 +46,8 @@ _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = 
 _RESULTS = f"""
 SELECT result.*, host.last_rpc, host.period, host.paused_since, {load_pauses.IS_PAUSING} AS is_pausing,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
-    (SELECT reason FROM postponement WHERE result = result.id) AS postponed,
+    (SELECT reason FROM pause WHERE result = result.id) AS postponed,
+    (SELECT since FROM pause WHERE result = result.id AND reason = '') AS suspended,
     {stays.HEARD} AS heard, {stays.SUSPENDED_SINCE} AS guest_suspended
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
 _FIRST_UNSENT = f"""
@@ -110,6 +111,8 @@ def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str
     layout = database.layout_of(db)
     failed = [waiting_causes.failed_build(build) for build in builds.unfinished(db) if build.problem]
     sentences = [f"{text[0].upper()}{text[1:]}." for text in failed if layout.is_served()]
+    if database.schema_of(db) < SCHEMA:
+        sentences.append(f"{database.needs_upgrade(layout)}.")
     return [
         *problems.notices(db, now),
         *undelivered.warnings(db, now),
@@ -247,7 +250,7 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
         computer=result["host"],
         deadline=result["deadline"],
         last_request=last_request,
-        suspended=messages.suspended_since(db, result["id"]) or result["guest_suspended"],
+        suspended=result["suspended"] or result["guest_suspended"],
         stage=Stage(result["stage"]),
         progress=result["progress"] or 0.0,
         postponed=result["postponed"] or "",

@@ -9,7 +9,7 @@ as the differences between tasks cannot explain. Run times are compared as logar
 factors.
 
 Another run of the program may have other arguments, so each run learns anew. When a function's last job is
-removed, its figures are kept under the name of its code bundle (records/schema.py), as a first guess for
+removed, its figures are kept under the name of its code bundle (records/triggers.py), as a first guess for
 later runs.
 """
 

@@ -1,7 +1,7 @@
 """Decides whose turn it is, so that the programs that have work share the processors equally.
 
 This is fair queueing. Each program has a *balance*: the processor seconds for which its tasks have run, also
-the unfinished ones (the triggers in records/schema.py). It also has an *advance* for each task in progress.
+the unfinished ones (records/triggers.py). It also has an *advance* for each task in progress.
 The program with the lowest sum goes next. So the shares are equal however long the tasks are, and no estimate
 has to be right. Programs whose values cannot be collected come after all others.
 

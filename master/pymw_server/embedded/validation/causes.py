@@ -50,7 +50,7 @@ _LACKING = f"""
 SELECT app_version FROM result WHERE workunit = :workunit AND cause = '{Cause.PLATFORM.value}'
 GROUP BY app_version HAVING count(*) >= (SELECT min_quorum FROM workunit WHERE id = :workunit)"""
 
-_IS_POSTPONED = "EXISTS (SELECT 1 FROM postponement WHERE result = :result)"
+_IS_POSTPONED = "EXISTS (SELECT 1 FROM pause WHERE result = :result AND reason != '')"
 _NOTE_POSTPONED = (
     f"UPDATE result SET cause = '{Cause.POSTPONED.value}' WHERE id = :result AND {_IS_POSTPONED}"
 )

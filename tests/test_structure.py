@@ -1,6 +1,7 @@
 """The rules for the code: permitted imports, the size of packages, and words that no file may contain."""
 
 import ast
+import fnmatch
 import functools
 import re
 import subprocess
@@ -262,3 +263,11 @@ def test_no_file_names_a_machine_s_folders_or_a_registry_s_host() -> None:
             continue
         wrong += [f"{name}: {found[0]}" for found in re.finditer(f"{folders}|{hosts}", text)]
     assert wrong == []
+
+
+def test_pytest_enters_every_folder_with_tests(pytestconfig: pytest.Config) -> None:
+    """It passes over some names without a word, such as `build`."""
+    files = [path.relative_to(ROOT) for path in ROOT.glob("tests/**/test_*.py")]
+    folders = {name for file in files for name in file.parent.parts}
+    for pattern in pytestconfig.getini("norecursedirs"):
+        assert fnmatch.filter(folders, pattern) == []

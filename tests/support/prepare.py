@@ -1,7 +1,7 @@
 """Builds slow components once, when a test first needs them, and shows the progress.
 
-This does not count towards a test's time limit. The build of the wasi runtime begins as soon as pytest-xdist
-knows that a test needs it, because earlier tests leave processors idle.
+This does not count towards a test's time limit. The build of the wasi runtime's host begins as soon as
+pytest-xdist knows that a test needs it, because earlier tests leave processors idle.
 """
 
 import contextlib
@@ -72,7 +72,7 @@ class Prepare:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_xdist_node_collection_finished(self, ids: Sequence[str]) -> None:
-        needed = any(name.startswith("tests/wasi/") for name in ids)
+        needed = any(name.startswith("tests/wasi/host/") for name in ids)
         if needed and self._building is None:
             with self._capture.global_and_fixture_disabled():
                 command = [sys.executable, "-m", __name__]
@@ -91,5 +91,4 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 if __name__ == "__main__":
-    wasi_runtime()
     wasi_host()

@@ -4,6 +4,7 @@ import subprocess
 import zipfile
 from collections.abc import Sequence
 from pathlib import Path
+from unittest import mock
 
 import pymw_platforms
 import pytest
@@ -16,6 +17,7 @@ from pymw_packager.progress import Progress
 from pymw_packager.wasi import runtime
 from pymw_platforms import Platform
 
+from tests.support.packages import LEVEL
 from tests.support.require import require
 
 WINDOWS = pymw_platforms.load("windows_intelx86")
@@ -29,7 +31,8 @@ def built(wasi_runtime: Path, tmp_path_factory: pytest.TempPathFactory) -> AppVe
     require(platform is not None, "a host that BOINC has a name for")
     assert platform is not None
     recipe = Recipe(platform=platform, version="1.04", interpreter="none", runtime="wasi")
-    return app_version.build(recipe, tmp_path_factory.mktemp("apps"), Progress())
+    with mock.patch.object(payload, "LEVEL", LEVEL):
+        return app_version.build(recipe, tmp_path_factory.mktemp("apps"), Progress())
 
 
 def unpacked(version: AppVersion, folder: Path) -> Path:

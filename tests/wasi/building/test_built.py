@@ -15,15 +15,21 @@ from tests.support.soak import SOAKING
 each_variant = pytest.mark.parametrize("packages", built.VARIANTS, ids=["plain", *PACKAGES])
 
 
+@pytest.fixture(scope="module")
+def another_cache(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Empty at first. The variants share it, because both have all of CPython."""
+    return tmp_path_factory.mktemp("cache")
+
+
 @pytest.mark.soak
 @pytest.mark.timeout(3600)
 @each_variant
 def test_the_sources_make_the_same_module_and_licences_in_another_cache(
-    packages: tuple[str, ...], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    packages: tuple[str, ...], another_cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert built.is_current(packages), "run make programs"
     if SOAKING:
-        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+        monkeypatch.setenv("XDG_CACHE_HOME", str(another_cache))
         module.compiled(packages, Progress(), tmp_path / "made")
         assert built.unpacked(packages).read_bytes() == (tmp_path / "made").read_bytes(), "run make programs"
         assert built.LICENCES.read_bytes() == licences.build(PACKAGES, Progress()).read_bytes()

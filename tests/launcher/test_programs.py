@@ -48,6 +48,12 @@ def test_the_repository_has_the_programs_that_were_built_and_no_others() -> None
     }
 
 
+@pytest.fixture(scope="module")
+def another_cache(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Empty at first. The programs share it, because those of a platform have the same C library."""
+    return tmp_path_factory.mktemp("cache")
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize(
     "name",
@@ -57,14 +63,15 @@ def test_the_repository_has_the_programs_that_were_built_and_no_others() -> None
     ],
 )
 def test_the_sources_make_the_same_program_in_another_folder_and_cache(
-    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    name: str, another_cache: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     elsewhere = tmp_path / "another folder"
     shutil.copytree(build.SOURCES, elsewhere)
     if SOAKING:
-        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+        monkeypatch.setenv("XDG_CACHE_HOME", str(another_cache))
     program = build.build(name, elsewhere)
     assert str(tmp_path).encode() not in program
+    assert str(another_cache).encode() not in program
     assert program == (native_programs.PROGRAMS / name).read_bytes(), "run make programs"
 
 

@@ -13,6 +13,20 @@ import pytest
 
 from tests.support.selection import is_slow
 
+# The longest files of `make soak`, and then those of `make test-all`. They start first, in this order.
+LONGEST = (
+    "tests/embedded/test_lab.py",
+    "tests/wasi/numpy/test_numpy.py",
+    "tests/wasi/building/test_built.py",
+    "tests/wasi/numpy/test_numpy_on_windows.py",
+    "tests/reach/test_payloads.py",
+    "tests/wasi/guest/test_bits.py",
+    "tests/reach/test_packages.py",
+    "tests/launcher/test_programs.py",
+    "tests/wasi/tasks/test_browsers.py",
+    "tests/windows/test_master.py",
+    "tests/docs/test_blocks.py",
+)
 _WAITING = frozenset({"boinc_client", "browser"})  # fixtures whose tests mostly wait
 
 
@@ -26,7 +40,7 @@ class _Kind(NamedTuple):
 
 # A file is of the first kind that fits. Files of these kinds take minutes, so none starts near the end.
 _LONG = (
-    _Kind(frozenset({"wasi_guest", "wasi_runtime"}), 0.4, 0.7),  # prepare.py builds those meanwhile
+    _Kind(frozenset({"wasi_guest", "wasi_runtime"}), 0.4, 0.7),  # prepare.py builds the host meanwhile
     _Kind(_WAITING, 0.0, 0.7),
     _Kind(frozenset({"chroot"}), 0.1, 0.7),
 )
@@ -34,7 +48,7 @@ _SLOW = _Kind(frozenset(), 0.0, 1.0)
 _QUICK = _Kind(frozenset(), 1.0, 2.0)
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """MPI goes last: it leaves a daemon and threads in this process, where others count children and fork."""
     tests: dict[Path, list[pytest.Item]] = defaultdict(list)
     for item in items:
@@ -46,6 +60,9 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for kind, paths in files.items():
         for index, path in enumerate(paths):
             starts[path] = kind.first + (kind.last - kind.first) * index / len(paths)
+    for index, name in enumerate(LONGEST):
+        if config.rootpath / name in starts:
+            starts[config.rootpath / name] = index - len(LONGEST)
     ordered = sorted(starts, key=lambda path: (path.name == "test_mpi.py", starts[path]))
     items[:] = [item for path in ordered for item in tests[path]]
 

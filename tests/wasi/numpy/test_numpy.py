@@ -6,10 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.reach import roots
 from tests.support import soak
-from tests.wasi.guest import on_windows
-from tests.wasi.numpy.conftest import EMULATED, PROGRAMS, Start
+from tests.wasi.numpy.conftest import EMULATED, Start
 
 pytestmark = [*soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
 
@@ -26,17 +24,6 @@ def test_all_computers_compute_the_same_bits(start: Start) -> None:
     status, expected, complaints = results["x86_64-pc-linux-gnu"]
     assert (status, complaints, len(expected)) == (0, "", 37)
     assert results == dict.fromkeys(EMULATED, (0, expected, ""))
-
-
-@pytest.mark.parametrize("platform", roots.WINDOWS)
-def test_windows_computes_the_same_bits(start: Start, platform: str) -> None:
-    expected = start("bits.py").end()
-    assert expected[0] == 0
-    with (
-        on_windows.windows(platform, ("numpy",)) as program,
-        on_windows.home(program, PROGRAMS, ("numpy",)) as home,
-    ):
-        assert on_windows.start(program, home, "/programs/bits.py").end() == expected
 
 
 def take_files(folder: Path) -> dict[str, bytes]:

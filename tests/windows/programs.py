@@ -117,6 +117,19 @@ def executor() -> None:
     pymw.Executor(1).submit(print, "the end waits")
 
 
+def compress() -> None:
+    """Pack and read a payload that is large enough for several of the compressor's threads."""
+    import pymw_platforms
+    from pymw_packager import payload
+    from pymw_packager.progress import Progress
+
+    content = b"payload " * (payload.JOB_SIZE // 3)
+    Path("tree").mkdir()
+    Path("tree", "file").write_bytes(content)
+    packed = payload.pack(Path("tree"), "packed", Path(), pymw_platforms.load("windows_intelx86"), Progress())
+    print([file is not None and file.read() == content for _, file in payload.read(packed.path)])
+
+
 def boinc(folder: str, url: str) -> None:
     """A project's owner serves it, and submits by its folder and by its URL.
 

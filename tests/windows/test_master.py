@@ -21,6 +21,7 @@ from pymw_packager.interpreters import runtime
 from tests.packager.conda_mirror import mirror
 from tests.remote.volunteers import volunteers
 from tests.support.chroot import Chroot
+from tests.support.packages import LEVEL
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
 from tests.windows.waiting import wait_for
@@ -63,7 +64,22 @@ def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
     ]
 
 
+def test_32_bits_are_enough_for_the_compressor(computer: Scientist) -> None:
+    assert computer.run("python", "programs.py", "compress").strip() == "[True]"
+
+
+@pytest.fixture
+def quick_compression(computer: Scientist) -> Iterator[None]:
+    """Lower the level of the installed packager: a whole Python takes it a minute at the usual one."""
+    (module,) = (computer.wine.c / "python").rglob("pymw_packager/payload.py")
+    shipped = module.read_bytes()
+    module.write_bytes(shipped + b"LEVEL = %d\n" % LEVEL)
+    yield
+    module.write_bytes(shipped)
+
+
 @pytest.mark.timeout(1600)
+@pytest.mark.usefixtures("quick_compression")
 def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     computer: Scientist, tmp_path: Path
 ) -> None:

@@ -2,6 +2,7 @@
 
 import sys
 
+import pymw
 import pytest
 from pymw.files import publishing
 from pymw.interfaces import environments
@@ -53,6 +54,11 @@ def test_secrets_and_unused_tables_stay_here_and_the_rest_is_listed(
     ]
     named = publishing.filtered(code, Options(files=["studylab/patients.csv"]), WarnOnce())
     assert "modules/studylab/patients.csv" in container.read(named.data, bundle.KIND).members
+
+
+def test_a_command_without_files_announces_none(capsys):
+    publishing.Announcer().announce(pymw.command("sort {path}").bundle({}), Plan())
+    assert "files:" not in capsys.readouterr().err
 
 
 def test_files_are_announced_with_the_first_job_and_whenever_they_have_grown_tenfold(tmp_path, capsys):

@@ -51,6 +51,8 @@ _LARGE_IN_CACHE, _MAX_LARGE_IN_CACHE = 4_000_000, 8
 
 # A data file with a line for each file that has the contents of another one: both names, with a tab between.
 LINKS = "__pycache__/pymw_links"
+# An empty data file: a process pool gives a task a separate folder only if its bundle has a file.
+FOLDER_MARK = "__pycache__/pymw_folder"
 
 
 # Nanoseconds between two times that a file system can tell apart. One that has only whole seconds may be FAT.

@@ -575,8 +575,8 @@ def _with_files(code: CodeBundle, files: Mapping[str, Path], has_own_folder: boo
     added = data_files.read({name: path for name, path in files.items() if name not in present})
     members = {bundle.FILES + name: content for name, content in added.contents.items()}
     members[f"{bundle.MODULES}{older_workers.PARCELS}.py"] = older_workers.parcels_source()
-    if not has_own_folder:  # a process pool gives a task a separate folder only if its bundle has a file
-        members[f"{bundle.FILES}__pycache__/pymw_folder"] = b""
+    if not has_own_folder:
+        members[bundle.FILES + data_files.FOLDER_MARK] = b""
     facts = dict(before.file_facts)
     for fact, lines in added.facts.items():
         facts[fact] = "\n".join(filter(None, [facts.get(fact), lines]))

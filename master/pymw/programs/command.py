@@ -209,8 +209,8 @@ class Command:
         identity = _identity(definition, sent_files)
         if self._is_in_place:
             return self._packed(self._definition_in_place(), DataFiles(), identity)
-        if not paths:  # with a file, a task always has a separate folder, for the files of its call
-            sent_files = DataFiles({"pymw_folder": b""})
+        if not paths:  # a task always needs a separate folder, for the files of its call
+            sent_files = DataFiles({data_files.FOLDER_MARK: b""})
         return self._packed(definition, sent_files, identity)
 
     def _definition_in_place(self) -> _Definition:

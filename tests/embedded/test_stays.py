@@ -122,6 +122,18 @@ def test_large_outputs_are_uploaded_with_the_job_s_certificates(
     assert value_of(project, "guest") == b"large"
 
 
+@pytest.mark.parametrize("deliver", [FakeWorker.finish, FakeWorker.leave_to_client])
+def test_a_guest_s_value_may_have_exactly_the_allowed_size(
+    project: Project, stay: Stay, submit: Submit, deliver: Callable[[FakeWorker, bytes], object]
+) -> None:
+    worker = stay()
+    submit("guest", max_nbytes=100)
+    worker.ask()
+    deliver(worker, bytes(100))
+    worker.client.ask(0)
+    assert value_of(project, "guest") == bytes(100)
+
+
 @pytest.mark.parametrize("fields", [{"status": 195}, {"value": b"x" * 101}], ids=["crash", "too large"])
 def test_a_guest_s_failure_counts_like_any_other(
     project: Project, stay: Stay, submit: Submit, fields: dict[str, object]

@@ -63,6 +63,14 @@ def test_a_file_is_uploaded_whole(
     assert not list(project.folder.glob("upload/*/*.part"))
 
 
+def test_a_file_may_have_exactly_the_allowed_size(
+    project: Project, http: httpx.Client, ticket: tuple[str, str, int]
+) -> None:
+    name, certificate, limit = ticket
+    assert post(http, upload_request(name, bytes(limit), certificate, limit)).value("status") == "0"
+    assert uploaded(project, name) == bytes(limit)
+
+
 def test_a_client_skips_the_output_of_a_job_that_was_removed(
     project: Project,
     http: httpx.Client,

@@ -28,6 +28,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server, reserved_port
 from tests.embedded.site import Site
 from tests.support.packages import Packages
+from tests.support.same_content import handled_once
 
 
 @dataclass
@@ -78,6 +79,13 @@ class Lab:
         return "\n".join(
             [self.server.log.read_text()[-3000:], *(client.log()[-6000:] for client in self.clients)]
         )
+
+
+@pytest.fixture(scope="module", autouse=True)
+def same_app_versions() -> Iterator[None]:
+    """Hundreds of projects get the same app version."""
+    with handled_once():
+        yield
 
 
 @pytest.fixture
@@ -169,9 +177,10 @@ def served(project: Project, certificate: Path | None = None, key: Path | None =
 def http(project: Project, packages: Packages) -> Iterator[httpx.Client]:
     """An HTTP client for the server of `project` in a thread, with an application for 64-bit Linux."""
     project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
+    options = {"timeout": 30, "trust_env": False, "verify": False}  # plain HTTP need not load certificates
     with (
         served(project) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False) as client,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", **options) as client,
     ):
         yield client
 

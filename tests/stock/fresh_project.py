@@ -2,25 +2,36 @@
 
 from __future__ import annotations
 
+import functools
 import hashlib
+import io
 import os
 import re
+import signal
 import socket
 import subprocess
 import sys
+from contextlib import redirect_stderr, redirect_stdout
 from pathlib import Path
 from xml.sax.saxutils import escape
 
+import pytest
+from pymw_packager import worker_archive
+from pymw_server.stock import tools
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import DatabaseAccess, ServerHome
+from pymw_server.stock.setup import cli
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS, WINDOWS
 
 from tests.stock import recorded_tools
+from tests.support.same_content import handled_once
 
 # Volunteers' own Python: nothing is fetched or compressed.
 QUICK = ("--interpreter", "none")
 PLATFORMS = (*DEFAULT_PLATFORMS, WINDOWS)  # that pymw_setup builds for, unless it is told more
 DATA = Path(__file__).parent / "data"
+_build_worker_once = functools.cache(worker_archive.build)  # its sources are the same in each test
+_helps: dict[tuple[int, bytes], tuple[int, str]] = {}
 
 
 class FreshProject:
@@ -62,20 +73,45 @@ class FreshProject:
         """Let a program in bin/ do something else."""
         _write_script(self.folder / "bin" / name, script)
 
-    def setup(self, *arguments: object, status: int | None = 0, cwd: Path | None = None) -> str:
+    def setup(
+        self, *arguments: object, status: int | None = 0, cwd: Path | None = None, as_program: bool = False
+    ) -> str:
         """Run pymw_setup in the project's folder; what it printed, or if it fails, its sentence.
 
         status: that it must end with; None for what --check has.
+        as_program: whether it gets its own process, whose imports cost as much as most calls do.
         """
+        run = self._run_program if as_program else self._run_here
+        ended, output, complaint = run([str(word) for word in arguments], cwd or self.folder)
+        assert ended == status or (status is None and ended < 2), f"{arguments}\n{output}{complaint}"
+        assert "Traceback" not in complaint, complaint
+        return complaint if status == 2 else output
+
+    def _run_program(self, arguments: list[str], cwd: Path) -> tuple[int, str, str]:
         with self.start_setup(*arguments, cwd=cwd) as process:
             try:
                 output, complaint = process.communicate(timeout=120)
             finally:
                 process.kill()  # if it still runs
-        ended = process.returncode
-        assert ended == status or (status is None and ended < 2), f"{arguments}\n{output}{complaint}"
-        assert "Traceback" not in complaint, complaint
-        return complaint if status == 2 else output
+        return process.returncode, output, complaint
+
+    def _run_here(self, arguments: list[str], cwd: Path) -> tuple[int, str, str]:
+        with (
+            pytest.MonkeyPatch.context() as patch,
+            handled_once(),
+            redirect_stdout(io.StringIO()) as output,
+            redirect_stderr(io.StringIO()) as complaint,
+        ):
+            patch.chdir(cwd)
+            patch.setenv("PATH", str(self._programs), prepend=os.pathsep)
+            patch.setattr(worker_archive, "build", _build_worker_once)
+            patch.setattr(tools, "run", _run_tool)
+            patch.setattr(signal, "signal", lambda *_: None)  # pytest keeps its handlers
+            try:
+                ended = cli.main(arguments)
+            except SystemExit as end:  # of argparse
+                ended = end.code
+        return ended, output.getvalue(), complaint.getvalue()
 
     def start_setup(self, *arguments: object, cwd: Path | None = None) -> subprocess.Popen[str]:
         """Start pymw_setup in the project's folder."""
@@ -118,6 +154,17 @@ class FreshProject:
         """Stop the daemons, and let go of the database."""
         subprocess.run([self.folder / "bin" / "stop"], cwd=self.folder, timeout=60, check=False)
         self.database.close()
+
+
+def _run_tool(project: Path, program: str, *arguments: str, run=tools.run, **options) -> tuple[int, str]:
+    """Ask equal scripts for --help only once: each setup and each check tries the assimilator in this way."""
+    path = project / "bin" / program
+    if arguments != ("--help",) or not path.is_file():
+        return run(project, program, *arguments, **options)
+    script = path.stat().st_mode, path.read_bytes()
+    if script not in _helps:
+        _helps[script] = run(project, program, *arguments, **options)
+    return _helps[script]
 
 
 def _write_script(path: Path, script: str) -> None:

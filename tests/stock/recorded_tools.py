@@ -1,10 +1,12 @@
 """Fakes of programs in a stock project's bin/, as measured on BOINC 8.3: output, effects, exit statuses.
 
-MadeProject puts a script for each into bin/. They exit 0 on nearly every failure, as the real ones do.
+FreshProject puts a script for each into bin/. They exit 0 on nearly every failure, as the real ones do.
+They import nothing from PyMW, because each setup starts several of them.
 """
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import os
 import shlex
@@ -15,11 +17,7 @@ import sys
 import xml.etree.ElementTree as ET
 from collections.abc import Callable
 from pathlib import Path
-from typing import NoReturn
-
-from pymw.errors import ProjectError
-from pymw_server.stock.database import Database
-from pymw_server.stock.home import ServerHome
+from typing import Any, NoReturn
 
 NAMES = ("xadd", "update_versions", "start", "stop")
 # Prints a signature; to say that it cannot, it uses stderr and exit status 1.
@@ -31,6 +29,7 @@ fi
 digest=$(sha256sum "$1" | cut -c 1-64)
 printf '%s\\n' "$digest" "$digest" "$digest" "$digest" .
 """
+_NO_DATABASE = "PHP Fatal error:  Uncaught Error: Call to undefined function error_page() in boinc_db.inc:126"
 # What a daemon is here: it waits in its folder until it is told to end, at most as long as a test may take.
 _DAEMON = "import signal, time; signal.signal(signal.SIGHUP, lambda *_: exit()); time.sleep(600)"
 
@@ -41,18 +40,44 @@ def _die(words: str) -> NoReturn:
     sys.exit(0)
 
 
-def _database() -> Database:
-    try:
-        return Database(ServerHome.open(Path.cwd()).database)
-    except ProjectError:
-        print("BoincDb::get_aux(): Couldn't connect to DB 0\n")
-        print("PHP Fatal error:  Uncaught Error: Call to undefined function error_page() in boinc_db.inc:126")
-        sys.exit(255)
+@functools.cache
+def _setting(name: str) -> str:
+    return ET.parse("config.xml").getroot().findtext(f"config/{name}", "").strip()
+
+
+class Database:
+    """The project's database."""
+
+    def __init__(self) -> None:
+        import pymysql  # slow to import, and start and stop don't need it
+
+        try:
+            self._connection = pymysql.connect(
+                unix_socket=os.environ["MYSQL_UNIX_PORT"],
+                user=_setting("db_user"),
+                password=_setting("db_passwd"),
+                database=_setting("db_name"),
+                autocommit=True,
+            )
+        except pymysql.Error:
+            print("BoincDb::get_aux(): Couldn't connect to DB 0\n")
+            print(_NO_DATABASE)
+            sys.exit(255)
+
+    def rows(self, statement: str, values: tuple[Any, ...]) -> list[tuple[Any, ...]]:
+        with self._connection.cursor() as cursor:
+            cursor.execute(statement, values)
+            return list(cursor.fetchall())
+
+    change = rows
+
+    def close(self) -> None:
+        self._connection.close()
 
 
 def xadd(_arguments: list[str]) -> None:
     """Puts the platforms and applications of project.xml into the database."""
-    database = _database()
+    database = Database()
     root = ET.parse("project.xml").getroot()
     for table in ("platform", "app"):
         for element in root.findall(table):
@@ -71,7 +96,7 @@ def xadd(_arguments: list[str]) -> None:
 
 def update_versions(arguments: list[str]) -> None:
     """Puts apps/NAME/VERSION/PLATFORM into the database."""
-    database = _database()
+    database = Database()
     for argument in arguments:
         if argument != "--noconfirm":
             _die(f"unknown arg {argument}")
@@ -121,7 +146,7 @@ def _add_version(database: Database, app: int, number: int, folder: Path) -> Non
 
 def _signature(folder: Path, name: str) -> str:
     """Taken from FILE.sig, or made; a key that cannot be read makes an empty one, and that is all."""
-    beside, key = folder / f"{name}.sig", ServerHome.open(Path.cwd()).key_dir / "code_sign_private"
+    beside, key = folder / f"{name}.sig", Path(_setting("key_dir")) / "code_sign_private"
     if beside.exists():
         signature = beside.read_text(encoding="ascii")
     elif key.exists():
@@ -133,7 +158,7 @@ def _signature(folder: Path, name: str) -> str:
 
 
 def _stage(path: Path) -> None:
-    there = ServerHome.open(Path.cwd()).download_dir / path.name
+    there = Path(_setting("download_dir")) / path.name
     if not there.exists():
         shutil.copy(path, there)
     elif hashlib.md5(there.read_bytes()).digest() != hashlib.md5(path.read_bytes()).digest():
@@ -144,7 +169,7 @@ def start(_arguments: list[str]) -> None:
     """Starts the daemons whose host this is; else it says so, and exits 0."""
     name = socket.gethostname().split(".")[0]
     root = ET.parse("config.xml").getroot()
-    if root.findtext("config/host", "").strip() != name:
+    if _setting("host") != name:
         _die("No daemons for this host found - check host name in config.xml")
     for folder in ("pid", "tmp", "log"):
         Path(f"{folder}_{name}").mkdir(exist_ok=True)

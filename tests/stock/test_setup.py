@@ -47,7 +47,7 @@ def test_a_fresh_project_gets_everything(fresh_project: FreshProject, key: Path,
     before = {path: path.read_bytes() for path in (config, project)}
     config.chmod(0o640)
     output = fresh_project.setup(
-        "-p", tmp_path / "tasks", "--key", key, *QUICK, cwd=fresh_project.folder / "bin"
+        "-p", tmp_path / "tasks", "--key", key, *QUICK, cwd=fresh_project.folder / "bin", as_program=True
     )
     for path in (config, project):
         backup = path.with_name(path.name + ".pymw-backup")

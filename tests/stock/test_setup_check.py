@@ -54,7 +54,7 @@ def test_a_project_that_is_set_up_and_runs_has_no_faults(
 ) -> None:
     web.pages[""] += PHP_NOTE  # as from BOINC 1.2.1 under PHP 8
     before = project.fingerprint()
-    output = project.setup("--check", "-p", tmp_path / "tasks")
+    output = project.setup("--check", "-p", tmp_path / "tasks", as_program=True)
     assert project.fingerprint() == before
     for words in (
         "pymw_assimilator runs, process",

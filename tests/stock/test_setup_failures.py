@@ -94,7 +94,9 @@ def test_a_stopped_database_and_a_folder_without_a_project_are_reported(
     finally:
         mariadb.start()
     assert "nor its bin/: config.xml is missing" in fresh_project.setup(*arguments, status=2, cwd=tmp_path)
-    assert "name a directory for results with -p" in fresh_project.setup("--key", key, status=2)
+    assert "name a directory for results with -p" in fresh_project.setup(
+        "--key", key, status=2, as_program=True
+    )
     assert "--quorum 0: it must be from 1 to 100" in fresh_project.setup(*arguments, "--quorum", 0, status=2)
     assert "unknown platform" in fresh_project.setup(*arguments, "--platform", "windows_intel", status=2)
     assert "is not a version that BOINC takes" in fresh_project.setup(
@@ -192,7 +194,7 @@ def test_killed_in_the_middle_the_same_call_continues(
     spoil, repair = _tool(tool, "kill -9 $PPID")
     spoil(fresh_project)
     arguments = ("-p", tmp_path / "tasks", "--key", key, *QUICK)
-    fresh_project.setup(*arguments, status=-signal.SIGKILL)
+    fresh_project.setup(*arguments, status=-signal.SIGKILL, as_program=True)
     repair(fresh_project)
     output = fresh_project.setup(*arguments)
     assert "version 1.00" in output and output.count("exists; ") == 1 + len(PLATFORMS)
@@ -224,7 +226,7 @@ def test_an_upgrade_killed_in_the_middle_continues(
     fresh_project.setup("-p", tmp_path / "tasks", "--key", key, *QUICK)
     spoil, repair = _tool("update_versions", "kill -9 $PPID")
     spoil(fresh_project)
-    fresh_project.setup("--upgrade", *QUICK, status=-signal.SIGKILL)
+    fresh_project.setup("--upgrade", *QUICK, status=-signal.SIGKILL, as_program=True)
     repair(fresh_project)
     assert "version 1.01" in fresh_project.setup("--upgrade", *QUICK)
     assert "version 1.02" in fresh_project.setup("--upgrade", *QUICK)

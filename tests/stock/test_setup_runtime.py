@@ -39,9 +39,10 @@ def runtimes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
             library.writestr(zipfile.ZipInfo("os.pyc"), b"code")
         return place
 
-    monkeypatch.setattr(runtime, "folder", folder)
     archive = tmp_path / "runtimes.tar.zst"
-    runtime.write([pymw_platforms.load(name) for name in DEFAULT_PLATFORMS], (), archive, Progress())
+    with monkeypatch.context() as patch:
+        patch.setattr(runtime, "folder", folder)
+        runtime.write([pymw_platforms.load(name) for name in DEFAULT_PLATFORMS], (), archive, Progress())
     return archive
 
 

@@ -17,13 +17,13 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import stays
 from pymw_worker.stay import lease
 
-from tests.embedded.conftest import certificate, served
+from tests.embedded.conftest import certificate, same_app_versions, served
 from tests.master.interfaces.tasks import SOON, wait_for_file
 from tests.remote.volunteers import Client, volunteers
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-__all__ = ["certificate"]
+__all__ = ["certificate", "same_app_versions"]
 
 
 @dataclass
@@ -88,7 +88,7 @@ def quick(fetching: bool = True) -> Iterator[None]:
         patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
         patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
         patch.setattr("pymw.interfaces.boinc.BOINCInterface.message_seconds", 2.0)
-        patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.2)
+        patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.5)
         yield
 
 

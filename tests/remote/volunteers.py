@@ -1,4 +1,4 @@
-"""Fake clients that ask for work all the time, and run their jobs in the real worker, which may stay."""
+"""Fake clients that ask for work often, and run their jobs in the real worker, which may stay."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import shlex
 import subprocess
 import sys
 import threading
+import time
 import zipfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -25,7 +26,8 @@ from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.support.fake_client import FakeClient
 from tests.support.waiting import wait_for
 
-_PAUSE = 0.05  # seconds between requests
+_PAUSE = 0.05  # seconds between two looks at the running job
+_REQUEST_PAUSE = 0.3  # seconds between two requests, unless there is something to report
 _STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
 _SANDBOX = "pymw_worker/posix/sandbox.py"
@@ -60,12 +62,16 @@ class Client(FakeVolunteer):
             (self._folder / f"account_{self._project.name}.xml").write_text(f"<account>{address}</account>\n")
         self._jobs: dict[str, str] = {}  # the elements of each job's workunit and result
         self._sticky: set[str] = set()
+        self._next_request = 0.0
         self._slot: FakeClient | None = None
         self._worker: subprocess.Popen[bytes] | None = None
 
     def step(self) -> None:
-        """Look after the running job, contact the scheduler once, and obey it."""
+        """Look after the running job, and if a request is due, contact the scheduler and obey it."""
         message = self._attend() if self.running else ""
+        if not (message or self.done) and time.monotonic() < self._next_request:
+            return
+        self._next_request = time.monotonic() + _REQUEST_PAUSE
         files = "".join(f"<file_info>\n<name>{name}</name>\n</file_info>\n" for name in sorted(self._sticky))
         self._take(self.ask(0 if self.tasks else 1e-3, message + files))
         if self.running and self.running not in self.tasks:  # the project has aborted it

@@ -14,7 +14,7 @@ from pymw.interfaces.boinc_jobs import Refusals
 from pymw.tasks.options import Options
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http.serve import only_server
-from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import cards
@@ -113,11 +113,11 @@ def test_a_job_keeps_its_card_by_url(http: httpx.Client, submit: Submit) -> None
     assert "gpu" not in json.loads(submit("plain").text())  # older programs' jobs stay the same
 
 
-def test_an_older_server_gets_no_such_job(project: Project) -> None:
+def test_a_project_that_offers_no_cards_gets_no_such_job(project: Project, monkeypatch) -> None:
     with closing(EmbeddedBackend(Path(project.folder))) as backend:
         assert Refusals(backend).of_card(Options(gpu="cuda")) is None
-        with held(Layout(project.folder).lock, "a server runs"):
-            assert "too old for the option gpu" in str(Refusals(backend).of_card(Options(gpu="cuda")))
+        monkeypatch.setattr(Project, "gpus", lambda project: ("",))  # as with old app versions
+        assert "too old for the option gpu" in str(Refusals(backend).of_card(Options(gpu="cuda")))
 
 
 def test_any_description_gives_cards_that_can_be_stored() -> None:

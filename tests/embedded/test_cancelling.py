@@ -16,14 +16,14 @@ def test_a_task_is_cancelled_before_the_project_has_its_job(
     project: Project, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
     interface = BOINCInterface(project.folder)
-    original, futures, submitted = getattr(interface, step), queue.SimpleQueue(), threading.Event()
+    original, futures, submitted = getattr(interface._submitter, step), queue.SimpleQueue(), threading.Event()
 
     def cancelling(*arguments):
         assert futures.get(timeout=30).cancel()
-        interface._cancel_jobs()  # as its other thread may at any time
+        interface._reporter.tell_cancelled()  # as its other thread may at any time
         original(*arguments)
 
-    monkeypatch.setattr(interface, step, cancelling)
+    monkeypatch.setattr(interface._submitter, step, cancelling)
     start = interface.start
     monkeypatch.setattr(interface, "start", lambda tasks: (start(tasks), submitted.set()))
     with pymw.Master(interface, environment=False) as master:

@@ -129,7 +129,7 @@ def test_a_new_task_waits_for_the_end_of_a_long_outage(
     warning = ("pymw", logging.WARNING, "the network is down; PyMW keeps trying")
     interface = BOINCInterface(site.url)
     with (
-        mock.patch.object(interface, "_start", wraps=interface._start) as attempts,
+        mock.patch.object(interface._submitter, "start", wraps=interface._submitter.start) as attempts,
         pymw.Master(interface) as master,
     ):
         down, value = outage(command), os.urandom(8)

@@ -332,7 +332,8 @@ class OnProject(Transport):
 
     def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
         """Another thread tells the project."""
-        wait_for(lambda: later in master._interface._names and not master._interface._cancelled)
+        table = master._interface._table
+        wait_for(lambda: table.name_of(later) and not table._cancelled)
 
     @pytest.mark.sample
     @shows("seconds", "memory", "disk", "deadline", "max_result", "max_error_results", "cores")

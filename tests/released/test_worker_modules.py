@@ -44,5 +44,6 @@ def test_an_old_path_imports_the_moved_module_itself_and_no_copy():
 
 
 def test_the_table_has_only_paths_that_a_release_had():
-    only_in_bundles = {"pymw_worker.value_strings"}
+    names = "file_functions", "output_limits", "path_strings", "placed_files", "value_strings"
+    only_in_bundles = {f"pymw_worker.{name}" for name in names}
     assert old_paths.MOVED.keys() - released_modules("1.3.0").keys() == only_in_bundles

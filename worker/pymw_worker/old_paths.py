@@ -43,10 +43,15 @@ MOVED = {
     "pymw_worker.stderr": "pymw_worker.system.stderr",
     "pymw_worker.tables": "pymw_worker.pickling.tables",
     "pymw_worker.value_paths": "pymw_worker.pickling.value_paths",
-    "pymw_worker.value_strings": "pymw_worker.files.value_strings",  # its name in bundles, for older workers
     "pymw_worker.values": "pymw_worker.pickling.values",
     "pymw_worker.words": "pymw_worker.formats.line_words",
     "pymw_worker.zones": "pymw_worker.pickling.zones",
+    # No release had these paths. They are the names in bundles, because older workers lack the folder.
+    "pymw_worker.file_functions": "pymw_worker.files.file_functions",
+    "pymw_worker.output_limits": "pymw_worker.files.output_limits",
+    "pymw_worker.path_strings": "pymw_worker.files.path_strings",
+    "pymw_worker.placed_files": "pymw_worker.files.placed_files",
+    "pymw_worker.value_strings": "pymw_worker.files.value_strings",
 }
 _OLD_PATHS = dict([(new, old) for old, new in MOVED.items()])
 

@@ -23,7 +23,16 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_worker import outputs
-from pymw_worker.files import file_watch, moved_paths, redirection, value_strings
+from pymw_worker.files import (
+    file_functions,
+    file_watch,
+    moved_paths,
+    output_limits,
+    path_strings,
+    placed_files,
+    redirection,
+    value_strings,
+)
 from pymw_worker.formats import bundle, container
 
 from pymw.errors import FunctionError
@@ -58,6 +67,17 @@ _LOOKS_FOR_FILES = re.compile(
     rb"|\bopen\b|read_text|read_bytes|expanduser|\bhome\b|\b(access|l?stat|getsize|get[amc]time)\b"
     rb"|abspath|realpath|cwd|\b(absolute|resolve|__file__|mkdtemp|mkstemp|subprocess|popen)\b"
 )
+# The worker's modules that travel with the function, by their names there; each after those that it imports.
+_MODULES = {
+    "file_watch": file_watch,
+    "path_strings": path_strings,
+    "placed_files": placed_files,
+    "file_functions": file_functions,
+    "output_limits": output_limits,
+    "places": redirection,
+    "value_strings": value_strings,
+    "moved_paths": moved_paths,
+}
 # Defines `wrap`. A worker of an earlier release lacks these modules or has others, and gets their sources.
 _SETUP = """
 import sys
@@ -408,8 +428,7 @@ def _opens_files_unseen(code: CodeBundle) -> bool:
 
 def _wrapped(code: CodeBundle, layout: _Layout, translation: Translation) -> CodeBundle:
     modules = []
-    for module in (file_watch, redirection, value_strings, moved_paths):
-        name = module.__name__.rpartition(".")[2]
+    for name, module in _MODULES.items():
         modules.append((name, module.VERSION, worker_source(f"pymw_worker.{name}")))
     setup = _SETUP.format(modules=modules, layout=tuple(layout), translation=tuple(translation))
     for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)

@@ -4,8 +4,8 @@
         return
     open("log.txt", "a").write(line)    # the program's log.txt must keep its old lines
 
-redirection.py shows it each call of Python's functions for files. What compiled code has written is found by
-comparing the task's folder before and after the call. The report consists of lines of stderr, which
+file_functions.py shows it each call of Python's functions for files. What compiled code has written is found
+by comparing the task's folder before and after the call. The report consists of lines of stderr, which
 pymw/files/returning/file_report.py takes out. A path in it is a name in the task's folder, or begins with
 "~/", "../" or the root.
 

@@ -3,8 +3,8 @@
     GRID = Path("/scratch/study/grid.nc")
     master.map(mean_temperature, Path("/scratch/study/data").glob("*.nc"))
 
-HDF5 does not open files with Python's functions, which redirection.py replaces. So on a computer that lacks
-these paths, variables and arguments get the paths in the task's folder instead.
+HDF5 does not open files with Python's functions, which file_functions.py replaces. So on a computer that
+lacks these paths, variables and arguments get the paths in the task's folder instead.
 
 That folder's path means nothing to the program, and differs between the results of a quorum. It is replaced
 in the call's value and in its text files, however the call has come by it.
@@ -269,7 +269,7 @@ def _rewrite(path, translate):
 
 
 def _unredirected(function):
-    """Return one of Python's functions as it was before redirection.py replaced it."""
+    """Return one of Python's functions as it was before file_functions.py replaced it."""
     return getattr(function, "original", function)
 
 

@@ -12,7 +12,7 @@ import os
 import stat
 import sys
 
-# Taken now, because a task or redirection.py may replace them.
+# Taken now, because a task or file_functions.py may replace them.
 from os import listdir, lstat
 
 from pymw_worker import names

@@ -1,0 +1,235 @@
+"""Replaces Python's functions for files while a task runs.
+
+Ours ask redirection.py where the task has a file, call the original, and show file_watch.py what happened.
+
+The master sends this file with the function, so that app versions of any age can run it.
+"""
+
+import errno
+import os
+import posixpath
+import sys
+
+from pymw_worker import file_watch
+from pymw_worker.path_strings import comparable
+
+# Workers of any age tell our calls of functions for files from the task's by this name of their module.
+__name__ = "pymw_worker.places"
+
+VERSION = 1  # a worker that has another one uses the file that comes with the function
+
+_LISTING = ("listdir", "scandir")
+_OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
+_OF_OS = _LISTING + ("stat", "chdir", "system")
+_OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
+_OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
+# Where these functions are looked up: some modules and classes keep their own references.
+_HOLDERS = (
+    ("builtins", "", ("open",)),
+    ("__builtin__", "", ("open",)),
+    ("io", "", ("open",)),
+    ("bz2", "", ("_builtin_open",)),
+    ("tarfile", "", ("bltn_open",)),
+    ("os", "", _OF_OS),
+    (os.name, "", _OF_OS),  # after `from os import listdir`, the function's pickle has posix.listdir
+    ("pathlib", "_normal_accessor", _OF_OS),  # before Python 3.11
+    ("glob", "_StringGlobber", ("scandir", "lstat", "lexists")),  # since Python 3.13
+    ("glob", "", ("iglob",)),
+    ("ctypes", "", ("_dlopen",)),
+    ("sqlite3", "", ("connect",)),
+    ("_sqlite3", "", ("connect",)),
+    ("ntpath", "", ("exists", "lexists", "isdir", "isfile")),  # on Windows they don't call os.stat
+)
+
+active = []  # the redirection.Places of the running task; without one, our functions only call the originals
+
+
+class Replacements(object):
+    """The functions that have been replaced for one task."""
+
+    def __init__(self):
+        self._replaced = []
+
+    def install(self, with_programs):
+        """Replace the functions of all imported modules; with `with_programs`, also that for subprocesses."""
+        for module, inside, functions in _HOLDERS:
+            holder = sys.modules.get(module)
+            if inside:
+                holder = getattr(holder, inside, None)
+            for name in functions:
+                before = getattr(holder, name, None)
+                if before is not None and not isinstance(before, _Redirected):
+                    self._replace(holder, name, _Redirected(before, module, name))
+        path_class = getattr(sys.modules.get("pathlib"), "Path", None)
+        if path_class:
+            for name, prefix in (("glob", ""), ("rglob", "**/")):
+                self._replace(path_class, name, _globbing(getattr(path_class, name), prefix))
+        if with_programs and sys.platform != "wasi":
+            import subprocess
+
+            self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
+
+    def _replace(self, holder, name, ours):
+        # As it is stored: getattr would take a function out of its staticmethod.
+        self._replaced.append((holder, name, vars(holder).get(name) or getattr(holder, name), ours))
+        setattr(holder, name, ours)
+
+    def restore(self):
+        """Put the originals back, except where the task has replaced ours."""
+        for holder, name, before, ours in self._replaced:
+            if getattr(holder, name) == ours:
+                setattr(holder, name, before)
+        self._replaced = []
+
+
+class _Redirected(object):
+    """One of Python's functions for files. Like those, it does not become a method of a class."""
+
+    def __init__(self, function, module, name):
+        self.original, self._module, self._name = function, module, name
+
+    def __call__(self, *args, **kwargs):
+        if not active or kwargs.get("dir_fd") is not None:
+            return self.original(*args, **kwargs)
+        if self._module == os.name and sys._getframe(1).f_code.co_filename.startswith("<frozen"):
+            return self.original(*args, **kwargs)  # the import system looks for modules, and not for data
+        places = active[0]
+        if self._name in ("iglob", "system"):
+            return self._with_text(places, args, kwargs)
+        given = args
+        if args:
+            args = self._redirect(places, args)
+        try:
+            result = self.original(*args, **kwargs)
+        except EnvironmentError:
+            self._show(places.watch, args, kwargs, sys.exc_info()[1].errno or 0)
+            raise
+        # Some functions answer False instead of raising an error.
+        self._show(places.watch, args, kwargs, errno.ENOENT if result is False else None)
+        if self._name == "mkdir" and given:
+            places.repeat_beside(self.original, given[0])
+        if self._name == "scandir" and given and given[0] is not args[0]:
+            return _Entries(result, given[0])
+        return result
+
+    def _redirect(self, places, args):
+        """Return a call's arguments with the paths at which the task has these files."""
+        if self._name in _OPENING:
+            places.note_opening(args[0])
+        path = places.find(args[0])
+        if self._name in ("rename", "replace") and len(args) > 1:
+            return (path, places.find(args[1])) + args[2:]
+        if self._name in ("stat", "exists"):
+            path = places.find_above_outputs(path)
+        return (path,) + args[1:]
+
+    def _show(self, watch, args, kwargs, error):
+        """Tell the Watch of a call that has ended."""
+        paths = list(args[:1]) + [kwargs[key] for key in ("file", "path", "database") if key in kwargs]
+        path = comparable((paths + [None])[0] or (self._name in _LISTING and "."))
+        if path and self._name in ("rename", "replace") and args[1:] and comparable(args[1]):
+            watch.use("open", path, "r", error)
+            if error is None:
+                watch.use("open", comparable(args[1]), "w", None)
+        elif path:
+            mode = (args[1:] or (kwargs.get("mode", kwargs.get("flags", "r")),))[0]
+            watch.use(self._name, path, mode, error)
+
+    def _with_text(self, places, args, kwargs):
+        """Call a function that takes a pattern, or a line for the shell."""
+        if self._name == "system":
+            _show_command(places, args[:1])
+        elif comparable((args + (None,))[0]):
+            pattern = comparable(args[0])
+            if not kwargs.get("recursive"):
+                pattern = pattern.replace("**", "*")
+            _show_pattern(places, posixpath.join(comparable(kwargs.get("root_dir")) or "", pattern))
+        return self.original(*args, **kwargs)
+
+    def __getattr__(self, name):
+        return getattr(self.original, name)
+
+    def __eq__(self, other):  # shutil looks for os.stat in os.supports_follow_symlinks
+        return other is self or other is self.original
+
+    def __hash__(self):
+        return hash(self.original)
+
+    def __reduce__(self):
+        return eval, ("__import__(%r).%s" % (self._module, self._name),)
+
+
+class _Entries(object):
+    """What os.scandir finds in a folder's place, under the folder's path. pathlib uses these since 3.13."""
+
+    def __init__(self, entries, folder):
+        self._entries, self._folder = entries, folder
+
+    def __iter__(self):
+        return self
+
+    __enter__ = __iter__
+
+    def __next__(self):
+        return _Entry(self._entries.__next__(), self._folder)
+
+    def close(self, *error):
+        self._entries.close()
+
+    __exit__ = close
+
+
+class _Entry(object):
+    """An os.DirEntry with another path."""
+
+    def __init__(self, entry, folder):
+        self._entry, self.path = entry, os.path.join(folder, entry.name)
+
+    def __fspath__(self):
+        return self.path
+
+    def __getattr__(self, name):
+        return getattr(self._entry, name)
+
+
+def _starting(initialize):
+    """Return a Popen.__init__ that gives programs the places of files, too."""
+
+    def start(self, args, *more, **options):
+        if active and isinstance(args, (list, tuple)):
+            for word in args:
+                if active[0].find(word) is not word:
+                    active[0].note_opening(word)
+            args = [active[0].find(word) for word in args]
+        if active and not options.get("cwd"):
+            _show_command(active[0], args if isinstance(args, (list, tuple)) else [args])
+        initialize(self, args, *more, **options)
+
+    return start
+
+
+def _globbing(search, prefix):
+    """Return a method of pathlib.Path that also shows its pattern to the Watch."""
+
+    def glob(self, pattern, *more, **options):
+        if active and comparable(pattern):
+            folder = file_watch.escaped(comparable(self))
+            _show_pattern(active[0], posixpath.join(folder, prefix + comparable(pattern)))
+        return search(self, pattern, *more, **options)
+
+    return glob
+
+
+def _show_pattern(places, pattern):
+    folder, rest = pattern, ""
+    while file_watch.escaped(folder) != folder:
+        folder, last = posixpath.split(folder)
+        rest = "/" + last + rest
+    places.watch.glob(posixpath.normpath(comparable(places.find(folder or ".")) + rest))
+
+
+def _show_command(places, words):
+    for word in words:
+        if isinstance(word, str) and ">" in word:
+            for path, mode in places.watch.redirections(word):
+                places.watch.use("open", comparable(path), mode, None)

@@ -1,0 +1,46 @@
+"""Gives paths the forms in which they can be compared and joined, under every Python.
+
+The master sends this file with the function, so that app versions of any age can run it.
+"""
+
+import os
+import posixpath
+
+from pymw_worker import text
+from pymw_worker.file_watch import slashed
+
+VERSION = 1  # a worker that has another one uses the file that comes with the function
+
+
+def comparable(path):
+    """Return a path in the form that redirection.py compares; None for descriptors and bytes."""
+    if hasattr(path, "__fspath__"):
+        path = path.__fspath__()
+    if not isinstance(path, (str, text.TEXT)) or not path:
+        return None
+    return posixpath.normpath(slashed(joinable(path)))
+
+
+def joinable(path):
+    """Return a path in the one form that Python 2 can join with all others; older workers lack paths.py."""
+    if text.PYTHON_3:
+        return path
+    if os.name != "nt":
+        return text.to_bytes(path)
+    if isinstance(path, text.BYTES):
+        return path.decode("mbcs")
+    return path
+
+
+def current_folder():
+    """Return the current folder in that form."""
+    return joinable(os.getcwd())
+
+
+def read_again(value):
+    """Return the paths that Python 3's ascii() has written; Python 2 reads these literals as bytes."""
+    if isinstance(value, str):
+        return joinable(value.decode("raw_unicode_escape"))
+    if isinstance(value, dict):
+        return dict(read_again(value.items()))
+    return [read_again(part) for part in value]

@@ -1,0 +1,124 @@
+"""Gives a task's files their further paths: those that its program uses, and those in its home folder.
+
+The master sends this file with the function, so that app versions of any age can run it.
+"""
+
+import os
+
+from pymw_worker.path_strings import current_folder
+
+# Workers of any age tell our calls of functions for files from the task's by this name of their module.
+__name__ = "pymw_worker.places"
+
+VERSION = 1  # a worker that has another one uses the file that comes with the function
+_MAX_COPIED = 250 * 1000 * 1000  # bytes in the task's home; they count towards its limit of disk space
+
+
+class PlacedFiles(object):
+    """The folders and the second paths of files that a task has during its call.
+
+    Args:
+        is_worker: Whether the task runs in the volunteers' worker.
+    """
+
+    def __init__(self, is_worker):
+        self._is_worker = is_worker
+        self._made = []  # each path with the state of its file, or with None for a folder
+
+    def make_folder(self, path):
+        """Create a folder with its parents, as far as that is possible."""
+        if not os.path.lexists(path):
+            self.make_folder(os.path.dirname(path))
+            quietly(os.mkdir, path)  # Windows cannot have every name
+            self._made.append((path, None))
+
+    def link(self, source, target):
+        """Give a file, or those of a folder, a second path."""
+        if os.path.isdir(source):
+            for name in os.listdir(source):
+                self.link(os.path.join(source, name), os.path.join(target, name))
+        elif os.path.exists(source):
+            if not os.path.lexists(target):
+                self.make_folder(os.path.dirname(target))
+                quietly(_second_name, source, target)
+            elif not self._is_worker:  # there, it is from before the task's last checkpoint
+                return
+            self._made.append((target, state_of(source)))
+
+    def states(self):
+        """Return the state in which each file was placed, by its normalized path."""
+        return dict([(os.path.normpath(path), state) for path, state in self._made])
+
+    def remove(self):
+        """Remove the files that the task has not changed, and the folders that are empty then."""
+        current = quietly(current_folder)
+        for path, state in self._made[::-1]:
+            if state is None:
+                if os.path.normpath(path) != current:  # an initializer may have gone there for all calls
+                    quietly(os.rmdir, path)
+            elif quietly(state_of, path) == state:
+                quietly(os.remove, path)
+        self._made = []
+
+
+class Home(object):
+    """Fills the task's home with copies as far as it can: nltk refuses links that lead out of its folder."""
+
+    def __init__(self):
+        self._room = _MAX_COPIED
+        self._copies = {}  # their paths, by the identity of the original
+
+    def add(self, source, target):
+        """Give a file, or those of a folder, their place in the home."""
+        if os.path.isdir(source):
+            for name in sorted(os.listdir(source)):
+                self.add(os.path.join(source, name), os.path.join(target, name))
+        elif os.path.exists(source):
+            quietly(os.makedirs, os.path.dirname(target))
+            quietly(self._add_file, source, target)
+
+    def _add_file(self, source, target):
+        import shutil
+
+        status = os.stat(source)
+        identity = status.st_ino or source  # Python 2 has no such numbers on Windows
+        if quietly(os.path.getsize, target) == status.st_size:  # from an earlier process of this task
+            return
+        quietly(os.remove, target)  # a crash may have left a part of it
+        if identity in self._copies:  # the user's home has a link here
+            try:
+                os.symlink(self._copies[identity], target)
+            except (EnvironmentError, AttributeError):
+                _second_name(self._copies[identity], target)
+        elif status.st_size <= self._room:
+            shutil.copy2(source, target)
+            self._room -= status.st_size
+            self._copies[identity] = target
+        else:
+            _second_name(source, target)
+
+
+def state_of(path):
+    """Return what changes when a file is written."""
+    status = os.stat(path)
+    return status.st_size, int(status.st_mtime * 1000)
+
+
+def _second_name(source, target):
+    try:
+        if os.path.islink(source):  # a large file
+            os.symlink(os.readlink(source), target)
+        else:
+            os.link(source, target)
+    except (EnvironmentError, AttributeError):  # a file system or a sandbox without links
+        import shutil
+
+        shutil.copy2(source, target)
+
+
+def quietly(function, *args):
+    """Return function(*args), or None if it fails: the task itself notices what it lacks."""
+    try:
+        return function(*args)
+    except (EnvironmentError, ValueError):
+        return None

@@ -10,13 +10,12 @@ import threading
 from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
-from typing import Any
 
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker.formats import manifest, signatures
+from pymw_worker.formats import arguments, manifest, signatures
 from pymw_worker.formats.arguments import Live
 from pymw_worker.formats.bundle import SOURCE
 
@@ -307,20 +306,17 @@ class JobMaker:
         separate |= {file_name: file.name for file_name, file in staged_blobs.items()}
         data_names = [*(file.name for file in packed.large), *separate]
         line = _command_line(name, plan.launchers_python(bundle.python), demand, task.options, data_names)
-        arguments = packed.arguments_file(
-            name,
-            call,
-            compress=True,
+        for_worker = task.options.for_worker(
             agreement=agreements.to_text(agreement),
             live=live,
             most=demand.disk,
-            **self._facts_for_keeping(task, demand, batch_of(name)),
-            **task.options.for_worker(),
+            keep=batch_of(name) if self._may_keep_process(task, demand) else "",
+            map_name=task.work.map_name,
         )
         return Job(
             name=name,
             bundle=staged,
-            arguments=self._signed(arguments),
+            arguments=self._signed(arguments.write(packed.digest, name, call, for_worker, compress=True)),
             data=(*data, *separate.values()),
             own_data=own_data,
             lifetimes=dict(staged_blobs.values()),
@@ -360,13 +356,12 @@ class JobMaker:
         """Return the maximum size of a task's result file in bytes."""
         return (options.max_result or self.demand.max_nbytes) + _OVERHEAD
 
-    def _facts_for_keeping(self, task: Task, demand: Demand, program: str) -> dict[str, Any]:
-        """Return the arguments of `arguments_file` that let a job share a process, if it may.
+    def _may_keep_process(self, task: Task, demand: Demand) -> bool:
+        """Return whether a job may share a process with other jobs.
 
         One whose results are compared may not: each computer has run other jobs before.
         """
-        may_keep = demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
-        return {"keep": program, "map_name": task.work.map_name} if may_keep else {}
+        return demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
 
     def _priority(self, task: Task) -> float:
         """Let a run's second attempts go first, or the program would wait for all its jobs in advance."""

@@ -12,7 +12,6 @@ import sys
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from functools import cached_property
 from os import PathLike
 from pathlib import Path
@@ -25,7 +24,7 @@ from pymw_packager.layers.targets import of_this_computer
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.user_path import user_path
 from pymw_worker import names
-from pymw_worker.formats.arguments import Live
+from pymw_worker.formats import arguments
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, FunctionError, InterfaceError, ModuleMissing
@@ -402,15 +401,13 @@ class GenericInterface(Interface):
             path = self._folder.path / f"parcel{number}_{position}"
             files.write(path, parcel.file.pieces(), sync=False)
             options.append(f"--data={name}={path}")
-        arguments = replace(task.bundle, digest=written.digest).arguments_file(
-            f"{task.work.name} {number}",
-            call,
-            live=Live(output=task.options.live_output),
+        for_worker = task.options.for_worker(
+            live=arguments.Live(output=task.options.live_output),
             keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
             map_name=task.work.map_name,
-            **task.options.for_worker(),
         )
-        (slot / names.ARGUMENTS).write_bytes(arguments)
+        content = arguments.write(written.digest, f"{task.work.name} {number}", call, for_worker)
+        (slot / names.ARGUMENTS).write_bytes(content)
         return options
 
     def _write_blobs(self, of_task: list[BlobFile], number: int) -> list[str]:

@@ -344,7 +344,8 @@ class CodeBundle:
     ) -> bytes:
         """Return the arguments file of a packed call; for volunteers it must then be signed.
 
-        The arguments are those of pymw_worker.formats.arguments.pack.
+        Earlier releases have offered these parameters, which are those of the worker's `arguments.pack`.
+        New options are not added: interfaces give `arguments.write` one record of all options.
         """
         options = run, compress, network, agreement, live, outputs, most, timeout, gpu, keep, map_name
         return bytes(arguments.pack(self.digest, task, pickle, *options))

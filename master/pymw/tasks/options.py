@@ -23,6 +23,7 @@ from pymw_packager.names import WASI
 from pymw_packager.user_path import user_path
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle
+from pymw_worker.formats.arguments import WorkerOptions
 from pymw_worker.gpu.cards import TITLES
 
 from pymw.files import file_names
@@ -426,14 +427,15 @@ class Options:
             if DECLARATIONS[name].support(kind) is support
         ]
 
-    def for_worker(self) -> dict[str, Any]:
-        """Return the options that the volunteers' worker reads, as keywords of CodeBundle.arguments_file."""
-        return {
-            "network": self.network,
-            "outputs": self.listed_outputs,
-            "timeout": self.timeout,
-            "gpu": self.card,
-        }
+    def for_worker(self, **of_interface: Any) -> WorkerOptions:
+        """Return the options that the volunteers' worker reads, with those that the interface decides."""
+        return WorkerOptions(
+            network=self.network,
+            outputs=self.listed_outputs,
+            timeout=self.timeout,
+            gpu=self.card,
+            **of_interface,
+        )
 
     @property
     def card(self) -> tuple[str, int] | None:

@@ -52,6 +52,66 @@ class Live(object):
         self.output = output
 
 
+class WorkerOptions(object):
+    """What an arguments file tells the worker besides the call. Give each attribute as a keyword.
+
+    To add an option, give it a default here, a line in `write`, and a function that reads it.
+
+    Attributes:
+        run, network, agreement, live: as in Arguments.
+        outputs: patterns of the output files to return.
+        most: the bytes of files that the task may write, and so of its output files; None for no limit.
+        timeout: seconds that the task may run; None for no limit.
+        gpu: as the function `gpu` returns it.
+        keep: likewise.
+        map_name: as `map_of` returns it; it is written only with `keep`.
+    """
+
+    run = ""
+    network = False
+    agreement = ""
+    live = None
+    outputs = ()
+    most = None
+    timeout = None
+    gpu = None
+    keep = ""
+    map_name = ""
+
+    def __init__(self, **given):
+        for name in given:
+            if not hasattr(WorkerOptions, name):
+                raise TypeError("an arguments file has no option %s" % name)
+        self.__dict__.update(given)
+
+
+def write(bundle, task, pickle, options, compress=False):
+    """Return the bytes of an arguments file with these WorkerOptions. See Arguments and container.pack."""
+    facts = {"bundle": bundle, "task": task}
+    if options.run:
+        facts["run"] = options.run
+    if options.network:
+        facts["network"] = _YES
+    if options.agreement:
+        facts[outcome.AGREEMENT] = options.agreement
+    if options.timeout is not None:
+        facts[_TIMEOUT] = repr(float(options.timeout))
+    if options.most:
+        facts[_DISK] = "%d" % options.most
+    if options.keep:
+        facts[_KEEP] = options.keep
+    if options.keep and options.map_name:
+        facts[_MAP] = options.map_name
+    if options.live:
+        facts["live"] = "%d%s" % (options.live.period, _WITH_OUTPUT if options.live.output else "")
+    members = {_ARGUMENTS: pickle}
+    if options.outputs:
+        members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (options.most or 0)] + list(options.outputs)))
+    if options.gpu:
+        members[_GPU] = text.to_bytes("%s %d" % options.gpu)
+    return container.pack(KIND, facts, members, compress)
+
+
 def pack(
     bundle,
     task,
@@ -68,39 +128,20 @@ def pack(
     keep="",
     map_name="",
 ):
-    """Return the bytes of an arguments file. See Arguments and container.pack for the other parameters.
-
-    Args:
-        outputs: patterns of the output files to return.
-        most: the bytes of files that the task may write, and so of its output files; None for no limit.
-        timeout: seconds that the task may run; None for no limit.
-        gpu: as the function `gpu` returns it.
-        keep: likewise.
-        map_name: as `map_of` returns it; it is written only with `keep`.
-    """
-    facts = {"bundle": bundle, "task": task}
-    if run:
-        facts["run"] = run
-    if network:
-        facts["network"] = _YES
-    if agreement:
-        facts[outcome.AGREEMENT] = agreement
-    if timeout is not None:
-        facts[_TIMEOUT] = repr(float(timeout))
-    if most:
-        facts[_DISK] = "%d" % most
-    if keep:
-        facts[_KEEP] = keep
-    if keep and map_name:
-        facts[_MAP] = map_name
-    if live:
-        facts["live"] = "%d%s" % (live.period, _WITH_OUTPUT if live.output else "")
-    members = {_ARGUMENTS: pickle}
-    if outputs:
-        members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (most or 0)] + list(outputs)))
-    if gpu:
-        members[_GPU] = text.to_bytes("%s %d" % gpu)
-    return container.pack(KIND, facts, members, compress)
+    """Call `write`, with the parameters that earlier releases have offered. New options are not added."""
+    options = WorkerOptions(
+        run=run,
+        network=network,
+        agreement=agreement,
+        live=live,
+        outputs=outputs,
+        most=most,
+        timeout=timeout,
+        gpu=gpu,
+        keep=keep,
+        map_name=map_name,
+    )
+    return write(bundle, task, pickle, options, compress)
 
 
 def read(source):

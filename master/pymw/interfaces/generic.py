@@ -275,7 +275,7 @@ class GenericInterface(Interface):
             number = self._worker_of(task)
             resident = self._residents.get(number)
             self._tasks.pop(number, None)
-            if resident is not None and resident.is_busy():  # else `_hand_over` finds that it is cancelled
+            if resident is not None and resident.is_busy():  # else `_run` finds that it is cancelled
                 resident.cancel()
 
     def close(self) -> None:
@@ -341,36 +341,59 @@ class GenericInterface(Interface):
         assert task.bundle is not None
         folder = self._made_folder()
         options = self._runtime_options(task, folder) if task.options.runtime else []
-        if task.options.gpu:
-            options.append(f"--card={self._cards.of(task.options)[number].line()}")
         plan = Plan()
         if _has_layers(task.options):
             plan = self.plan(task.bundle, task.options)
             task.bundle = environments.completed(task.bundle, plan)
-            options += [f"--layers={layer.path.parent}" for layer in plan.users][:1]
-        elif not task.options.runtime:
+        options += self._process_options(task, number, plan)
+        self._last_functions[number] = task.work.name
+        bundle = self._bundle_file(task, plan, folder)
+        resident = self._residents.get(number) or self._started(folder, number)
+        if not self._run(task, number, resident, bundle, options):
+            self._ended(number, Ending(ending.LOST))
+
+    def _process_options(self, task: Task, number: int, plan: Plan) -> list[str]:
+        """Return the worker's options for the task's process: its GPU, its packages, and how it starts."""
+        options = []
+        if task.options.gpu:
+            options.append(f"--card={self._cards.of(task.options)[number].line()}")
+        if plan.users:
+            any_layer = next(iter(plan.users))  # all are in one folder
+            options.append(f"--layers={any_layer.path.parent}")
+        if not (_has_layers(task.options) or task.options.runtime):
             options += self._path_options()
         if self._is_worth_warming(task, number):
             options.append("--warm")
-        self._last_functions[number] = task.work.name
-        bundle = folder / task.bundle.unbound_digest
-        if not bundle.exists():
-            self._write_bundle(bundle, task.bundle.unbound(), task.options, plan)
-        written = self._written[bundle.name]
+        return options
+
+    def _bundle_file(self, task: Task, plan: Plan, folder: Path) -> Path:
+        """Return the file of a task's bundle, written now if it is new. List the files that leave."""
+        assert task.bundle is not None
+        path = folder / task.bundle.unbound_digest
+        if not path.exists():
+            self._write_bundle(path, task.bundle.unbound(), task.options, plan)
         if task.options.files:
             self._announcer.announce_additions()
-        resident = self._residents.get(number) or self._started(folder, number)
+        return path
+
+    def _run(
+        self, task: Task, number: int, resident: ResidentWorker, bundle: Path, options: list[str]
+    ) -> bool:
+        """Write a task's call, and let the worker run it. Return False if it was cancelled meanwhile."""
         call = task.call
-        if call is not None:
-            options += self._write_call(task, call, written, number, resident.folder)
-        with self._lock:
-            is_wanted = call is not None and self._tasks.get(number) is task
-            if is_wanted:
-                large = [file for file in task.bundle.large if file.name in written.large]
-                options += [f"--data={file.name}={file.path}" for file in large]
-                resident.run(*options, "--bundle", str(bundle))
-        if not is_wanted:  # cancelled in the meantime
-            self._ended(number, Ending(ending.LOST))
+        if call is None:
+            return False
+        assert task.bundle is not None
+        written = self._written[bundle.name]
+        of_call = self._write_call(task, call, written, number, resident.folder)
+        with self._lock:  # so that `cancel` either comes first, or finds the worker busy
+            if self._tasks.get(number) is not task:
+                return False
+            large = [
+                f"--data={file.name}={file.path}" for file in task.bundle.large if file.name in written.large
+            ]
+            resident.run(*options, *of_call, *large, "--bundle", str(bundle))
+        return True
 
     def _is_worth_warming(self, task: Task, number: int) -> bool:
         """Return whether a task should be a fork of a warm process, which has imported numpy and the like.

@@ -353,29 +353,52 @@ class Packer(Interface):
         is_in_portions = self._outlives and room > PORTION
         if is_in_portions:
             room = PORTION
+        ready, filling_seconds = self._waiting_groups()
+        room -= self._send_single(room)
+        for group in ready:
+            room -= self._send_group(group, room)
+        if filling_seconds:
+            time.sleep(filling_seconds)
+            return True
+        return is_in_portions and not room
+
+    def _waiting_groups(self) -> tuple[list[Group], float]:
+        """Without the lock: return the groups whose calls can get jobs now, the most urgent first.
+
+        Also return the shortest time for which one of the others still waits for more calls; 0 without any.
+        """
+        ready, waits = [], []
         with self._lock:
-            groups = [group for group in self._all_groups() if group.without_job()]
-            filling = {group: seconds for group in groups if (seconds := group.filling_seconds())}
-            single = [self._single.popleft() for _ in range(min(room, len(self._single)))]
-        if single := [task for task in single if not task.done()]:
-            self._start(None, single)
-        room -= len(single)
-        for group in sorted(groups, key=_urgency):
-            if group in filling:
-                continue
-            limits = self._limits(group.options)
-            jobs: list[Task] = []
-            with self._lock:
-                while len(jobs) < room and (calls := self._next_calls(group, limits)):
-                    jobs.append(self._new_job(group, calls))
-                self._starting = group if jobs else None
-            if jobs:
-                room -= len(jobs)
-                self._start(group, jobs)
-                self._starting = None
-        if filling:
-            time.sleep(min(filling.values()))
-        return bool(filling) or (is_in_portions and not room)
+            for group in self._all_groups():
+                if not group.without_job():
+                    continue
+                if seconds := group.filling_seconds():
+                    waits.append(seconds)
+                else:
+                    ready.append(group)
+        return sorted(ready, key=_urgency), min(waits, default=0.0)
+
+    def _send_single(self, room: int) -> int:
+        """Without the lock: start at most `room` tasks that need separate jobs; return their number."""
+        with self._lock:
+            taken = [self._single.popleft() for _ in range(min(room, len(self._single)))]
+        tasks = [task for task in taken if not task.done()]
+        if tasks:
+            self._start(None, tasks)
+        return len(tasks)
+
+    def _send_group(self, group: Group, room: int) -> int:
+        """Without the lock: start at most `room` jobs with a group's calls; return their number."""
+        limits = self._limits(group.options)
+        jobs: list[Task] = []
+        with self._lock:
+            while len(jobs) < room and (calls := self._next_calls(group, limits)):
+                jobs.append(self._new_job(group, calls))
+            self._starting = group if jobs else None
+        if jobs:
+            self._start(group, jobs)
+            self._starting = None
+        return len(jobs)
 
     def _repack(self, replace: Replace) -> None:
         """Without the lock: exchange a portion of the jobs in advance whose sizes have turned out wrong."""

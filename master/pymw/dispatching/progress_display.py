@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import html
 import sys
-import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -26,6 +25,7 @@ from rich.text import Text
 
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
+from pymw.dispatching.display_thread import DisplayThread
 from pymw.dispatching.footer import footer
 from pymw.dispatching.time_left import TimeLeft
 from pymw.durations import duration
@@ -121,19 +121,15 @@ class _Follower:
         self._shares: Sequence[Share] = ()
         self._next_shares = 0.0
         self._period = period
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._follow, name="pymw display", daemon=True)
-        with suppress(RuntimeError):  # the program is ending: its tasks matter more than the display
-            self._thread.start()
+        self._thread = DisplayThread(self._follow, "pymw display")
+        self._thread.start()
 
     def stop(self) -> None:
         """Stop drawing."""
-        self._stopping.set()
-        if self._thread.is_alive():
-            self._thread.join()
+        self._thread.stop()
 
     def _follow(self) -> None:
-        while not self._stopping.wait(self._period):
+        while not self._thread.stopping.wait(self._period):
             self._draw()
 
     def _draw(self) -> None:

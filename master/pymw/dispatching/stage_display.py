@@ -7,12 +7,11 @@ from __future__ import annotations
 
 import itertools
 import sys
-import threading
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.dispatching.display_thread import DisplayThread
 from pymw.dispatching.footer import footer
 from pymw.terminal import in_a_line, notebook_display, show
 
@@ -34,20 +33,16 @@ class StageDisplay:
 
     def __init__(self, stage: Callable[[], Reason | None]) -> None:
         self._stage = stage
-        self._ended = threading.Event()
-        self._thread = threading.Thread(target=self._follow, name="pymw stage", daemon=True)
+        self._thread = DisplayThread(self._follow, "pymw stage")
 
     def __enter__(self) -> None:
-        with suppress(RuntimeError):  # the program is ending: its tasks matter more than the display
-            self._thread.start()
+        self._thread.start()
 
     def __exit__(self, *exception: object) -> None:
-        self._ended.set()
-        if self._thread.is_alive():
-            self._thread.join()
+        self._thread.stop()
 
     def _follow(self) -> None:
-        if self._ended.wait(_QUIET_SECONDS):
+        if self._thread.stopping.wait(_QUIET_SECONDS):
             return
         from rich.console import Console
 
@@ -87,7 +82,7 @@ class StageDisplay:
         """Yield the stage once in each period, until it ends."""
         from pymw.dispatching.progress_display import Line
 
-        while not self._ended.is_set():
+        while not self._thread.stopping.is_set():
             if stage := self._stage():
                 yield Line(f"pymw: {in_a_line(stage.text)}", stage.fraction)
-            self._ended.wait(period)
+            self._thread.stopping.wait(period)

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Protocol
+
+from pymw.dispatching.display_thread import DisplayThread
 
 _QUIET_SECONDS = 2.0  # shorter waits show nothing
 _PERIOD = 0.2
@@ -27,19 +27,15 @@ class WaitingDisplay:
         self._state = state
         self._start_bar = start_bar
         self._submitted = 0
-        self._stopping = threading.Event()
-        self._thread = threading.Thread(target=self._follow, name="pymw waiting", daemon=True)
-        with suppress(RuntimeError):  # the program is ending: its tasks matter more than the display
-            self._thread.start()
+        self._thread = DisplayThread(self._follow, "pymw waiting")
+        self._thread.start()
 
     def stop(self) -> None:
         """Stop, and remove the bar."""
-        self._stopping.set()
-        if self._thread.is_alive():
-            self._thread.join()
+        self._thread.stop()
 
     def _follow(self) -> None:
-        while not self._stopping.is_set():
+        while not self._thread.stopping.is_set():
             if not self._stays_busy(_QUIET_SECONDS):
                 continue
             bar = self._start_bar()
@@ -51,7 +47,7 @@ class WaitingDisplay:
     def _stays_busy(self, seconds: float) -> bool:
         """Wait for at most `seconds`; return False as soon as the master is idle, or the display stops."""
         end = time.monotonic() + seconds
-        while not self._stopping.wait(_PERIOD) and self._is_busy():
+        while not self._thread.stopping.wait(_PERIOD) and self._is_busy():
             if time.monotonic() >= end:
                 return True
         return False

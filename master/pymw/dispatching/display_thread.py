@@ -1,0 +1,30 @@
+"""The thread in which a display draws, so that the program never waits for it."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+
+class DisplayThread:
+    """Runs a function that draws until `stopping` is set.
+
+    Attributes:
+        stopping: The function waits for this event between its steps, and then returns.
+    """
+
+    def __init__(self, follow: Callable[[], None], name: str) -> None:
+        self.stopping = threading.Event()
+        self._thread = threading.Thread(target=follow, name=name, daemon=True)
+
+    def start(self) -> None:
+        """Start the function, unless no thread can be started any more."""
+        with suppress(RuntimeError):  # the program is ending: its tasks matter more than the display
+            self._thread.start()
+
+    def stop(self) -> None:
+        """Ask the function to return, and wait until it has."""
+        self.stopping.set()
+        if self._thread.is_alive():
+            self._thread.join()

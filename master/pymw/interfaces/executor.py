@@ -50,6 +50,7 @@ class ExecutorInterface(Interface):
 
     If the executor breaks, its tasks fail with WorkerDied, and later ones with InterfaceError. The threads of
     one worker, as in Dask, share their current directory, so tasks with `files` or `outputs` take turns.
+    With executorlib's `block_allocation=True`, a worker that dies may fail later tasks too.
     """
 
     kind_with_bundles = Interfaces.EXECUTOR

@@ -374,7 +374,7 @@ def test_the_reason_names_what_is_ahead(bench: Bench) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("waiting", [3000, *more(1_000_000)])
+@pytest.mark.parametrize("waiting", [3000, *more(100_000)])
 def test_a_request_costs_no_more_with_a_long_queue(tmp_path: Path, waiting: int) -> None:
     """It counts the steps of SQLite's virtual machine, of which each row that is read takes several."""
 

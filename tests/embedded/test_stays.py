@@ -24,7 +24,7 @@ from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.fake_worker import FakeWorker, start_workers
 from tests.support.packages import Packages
-from tests.support.soak import rounds
+from tests.support.soak import more, rounds
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.slow, pytest.mark.usual]
@@ -493,7 +493,7 @@ def workunit_of(result: str) -> str:
     return result.rpartition("_")[0]
 
 
-@pytest.mark.parametrize("seed", range(rounds(2, 40)))
+@pytest.mark.parametrize("seed", [0, 1, *more(*range(2, 40))])
 def test_whatever_is_lost_or_repeated_each_job_gets_its_own_value_once(
     project: Project, new_client: NewClient, submit: Submit, seed: int
 ) -> None:

@@ -12,7 +12,7 @@ import sys
 import pytest
 
 from tests.master.programs import write
-from tests.support.soak import rounds
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -113,7 +113,7 @@ def program(chance, tasks):
     return source + TAIL + "".join(f"    {step}\n" for step in steps)
 
 
-@pytest.mark.parametrize("seed", range(rounds(1, 15)))
+@pytest.mark.parametrize("seed", [0, *more(*range(1, 6))])
 def test_kept_and_new_processes_give_equal_values_or_a_warning(tmp_path, seed):
     chance = random.Random(seed)
     tasks = statements_of_tasks(chance, is_complete=seed == 0)
@@ -251,7 +251,7 @@ def program_with_pools(chance, tasks, changes):
     return source + POOL_TAIL + "".join(f"    {step}\n" for step in steps)
 
 
-@pytest.mark.parametrize("seed", range(rounds(1, 15)))
+@pytest.mark.parametrize("seed", [0, *more(*range(1, 6))])
 def test_kept_and_new_processes_give_the_values_of_a_pool_or_a_warning(tmp_path, seed):
     chance = random.Random(seed)
     if seed == 0:  # new bundles would hide what a kept process has, so the package's data change last

@@ -14,6 +14,7 @@ import re
 import sys
 import zipfile
 from collections.abc import Callable, Iterator
+from functools import cache
 from importlib import resources
 from importlib.machinery import SourceFileLoader
 from importlib.util import MAGIC_NUMBER
@@ -65,8 +66,11 @@ def build(embedded: str | None = None, network: bool = False) -> tuple[str, byte
     ), data
 
 
+@cache
 def build_for_this_computer() -> bytes:
     """Return an archive that also has the compiled modules that this Python keeps: workers start sooner.
+
+    It is built once, so all workers of a process fit the PyMW that it has loaded.
 
     Raises MissingToolError, StorageError.
     """

@@ -118,18 +118,28 @@ SOURCES = [
 ]
 
 
+def statements_in(path: Path) -> list[ast.AST]:
+    """All statements of a file, at any depth. Unlike ast.walk it skips expressions, which are most nodes."""
+    nodes: list[ast.AST] = [ast.parse(path.read_text(encoding="utf-8"))]
+    for node in nodes:  # the list grows meanwhile
+        for block in ("body", "orelse", "handlers", "finalbody", "cases"):
+            nodes += getattr(node, block, ())
+    return nodes
+
+
 @functools.cache
 def imports(module: str) -> list[str]:
     """All modules that this one imports, by their present paths."""
     return [old_paths.MOVED.get(name, name) for name in written_imports(module)]
 
 
+@functools.cache
 def written_imports(module: str) -> list[str]:
     """The imports as they are written: for `from a import b`, a.b if that is a module, otherwise a."""
     path = MODULES[module]
     package = module if path.name == "__init__.py" else module.rpartition(".")[0]
     names = []
-    for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+    for node in statements_in(path):
         if isinstance(node, ast.Import):
             names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
@@ -228,7 +238,7 @@ def test_functions_fit_a_screen() -> None:
     too_long = [
         f"{path.relative_to(ROOT)}: {node.name}"
         for path in SOURCES
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
+        for node in statements_in(path)
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
         if (node.end_lineno or 0) - node.lineno >= 60
     ]
@@ -242,7 +252,7 @@ def test_no_file_imports_a_file_of_tests() -> None:
         text = path.read_text(encoding="utf-8")
         if not re.search(r"(?<!def )\btest_", text):  # parsing all files takes seconds
             continue
-        for node in ast.walk(ast.parse(text)):
+        for node in statements_in(path):
             if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node)):
                 wrong.append(f"{path.relative_to(ROOT)}: {ast.unparse(node)}")
     assert wrong == []

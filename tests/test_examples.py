@@ -56,6 +56,7 @@ def test_the_fits_find_the_doses_of_the_simulation(tmp_path: Path) -> None:
     assert list(map(float, re.findall(r"IC50 (\S+)", output))) == pytest.approx([0.02, 0.2, 1, 5], rel=0.2)
 
 
+@pytest.mark.real_start
 def test_the_simulation_compares_policies() -> None:
     done = run("examples/worker_sim.py")
     assert (done.returncode, done.stderr) == (0, "")

@@ -14,8 +14,9 @@ import pytest
 from pymw_packager import tools
 from pymw_packager.interpreters.conda import parts, update
 
+from tests.master.programs import RULE_PROGRAMS, copy_rule_program
 from tests.support.require import require
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking, rounds
 
 pytestmark = pytest.mark.soak
 
@@ -36,33 +37,57 @@ TOOLS = (
     "pyyaml",
 )
 QUICK = ["--quick", *sorted(map(str, ROOT.glob("tests/master/test_*.py")))]
-RULES = ["tests/master/test_whole_programs.py", "-k", "each_rule"]
 
 
-@pytest.mark.timeout(3600 if SOAKING else 1200)
-@pytest.mark.parametrize("version", [OLDEST, NEWEST])
-def test_the_master_works(version: str, find_python: Callable[[str], Path], tmp_path: Path) -> None:
-    if version == OLDEST:
-        base = find_python(version)
+@pytest.fixture(params=[OLDEST, NEWEST])
+def python(request: pytest.FixtureRequest, find_python: Callable[[str], Path], tmp_path: Path) -> Path:
+    """The Python of a new environment in which PyMW is installed."""
+    if request.param == OLDEST:
+        base = find_python(OLDEST)
     else:
         require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
-        runtime = parts.python(LINUX, version, print)
+        runtime = parts.python(LINUX, NEWEST, print)
         base = runtime.folder / runtime.executable
-    uv, python = tools.program("uv"), tmp_path / "env" / "bin" / "python"
-    install = ["pip", "install", "--python", python, "--constraint", "requirements.lock", "-e", ".", *TOOLS]
-    folders = [f"--basetemp={tmp_path / 'tmp'}", f"--override-ini=cache_dir={tmp_path / 'cache'}"]
-    # Under Python 3.14 Hypothesis miscounts the references to its own generator.
-    ignored = "-Wignore:It looks like `register_random` was passed"
-    pytest_there = [python, "-m", "pytest", "-q", "--tb=short", ignored, *folders]
+    run([tools.program("uv"), "venv", "--python", base, tmp_path / "env"])
+    python = tmp_path / "env" / "bin" / "python"
+    install(python, "-e", ".")
+    return python
+
+
+def install(python: Path, *packages: str) -> None:
+    uv = tools.program("uv")
+    run([uv, "pip", "install", "--python", python, "--constraint", "requirements.lock", *packages])
+
+
+def run(command: list[str | Path], folder: Path = ROOT) -> None:
     # Some tests are rightly skipped in other versions, and the usual Python has already soaked them.
     variables = {name: value for name, value in os.environ.items() if name not in ("CI", "PYMW_SOAK")}
-    for command in (
-        [uv, "venv", "--python", base, tmp_path / "env"],
-        [uv, *install],
-        *([*pytest_there, *chosen] for chosen in ((RULES, QUICK) if SOAKING else (RULES,))),
-    ):
-        done = subprocess.run(command, cwd=ROOT, env=variables, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done.stdout[-8000:] + done.stderr[-2000:]
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{folder}: {command}\n{done.stdout[-8000:]}{done.stderr[-2000:]}"
+
+
+@pytest.mark.timeout(1200)
+def test_each_rule_holds(python: Path, tmp_path: Path) -> None:
+    """Without pytest there, whose first start in a new environment takes longer than many programs."""
+    # The master reads a program in one way for both interfaces, and `generic` takes twice as long.
+    programs = {"multicore": RULE_PROGRAMS, "generic": RULE_PROGRAMS[: rounds(2, len(RULE_PROGRAMS))]}
+    for interface, names in programs.items():
+        for name in names:
+            folder = tmp_path / f"{name}_on_{interface}"
+            copy_rule_program(name, folder)
+            run([python, "program.py", interface], folder)
+
+
+class TestEverything:
+    pytestmark = only_soaking("make test-all tries the rules of what travels")
+
+    @pytest.mark.timeout(3600)
+    def test_the_master_s_quick_tests_pass(self, python: Path, tmp_path: Path) -> None:
+        install(python, *TOOLS)
+        folders = [f"--basetemp={tmp_path / 'tmp'}", f"--override-ini=cache_dir={tmp_path / 'cache'}"]
+        # Under Python 3.14 Hypothesis miscounts the references to its own generator.
+        ignored = "-Wignore:It looks like `register_random` was passed"
+        run([python, "-m", "pytest", "-q", "--tb=short", ignored, *folders, *QUICK])
 
 
 def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:

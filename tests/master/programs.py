@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import pickle
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -15,6 +16,15 @@ from pymw_worker import names
 from pymw_worker.formats import outcome
 
 START = names.START % "task_process.task"
+# In the folder rule_programs, beside the modules that they import.
+RULE_PROGRAMS = [
+    "own_modules",
+    "variables_and_files",
+    "undone_changes",
+    "closures_of_classes",
+    "unnamed_values",
+    "warnings_of_doubts",
+]
 
 
 def run(code: CodeBundle, folder: Path, *args: Any, **kwargs: Any) -> Any:
@@ -45,6 +55,12 @@ def write(folder: Path, files: dict[str, str]) -> None:
     for name, text in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
+
+
+def copy_rule_program(name: str, folder: Path) -> None:
+    """Put one of RULE_PROGRAMS into a folder as program.py, with its modules."""
+    shutil.copytree(Path(__file__).with_name("rule_programs"), folder, dirs_exist_ok=True)
+    (folder / f"{name}.py").rename(folder / "program.py")
 
 
 def run_program(folder: Path, source: str, *options: str, seed: str = "random") -> Any:

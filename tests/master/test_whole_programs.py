@@ -1,6 +1,5 @@
 """A task returns the program's value, or PyMW says that it may not."""
 
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -8,22 +7,13 @@ from pathlib import Path
 import pytest
 
 from tests.master import whole_programs
-from tests.master.programs import write
+from tests.master.programs import RULE_PROGRAMS, copy_rule_program, write
 from tests.support import warm_python
 from tests.support.soak import rounds
 
 pytestmark = pytest.mark.moderate
 
 CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
-# In the folder rule_programs, beside the modules that they import.
-RULE_PROGRAMS = [
-    "own_modules",
-    "variables_and_files",
-    "undone_changes",
-    "closures_of_classes",
-    "unnamed_values",
-    "warnings_of_doubts",
-]
 
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -50,8 +40,7 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
 @pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("name", RULE_PROGRAMS)
 def test_each_rule_holds_in_a_program(tmp_path: Path, name: str, interface: str) -> None:
-    shutil.copytree(Path(__file__).with_name("rule_programs"), tmp_path, dirs_exist_ok=True)
-    (tmp_path / f"{name}.py").rename(tmp_path / "program.py")
+    copy_rule_program(name, tmp_path)
     run(tmp_path, interface)
 
 

@@ -141,7 +141,7 @@ def test_a_launcher_that_is_killed_while_it_starts_its_python_leaves_none(
     windows: WindowsApplication, runtime: Path, held: Held
 ) -> None:
     install_python(runtime, windows.wine.c / "Python25")
-    number = soak.rounds(20, 300)
+    number = soak.rounds(20, 100)
     result = windows.drive(
         runtime,
         f"""

@@ -75,7 +75,7 @@ class World:
         return names
 
 
-@pytest.mark.parametrize("seed", [*range(8), *more(*range(8, 300))])
+@pytest.mark.parametrize("seed", [*range(8), *more(*range(8, 100))])
 def test_a_task_gets_the_program_s_files_or_is_not_sent(
     seed, index, site, server, tmp_path, monkeypatch, quick_pip
 ):

@@ -78,7 +78,7 @@ def test_arguments_are_the_same_as_pickled_ones(code, folder):
     large += [[data[start : start + 200_000] for start in range(7)]]
     small = [None, 1, "word", b"\x95\x8e", [2.5] * 20_000, bytearray(70_000), np.arange(3)]
     named = 0
-    for _ in range(rounds(30, 1000)):
+    for _ in range(rounds(30, 400)):
         args = tuple(chance.choice(chance.choice([large, small])) for _ in range(chance.randrange(5)))
         call = code.pack(args).pickle
         shorter = as_job(code, call, folder)

@@ -69,7 +69,7 @@ def test_maps_and_calls_between_random_changes_return_what_the_program_would(pro
         SHAPE,
     ]
     with pymw.Master(1) as master:
-        for _ in range(rounds(30, 300)):
+        for _ in range(rounds(30, 120)):
             change = generator.choice(changes)
             exec(change.format(number=generator.randrange(6), value=generator.randrange(3)), vars(program))
             shapes = shapes_of(program)

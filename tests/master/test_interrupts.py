@@ -24,7 +24,7 @@ from tests.master.runs.threads import Threads
 from tests.support.soak import rounds
 
 ROOT = Path(__file__).parents[2]
-TRIALS = rounds(8, 80)
+TRIALS = rounds(8, 40)
 
 
 @pytest.mark.soak

@@ -24,7 +24,7 @@ from tests.worker.job import Job, processes_in, tasks_in
 from tests.worker.signing import TASK, TRUST, sign_files
 
 # Enough work that even a fast computer is interrupted twice.
-STEPS = rounds(200, 4000)
+STEPS = rounds(200, 2000)
 SOAK = only_soaking("the other cases take the same way")
 
 

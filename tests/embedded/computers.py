@@ -16,12 +16,12 @@ from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, submission, waiting
 from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import Fit
+from pymw_server.embedded.scheduling.work_choice import Fit, StayingWorker
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 
 from tests.embedded.fake_volunteer import Reply, md5
-from tests.embedded.server_core import empty_project
+from tests.embedded.server_core import empty_project, next_job
 
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1:8080/pymw/")
 _BUFFER = 50_000.0  # seconds of work that a client asks for, for each processor
@@ -144,7 +144,7 @@ class Bench:
             return Fit.NOW if fits(*job) else Fit.NO
 
         with database.transaction(self.db):
-            return self.scheduler.next_job(self.db, client.hostid, fit, self.now, stay)
+            return next_job(self.scheduler, self.db, client.hostid, StayingWorker(stay, fit), self.now)
 
     def tidy(self) -> None:
         with database.transaction(self.db):

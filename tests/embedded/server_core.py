@@ -13,9 +13,10 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, input_files, stays, submission
+from pymw_server.embedded.records import database, hosts, input_files, last_requests, stays, submission
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
+from pymw_server.embedded.scheduling.work_choice import StayingWorker
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays.exchange import Exchange
 from pymw_server.embedded.validation import deadlines
@@ -40,6 +41,12 @@ def empty_project(folder: Path) -> Path:
         db.execute("INSERT INTO app_version VALUES (1, 'p', 100, '7.20.0', 0)")
         db.execute("INSERT INTO app_file VALUES (1, 0, 'main', 1, '', 'sig')")
     return path
+
+
+def next_job(scheduler: Scheduler, db, host: int, worker: StayingWorker, now: float):
+    """Return the scheduler's answer to a worker of this computer, without a stay."""
+    request, versions = last_requests.find(db, host), scheduler.all_versions(db)
+    return scheduler.next_job(db, worker, hosts.read(db, host), request, versions, now)
 
 
 class Given(NamedTuple):

@@ -16,14 +16,14 @@ from pymw_server.embedded.records import database, functions, submission, waitin
 from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.scheduling.work_choice import Fit
+from pymw_server.embedded.scheduling.work_choice import Fit, StayingWorker
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines, transitions
 from pymw_server.embedded.web import display, timeline
 from pymw_worker import names
 
 from tests.embedded.fake_volunteer import FakeVolunteer
-from tests.embedded.server_core import empty_project
+from tests.embedded.server_core import empty_project, next_job
 
 pytestmark = pytest.mark.moderate
 
@@ -450,18 +450,19 @@ def test_a_computer_that_cannot_run_the_task_changes_nothing(site):
 
 
 def test_a_worker_that_waits_gets_a_task_when_it_becomes_late(site):
-    def next_job():
-        return site.scheduler.next_job(site.db, staying.hostid, lambda *_: Fit.NOW, site.now, "carrier_0")
+    def ask():
+        worker = StayingWorker("carrier_0", lambda *_: Fit.NOW)
+        return next_job(site.scheduler, site.db, staying.hostid, worker, site.now)
 
     site.submit("wu")
     late, staying = site.join(), site.join()
     staying.no_new_tasks = True
     site.wait(30)
-    assert next_job() is None
+    assert ask() is None
     late.is_suspended = True
     site.wait(60)
-    job = next_job()
-    assert job.name == "wu_1" and next_job() is None
+    job = ask()
+    assert job.name == "wu_1" and ask() is None
     site.wait(10)
     assert not staying.tasks, "the client does not get its worker's job"
     late.is_suspended = False

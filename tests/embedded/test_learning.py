@@ -32,7 +32,7 @@ GB = 1_000_000_000
 
 def computer(number: int, fpops: float = TYPICAL_FPOPS, memory: float = 8 * GB) -> Host:
     """A computer of this number."""
-    return Host(number, 1, False, 1, fpops, memory, 0.0, 0, 0.0)
+    return Host(number, 1, False, 1, fpops, memory, 0.0, 0, 0.0, 0.0, 0, 0, False, "")
 
 
 def workunit(bundle: str = "bundle", program: str = "first", **about: Any) -> Workunit:

@@ -34,15 +34,11 @@ def db(tmp_path: Path) -> Iterator[sqlite3.Connection]:
         yield connection
 
 
-def host(ncpus: int) -> hosts.Host:
-    return hosts.Host(1, 1, False, ncpus, 1e9, 1e9, 0.0, 0, 0.0)
-
-
 def test_a_quota_is_for_a_day_grows_with_successes_and_shrinks_with_errors(db: sqlite3.Connection) -> None:
     settings = Settings(name="Lab", url=URL, daily_quota=1000)
 
     def left(now: float) -> int:
-        return hosts.left_today(db, host(2), settings, now)
+        return hosts.left_today(hosts.read(db, 1), settings, now)
 
     assert left(10 * DAY) == 48
     hosts.count_sent(db, 1, 40, 10 * DAY)

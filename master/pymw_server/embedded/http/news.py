@@ -8,7 +8,8 @@ import sqlite3
 from collections.abc import Callable
 from typing import NamedTuple
 
-from pymw_server.embedded.records import job_queries
+_MARKS = """
+SELECT coalesce((SELECT max(id) FROM result), 0), coalesce((SELECT max(sequence) FROM finished), 0)"""
 
 
 class Marks(NamedTuple):
@@ -20,8 +21,7 @@ class Marks(NamedTuple):
 
 def marks(db: sqlite3.Connection) -> Marks:
     """Return how far a database is."""
-    newest_result = db.execute("SELECT max(id) FROM result").fetchone()[0] or 0
-    return Marks(newest_result, job_queries.last_sequence(db))
+    return Marks(*db.execute(_MARKS).fetchone())
 
 
 class News:

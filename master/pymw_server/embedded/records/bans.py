@@ -14,11 +14,10 @@ from pymw_server.embedded.records import accounts, database
 from pymw_server.embedded.validation import transitions
 
 ACCOUNT, COMPUTER = "account", "computer"
-_BANNED = f"""
-SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = ?
-UNION ALL SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND id = ?"""
-
-
+_ADMITTED = f"""
+SELECT 1 FROM host WHERE id = ?
+    AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND ban.id = host.account)
+    AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND ban.id = host.id)"""
 _ACCOUNTS = f"""
 SELECT account.id, email, name, account.created, account.credit, count(host.id) AS computers,
     max(host.last_rpc) AS last_rpc, EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = account.id)
@@ -31,9 +30,9 @@ def lift(db: sqlite3.Connection, kind: str, identity: int) -> bool:
     return db.execute("DELETE FROM ban WHERE kind = ? AND id = ?", (kind, identity)).rowcount > 0
 
 
-def is_banned(db: sqlite3.Connection, account: int, computer: int) -> bool:
-    """Return whether a computer or its account is banned."""
-    return db.execute(_BANNED, (account, computer)).fetchone() is not None
+def is_admitted(db: sqlite3.Connection, computer: int) -> bool:
+    """Return whether a computer exists, and neither it nor its account is banned."""
+    return db.execute(_ADMITTED, (computer,)).fetchone() is not None
 
 
 @dataclass(frozen=True, slots=True)

@@ -40,7 +40,10 @@ _MOVE = (
     f"UPDATE result SET host = :host WHERE {_IS_GUEST_OF_LISTED} AND {_UNDER_OTHER_ID}",
     f"UPDATE stay SET host = :host WHERE {_LISTED} AND {_UNDER_OTHER_ID}",
 )
-_HOST = "SELECT id, account, ncpus, fpops, memory, credit, errors, last_error FROM host WHERE id = ?"
+_HOST = """
+SELECT id, account, ncpus, fpops, memory, credit, errors, last_error, quota, day, sent_that_day,
+    paused_since IS NOT NULL AS is_paused, downloading
+FROM host WHERE id = ?"""
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
 
 
@@ -50,11 +53,15 @@ class TooManyHosts(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """A computer.
+    """A computer, as it was when its row was read.
 
     Attributes:
         assigned: Whether its host id is new to the client.
         errors: The number of consecutive failures.
+        quota: The tasks that it may get in a day, for each processor.
+        day, sent_that_day: The last day on which it got tasks, counted from 1970, and how many it got.
+        is_paused: Whether it is known to be suspended (attendance.py).
+        downloading: The program for whose files its workers wait (processor_time.py); "" for none.
     """
 
     id: int
@@ -66,6 +73,11 @@ class Host:
     credit: float
     errors: int
     last_error: float
+    quota: float
+    day: int
+    sent_that_day: int
+    is_paused: bool
+    downloading: str
 
 
 def identify(
@@ -112,10 +124,9 @@ def identify(
     return _store(db, request, None, account, address, now, assigned=True)
 
 
-def find(db: sqlite3.Connection, host: int) -> Host | None:
-    """Return the computer with this id; None if it was removed."""
-    row = db.execute(_HOST, (host,)).fetchone()
-    return None if row is None else Host(assigned=False, **row)
+def read(db: sqlite3.Connection, host: int, assigned: bool = False) -> Host:
+    """Return the computer with this id, which must exist."""
+    return Host(assigned=assigned, **db.execute(_HOST, (host,)).fetchone())
 
 
 def _claimed(
@@ -194,11 +205,10 @@ def next_try(db: sqlite3.Connection, settings: Settings, since: float) -> float 
     return None if row is None or row["excess"] <= 0 else row["last_error"] + _wait(row["excess"])
 
 
-def left_today(db: sqlite3.Connection, host: Host, settings: Settings, now: float) -> int:
+def left_today(host: Host, settings: Settings, now: float) -> int:
     """Return how many more tasks a computer gets on this day (UTC)."""
-    row = db.execute("SELECT quota, day, sent_that_day FROM host WHERE id = ?", (host.id,)).fetchone()
-    sent = row["sent_that_day"] if row["day"] == now // _DAY else 0
-    quota = min(row["quota"], settings.daily_quota) * min(host.ncpus, settings.max_processors)
+    sent = host.sent_that_day if host.day == now // _DAY else 0
+    quota = min(host.quota, settings.daily_quota) * min(host.ncpus, settings.max_processors)
     return max(0, int(quota) - sent)
 
 
@@ -240,4 +250,5 @@ def _store(
         host = db.execute(insert, (account, now, *values)).lastrowid
     else:
         db.execute(f"UPDATE host SET ({_COLUMNS}) = ({marks}) WHERE id = ?", (*values, host))
-    return Host(assigned=assigned, **db.execute(_HOST, (host,)).fetchone())
+    assert host is not None
+    return read(db, host, assigned)

@@ -26,6 +26,7 @@ from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded.http.uploads import LoggedTimes
 from pymw_server.embedded.records import attendance, stays
+from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.schema import DAY
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 
@@ -55,7 +56,6 @@ INSERT INTO time_account (program, host, day, began, updated, {part}) VALUES (?,
 ON CONFLICT (host, day, program)
 DO UPDATE SET {part} = {part} + excluded.{part}, updated = excluded.updated"""
 _PROGRAM = "SELECT program FROM workunit JOIN result ON result.workunit = workunit.id WHERE workunit.name = ?"
-_DOWNLOADING = "UPDATE host SET downloading = :program WHERE id = :host AND downloading != :program"
 _RESULT = """
 SELECT held, sent, stay, canonical IS NOT NULL AS is_superfluous
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.id = ?"""
@@ -127,10 +127,12 @@ def _hold(db: sqlite3.Connection, host: int, request: SchedulerRequest, seconds:
     return max(0.0, min(free, staying) if request.has_other_projects else free)
 
 
-def note_download(db: sqlite3.Connection, host: int, workunit: str | None) -> None:
+def note_download(db: sqlite3.Connection, host: Host, workunit: str | None) -> None:
     """Record the workunit whose files a computer's idle workers wait for; None if they wait for none."""
     row = db.execute(_PROGRAM, (workunit,)).fetchone() if workunit else None
-    db.execute(_DOWNLOADING, {"host": host, "program": row["program"] if row else ""})
+    program = row["program"] if row else ""
+    if program != host.downloading:
+        db.execute("UPDATE host SET downloading = ? WHERE id = ?", (program, host.id))
 
 
 def _charge_download(

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import hashlib
 import sqlite3
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
+from typing import Any
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
@@ -119,10 +120,11 @@ def add(db: sqlite3.Connection, carrier: Carrier, secret: str) -> None:
     db.execute(_ADD, (_hashed(secret), *(getattr(carrier, column) for column in _COLUMNS)))
 
 
-def change(db: sqlite3.Connection, carrier: Carrier, **values: object) -> None:
-    """Change columns of a carrier's row."""
+def change(db: sqlite3.Connection, carrier: Carrier, **values: Any) -> Carrier:
+    """Change columns of a carrier's row; return the carrier with these changes."""
     assignments = ", ".join(f"{column} = ?" for column in values)
     db.execute(f"UPDATE stay SET {assignments} WHERE name = ?", (*values.values(), carrier.name))
+    return replace(carrier, **{column: values[column] for column in values if column in _COLUMNS})
 
 
 def with_secret(db: sqlite3.Connection, secret: str) -> Carrier | None:

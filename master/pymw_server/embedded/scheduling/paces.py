@@ -35,6 +35,9 @@ _MOST_HOSTS = 1000
 _PEERS = 50  # other computers that are enough to judge one
 
 CALLS = f"SELECT {program_of('workunit')} AS program, function, calls FROM workunit WHERE name = ?"
+_TASK_ON_HOST = f"""
+SELECT {program_of("workunit")}, function, host.fpops, host.memory FROM workunit, host
+WHERE workunit.name = ? AND host.id = ?"""
 _SAMPLES = "SELECT host, tasks, operations, variance, memory FROM run_time WHERE program = ? AND function = ?"
 _NOTE = """
 INSERT OR REPLACE INTO run_time (program, function, host, bundle, tasks, operations, variance, memory, day)
@@ -133,11 +136,10 @@ def note(
     Args:
         memory: The most bytes that they have used; 0 if unknown.
     """
-    program, function, _ = db.execute(CALLS, (workunit.name,)).fetchone()
-    computer = db.execute("SELECT fpops, memory FROM host WHERE id = ?", (host,)).fetchone()
-    if computer["memory"] > 0:  # it cannot claim that a task used more than it has
-        memory = min(memory, int(computer["memory"]))
-    operations = max(seconds, _SHORTEST) * benchmark(computer["fpops"], bool(workunit.gpu)) / max(1, calls)
+    program, function, fpops, installed = db.execute(_TASK_ON_HOST, (workunit.name, host)).fetchone()
+    if installed > 0:  # it cannot claim that a task used more memory than it has
+        memory = min(memory, int(installed))
+    operations = max(seconds, _SHORTEST) * benchmark(fpops, bool(workunit.gpu)) / max(1, calls)
     earlier = _samples(db, "AND host = ?", program, function, host).get(host, Sample(0, 0.0))
     sample = earlier.with_task(operations, memory)
     figures = (sample.tasks, math.exp(sample.mean), sample.variance, sample.memory)

@@ -78,7 +78,9 @@ def take(
     now: float,
     settings: Settings,
 ) -> None:
-    """Record the results that a computer reports, except repeated ones. Call it in a transaction.
+    """Record the results that a computer reports, except repeated ones.
+
+    Call it in a transaction, after processor_time.advance.
 
     Successes raise the computer's quota. Its identity may have changed since it got a task. The names of the
     outputs then prove that it had the task, because no other computer knows them. A failed task has no
@@ -86,8 +88,6 @@ def take(
     """
     reports = request.reports[request.taken :]
     rows = _results_of_host(db, reports, host)
-    if rows:
-        processor_time.advance(db, host, request, now)
     successes = 0
     for report in reports:
         # Also from a repeated report: if an older worker has stayed, only that one has the stderr.

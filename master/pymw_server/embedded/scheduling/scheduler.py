@@ -79,7 +79,6 @@ from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.work_choice import (
     Assignment,
-    Fit,
     MakeWay,
     ResultQueue,
     StayingWorker,
@@ -205,7 +204,7 @@ class Scheduler:
                 return self.refusal("This account key has been replaced: attach with the project's new one")
             log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
             return self.refusal("This account has attached too many computers today: try again tomorrow")
-        if bans.is_banned(db, account.id, host.id):
+        if not bans.is_admitted(db, host.id):
             return self.refusal("The project no longer accepts results from this computer", BANNED_SECONDS)
         self._log_arrival(request, host)
         try:
@@ -229,46 +228,44 @@ class Scheduler:
         account = accounts.authenticate(db, request.authenticator)
         if account is None or not hosts.knows_itself(db, request, account.id, address):
             return False
-        if bans.is_banned(db, account.id, request.hostid):
+        if not bans.is_admitted(db, request.hostid):
             return False
+        processor_time.advance(db, request.hostid, request, now)
         reports.take(db, request, request.hostid, digests, now, self.settings)
         return True
 
     def next_job(
         self,
         db: sqlite3.Connection,
-        host_id: int,
-        fits: Callable[[jobs.Workunit, AppVersion], Fit],
+        worker: StayingWorker,
+        host: Host,
+        request: SchedulerRequest,
+        versions: Sequence[AppVersion],
         now: float,
-        stay: str,
     ) -> Assignment | MakeWay | None:
         """Return the job for one idle processor, whose worker asks itself. Call it in a transaction.
 
         Other computers' tasks become late as time passes, so call it again while the worker waits.
 
         Args:
-            host_id: the worker's computer. It gets nothing if its client has not asked for long.
-            fits: returns whether the worker can run a workunit.
-            stay: the name of the client's job in which the worker runs.
+            host, request, versions: its computer, its client's last request, and `all_versions`, as this
+                transaction has read them.
         """
-        request, host = last_requests.find(db, host_id), hosts.find(db, host_id)
-        if request is None or host is None or bans.is_banned(db, host.account, host.id):
+        if not (hosts.allowance(host, self.settings, now) and hosts.left_today(host, self.settings, now)):
             return None
-        processor_time.advance(db, host.id, request, now)
-        if not (hosts.allowance(host, self.settings, now) and hosts.left_today(db, host, self.settings, now)):
-            return None
-        attendance.note_computing(db, host.id)
+        if host.is_paused:
+            attendance.note_computing(db, host.id)
         wanted = WorkRequest(
             request=request,
             host=host,
-            versions=app_versions.choose(self.all_versions(db), request.platforms),
+            versions=app_versions.choose(versions, request.platforms),
             limit=1,
             workload=Workload(request.computer.processors, on_fraction=request.computer.on_fraction),
             share=Share(tasks=1, soon=0),
             estimates=Estimates(db, host),
             speculation=self._speculations.get(db, now),
             latency=_WORKER_LATENCY,
-            receiver=StayingWorker(stay, fits),
+            receiver=worker,
         )
         work = self._take(db, wanted, now)
         return MakeWay() if work.is_reserved else next(iter(work.assignments), None)
@@ -353,18 +350,10 @@ class Scheduler:
     ) -> str:
         """Return the reply's tasks for a client that must wait `pause` seconds before it asks again."""
         versions = app_versions.choose(self.all_versions(db), request.platforms)
-        python = versions.get("")
-        build = self._awaited(db, request.platforms, python.platform if python else "")
-        if build is not None and not build.problem:
-            return message(_BUILDING.format(platform=build.platform))
-        if build is not None and not versions:  # the cause is for the owner: it names paths and mirrors
-            return message(_BUILD_FAILED.format(platform=build.platform))
-        if not versions:
-            if not request.wants_work or not self._versions:
-                return ""
-            text = f"This project has no application for computers of type {_platform(request)}"
-            return message(text, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
-        disk = VolunteerDisk(db, host.id, request, python is not None and self._can_tidy(python))
+        if (excuse := self._without_application(db, request, versions)) is not None:
+            return excuse
+        can_tidy = "" in versions and self._can_tidy(versions[""])
+        disk = VolunteerDisk(db, host.id, request, can_tidy)
         assigned, log_lines = self._assign(db, request, host, versions, disk, pause, now)
         for_guests = self.fetches.take(host.id, request.files)
         disk.note_sent([*for_guests, *(assignment.workunit for assignment in assigned)], now)
@@ -372,16 +361,45 @@ class Scheduler:
         # A client keeps the archives of all its jobs, so a tidying task would find nothing to remove.
         if not assigned and not self._carriers.any_on(db, host) and (tidying := disk.tidying_task()):
             assigned = [Assignment(tidying.name, 0, now + tidying.delay_bound, tidying, versions[""])]
+        files = self._file_elements(db, host, disk, for_guests)
+        return log_lines + files + self._task_elements(db, request, host, assigned)
+
+    def _without_application(
+        self, db: sqlite3.Connection, request: SchedulerRequest, versions: Mapping[str, AppVersion]
+    ) -> str | None:
+        """Return what a client is told if it has no application, or must wait for one; otherwise None."""
+        python = versions.get("")
+        build = self._awaited(db, request.platforms, python.platform if python else "")
+        if build is not None and not build.problem:
+            return message(_BUILDING.format(platform=build.platform))
+        if versions:
+            return None
+        if build is not None:  # the cause is for the owner: it names paths and mirrors
+            return message(_BUILD_FAILED.format(platform=build.platform))
+        if not request.wants_work or not self._versions:
+            return ""
+        text = f"This project has no application for computers of type {_platform(request)}"
+        return message(text, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
+
+    def _file_elements(
+        self, db: sqlite3.Connection, host: Host, disk: VolunteerDisk, for_guests: Sequence[jobs.Workunit]
+    ) -> str:
+        """Return the elements that make a client delete files, and fetch or keep those of its guests."""
         deletions = disk.deletions()
         if deletions:  # no guest may count on them any more
             last_requests.forget_files(db, host.id, deletions)
-        parts = [log_lines, *(element("delete_file_info", name) for name in deletions)]
-        parts.append(_sticky_files(db, for_guests, deletions, self._urls))
-        if assigned:
-            staged, held = _staged(db, assigned), _listed(request)
-            gzipped = gzipped_files.sizes(database.layout_of(db), [each.version for each in assigned])
-            parts.append(replies.work(assigned, host.fpops, staged, gzipped, self.secret, self._urls, held))
-        return "".join(parts)
+        elements = "".join(element("delete_file_info", name) for name in deletions)
+        return elements + _sticky_files(db, for_guests, deletions, self._urls)
+
+    def _task_elements(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, assigned: Sequence[Assignment]
+    ) -> str:
+        """Return the elements that describe a client's new tasks, with their files and app versions."""
+        if not assigned:
+            return ""
+        staged, held = _staged(db, assigned), _listed(request)
+        gzipped = gzipped_files.sizes(database.layout_of(db), [each.version for each in assigned])
+        return replies.work(assigned, host.fpops, staged, gzipped, self.secret, self._urls, held)
 
     def _assign(
         self,
@@ -406,6 +424,8 @@ class Scheduler:
         if not request.wants_work:
             return resent, log_lines
         assigned, notes = list(resent), set[str]()
+        # The request's reports have changed its quota.
+        left_today = hosts.left_today(hosts.read(db, host.id), self.settings, now)
         # Cards come first: the limits of a reply and of a day are for all tasks together.
         for cards in (*request.computer.cards, None):
             asked = cards or request
@@ -414,7 +434,7 @@ class Scheduler:
             limit = min(allowance - len(held), self.settings.max_results_per_rpc - len(assigned))
             if limit <= 0 or not (asked.seconds or asked.instances):
                 continue
-            if not (limit := min(limit, hosts.left_today(db, host, self.settings, now))):
+            if not (limit := min(limit, left_today)):
                 notes.add("This computer has reached its daily limit of tasks")
                 continue
             processors = cards.number if cards else request.computer.processors
@@ -435,6 +455,7 @@ class Scheduler:
                 has_memory=self._carriers.memory_check(db, request, host),
             )
             assigned += (new := self._take(db, wanted, now).assignments)
+            left_today -= len(new)
             if not new and workload.lacking:
                 notes.add(workload.lacking)
         log_lines += "".join(map(message, sorted(notes)))

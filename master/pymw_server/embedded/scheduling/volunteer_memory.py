@@ -73,10 +73,14 @@ class _Worker(NamedTuple):
         return max(self.held, self.claim)
 
 
-def note(db: sqlite3.Connection, carrier: Carrier, ask: Ask, is_about_its_job: bool) -> None:
-    """Record what a worker says about memory. It claims anew if its guest still has to wait."""
+def stated(carrier: Carrier, ask: Ask, is_about_its_job: bool) -> dict[str, float]:
+    """Return the columns of `stay` that an ask sets. A worker claims anew if its guest still has to wait."""
     memory = max(carrier.memory, ask.memory) if is_about_its_job else carrier.memory
-    stays.change(db, carrier, memory=memory, kept=ask.kept, claim=0.0)
+    return {"memory": memory, "kept": ask.kept, "claim": 0.0}
+
+
+def note_lent(db: sqlite3.Connection, carrier: Carrier, ask: Ask) -> None:
+    """Record how much memory the volunteer lends now, if a worker says it."""
     if ask.lent:
         db.execute("UPDATE stay SET lent = ?1 WHERE host = ?2 AND lent != ?1", (ask.lent, carrier.host))
 

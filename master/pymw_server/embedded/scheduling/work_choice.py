@@ -64,9 +64,10 @@ SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :
 LIMIT 1"""
 _INPUT_BYTES = "SELECT total(nbytes) FROM input_file WHERE name = ?"
 _SEND = f"""
-UPDATE result SET state = {State.IN_PROGRESS:d}, host = ?, account = ?, app_version = ?, sent = ?,
-    deadline = ?, card = ?, width = ?, advance = ? WHERE id = ?"""
-_STAY = f"UPDATE result SET stay = ?, stage = '{Stage.COMPUTING.value}', started = sent WHERE id = ?"
+UPDATE result SET state = {State.IN_PROGRESS:d}, host = :host, account = :account, app_version = :version,
+    sent = :now, deadline = :deadline, card = :card, width = :width, advance = :advance, stay = :stay,
+    stage = :stage, started = :started
+WHERE id = :id"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -448,20 +449,23 @@ class ResultQueue:
         if offer.is_alike:
             homogeneous.bind(db, offer.workunit_id, search.kind)
         deadline = now + offer.workunit.delay_bound
-        values = (
-            host.id,
-            host.account,
-            version.id,
-            now,
-            deadline,
-            search.card,
-            offer.task.cores,
-            offer.advance,
-        )
-        db.execute(_SEND, (*values, result["id"]))
-        if isinstance(receiver, StayingWorker):
-            db.execute(_STAY, (receiver.stay, result["id"]))
-        else:
+        values = {
+            "id": result["id"],
+            "host": host.id,
+            "account": host.account,
+            "version": version.id,
+            "now": now,
+            "deadline": deadline,
+            "card": search.card,
+            "width": offer.task.cores,
+            "advance": offer.advance,
+        }
+        if isinstance(receiver, StayingWorker):  # it starts at once
+            db.execute(
+                _SEND, {**values, "stay": receiver.stay, "stage": Stage.COMPUTING.value, "started": now}
+            )
+        else:  # records/stages.py sets its stage
+            db.execute(_SEND, {**values, "stay": "", "stage": "", "started": None})
             receiver.make_room(offer.workunit)
         workunit = offer.workunit.on(version.platform)
         if _is_to_split(db, offer, search.wanted):

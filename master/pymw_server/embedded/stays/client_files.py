@@ -34,12 +34,25 @@ _Key = TypeVar("_Key")
 _Value = TypeVar("_Value")
 
 
-def held(db: sqlite3.Connection, carrier: Carrier, request: SchedulerRequest | None) -> set[str]:
-    """Return the files that a carrier's guests can take from its client, given that client's last request."""
-    files = {file.file for file in carrier.workunit.inputs}
-    if carrier.is_lasting and request:  # browsers and workers of PyMW 1.3 know only their own job's
-        files |= set(request.files) - damaged(db, carrier.host)
-    return files
+class ClientFiles(NamedTuple):
+    """The files of a carrier's client.
+
+    Attributes:
+        held: Those that the carrier's guests can take from it.
+        damaged: Those that it must delete before it can download them again.
+    """
+
+    held: set[str]
+    damaged: set[str]
+
+
+def read(db: sqlite3.Connection, carrier: Carrier, request: SchedulerRequest) -> ClientFiles:
+    """Return the files of a carrier's client, given that client's last request."""
+    damaged = {row["file"] for row in db.execute(_DAMAGED, (carrier.host,))}
+    held = {file.file for file in carrier.workunit.inputs}
+    if carrier.is_lasting:  # browsers and workers of PyMW 1.3 know only their own job's
+        held |= set(request.files) - damaged
+    return ClientFiles(held, damaged)
 
 
 def borrowed(carrier: Carrier, request: SchedulerRequest, guest: Workunit) -> set[str]:
@@ -48,19 +61,15 @@ def borrowed(carrier: Carrier, request: SchedulerRequest, guest: Workunit) -> se
     return ({file.file for file in guest.inputs} - own) & set(request.files)
 
 
-def holds_damaged(db: sqlite3.Connection, carrier: Carrier) -> bool:
+def holds_damaged(carrier: Carrier, files: ClientFiles) -> bool:
     """Return whether a carrier's own job names a damaged file, which its client then cannot replace."""
-    files = damaged(db, carrier.host)
-    return bool(files) and any(file.file in files for file in carrier.workunit.inputs)
-
-
-def damaged(db: sqlite3.Connection, host: int) -> set[str]:
-    """Return the files that a computer must delete before it can download them again."""
-    return {row["file"] for row in db.execute(_DAMAGED, (host,))}
+    return any(file.file in files.damaged for file in carrier.workunit.inputs)
 
 
 def disk_of_layers(db: sqlite3.Connection, files: Collection[str]) -> float:
     """Return the bytes that the layers among these files add to a workunit's disk bound."""
+    if not files:
+        return 0.0
     nbytes: float = db.execute(_DISK, (json.dumps(sorted(files)),)).fetchone()[0]
     return nbytes
 

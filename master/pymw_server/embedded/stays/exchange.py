@@ -7,7 +7,7 @@ guest gets that guest again. It gives one back only by saying so, or by signing 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from pymw.boinc.protocol import jobs, task_messages
@@ -27,7 +27,6 @@ from pymw_server.embedded.records import (
     undelivered,
 )
 from pymw_server.embedded.records.app_versions import AppVersion
-from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling import reports, volunteer_memory
 from pymw_server.embedded.scheduling.request import (
@@ -38,9 +37,11 @@ from pymw_server.embedded.scheduling.request import (
 )
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
-from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay
+from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay, StayingWorker
 from pymw_server.embedded.stays import client_files, client_queue, fitting, guests
+from pymw_server.embedded.stays.client_files import ClientFiles
 from pymw_server.embedded.stays.silence import Silence
+from pymw_server.embedded.validation import transitions
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.protocol.waiting_causes import Stage
 
@@ -74,6 +75,9 @@ class Next:
     """What a worker must do next, as in messages.Answer, and its guest if that is a job.
 
     A worker that waits for a job gets any step at once, except the object NOTHING.
+
+    Attributes:
+        held: The files that the guest can take from the client, so that the answer need not bring them.
     """
 
     action: str
@@ -81,6 +85,7 @@ class Next:
     allowance: float | None = None
     needed: float = 0.0
     disk: float | None = None
+    held: Collection[str] = ()
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
         """Return it as a message, given its guest as one."""
@@ -95,10 +100,9 @@ NOTHING, CANCEL, LEAVE = Next(wire.NOTHING), Next(wire.CANCEL), Next(wire.LEAVE)
 
 @dataclass(frozen=True, slots=True)
 class _Worker:
-    """A worker that asks: its job, its computer, and the last request of its client."""
+    """A worker that asks: its job, and the last request of its client. An ask reads each only once."""
 
     carrier: Carrier
-    host: Host
     request: SchedulerRequest
 
 
@@ -129,7 +133,6 @@ class Exchange:
         if worker is None:
             return LEAVE
         carrier = worker.carrier
-        processor_time.advance(db, carrier.host, worker.request, now)
         if ask.state == wire.STARTED:
             return self._note_start(db, worker, now)
         if ask.state == wire.BUSY:
@@ -140,38 +143,26 @@ class Exchange:
             return NOTHING
         if carrier.began is None and (ask.job, ask.state) != (carrier.name, wire.DONE):
             return self._leave(db, carrier, now)  # it would hide a job that still runs from the scheduler
-        stays.change(db, carrier, heard=now + ask.wait)
         held = stays.held(db, carrier)
         named = held if held and held.name == ask.job else None
-        volunteer_memory.note(db, carrier, ask, is_about_its_job=named is not None)
+        memory = volunteer_memory.stated(carrier, ask, is_about_its_job=named is not None)
+        carrier = stays.change(db, carrier, heard=now + ask.wait, **memory)
+        volunteer_memory.note_lent(db, carrier, ask)
         if named:
             self._take(db, worker, named, ask, digests, now)
-        if carrier.began is None and not self._begin(db, carrier, ask, address, now):
-            return self._leave(db, carrier, now)
+        if carrier.began is None:
+            carrier = stays.change(db, carrier, began=now, address=address, is_lasting=ask.is_lasting)
+            if not self._may_begin(db, carrier, now):
+                return self._leave(db, carrier, now)
         if not wants_job(ask):
-            return self._answer_occupied(db, worker, named, ask, now)
-        _release_guest(db, carrier, held, ask, now)
-        return self.next_guest(db, carrier, ask, now)
+            return self._answer_occupied(db, _Worker(carrier, worker.request), named, ask, now)
+        carrier = _release_guest(db, carrier, held, ask, now)
+        return self._answer_idle(db, _Worker(carrier, worker.request), ask, now)
 
     def next_guest(self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, now: float) -> Next:
-        """Return the next step of a worker that has no job."""
+        """Return the next step of a worker that has been waiting for a job since an earlier transaction."""
         worker = self._worker(db, carrier, now)
-        if worker is None:
-            return LEAVE
-        carrier = worker.carrier
-        if carrier.guest is not None:  # an answer was lost, or this ask is an old one
-            held = stays.held(db, carrier)
-            if held and held.is_needed:
-                memory = VolunteerMemory(db, worker.host, worker.request)
-                return _admit(db, worker, memory, held, carrier.memory)
-            guests.give_back(db, carrier, now)
-        if not self._takes_more(worker, ask, now) or not self._clear_queue(db, worker, now):
-            return self._leave(db, carrier, now)
-        if client_queue.has_waiting_guest(db, carrier.host, now):
-            return self._leave(db, carrier, now)
-        if client_files.holds_damaged(db, carrier):
-            return self._leave(db, carrier, now)
-        return self._choose_guest(db, worker, now)
+        return LEAVE if worker is None else self._answer_idle(db, worker, ask, now)
 
     def look_after(self, db: sqlite3.Connection, now: float, asking: Collection[str] = ()) -> None:
         """Deal with workers that no longer ask. Call it once a second.
@@ -182,18 +173,45 @@ class Exchange:
         self._silence.look(db, now, asking)
 
     def _worker(self, db: sqlite3.Connection, earlier: Carrier, now: float) -> _Worker | None:
-        """Return a carrier's worker as it is now; None if its stay is over."""
+        """Return a carrier's worker as it is now, and account for its time; None if its stay is over."""
         carrier = stays.current(db, earlier)
         if carrier is None or carrier.ended is not None:
             return None
-        host, request = hosts.find(db, carrier.host), last_requests.find(db, carrier.host)
-        if host is None or request is None or bans.is_banned(db, host.account, host.id):
+        request = last_requests.find(db, carrier.host)
+        if request is None or not bans.is_admitted(db, carrier.host):
             self._leave(db, carrier, now)
             return None
-        return _Worker(carrier, host, request)
+        processor_time.advance(db, carrier.host, request, now)
+        return _Worker(carrier, request)
 
-    def _choose_guest(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
-        carrier, host, fetches = worker.carrier, worker.host, self._scheduler.fetches
+    def _answer_idle(self, db: sqlite3.Connection, worker: _Worker, ask: wire.Ask, now: float) -> Next:
+        """Return the next step of a worker that has no job."""
+        carrier = worker.carrier
+        files = client_files.read(db, carrier, worker.request)
+        if carrier.guest is not None:  # an answer was lost, or this ask is an old one
+            held = stays.held(db, carrier)
+            if held and held.is_needed:
+                return _admit(db, worker, files, _memory(db, worker), held, carrier.memory)
+            guests.give_back(db, carrier, now)
+        versions = self._scheduler.all_versions(db)
+        if not self._takes_more(worker, ask, now) or not _clear_queue(db, worker, versions, now):
+            return self._leave(db, carrier, now)
+        if client_queue.has_waiting_guest(db, carrier.host, now):
+            return self._leave(db, carrier, now)
+        if client_files.holds_damaged(carrier, files):
+            return self._leave(db, carrier, now)
+        return self._choose_guest(db, worker, files, versions, now)
+
+    def _choose_guest(
+        self,
+        db: sqlite3.Connection,
+        worker: _Worker,
+        files: ClientFiles,
+        versions: Sequence[AppVersion],
+        now: float,
+    ) -> Next:
+        carrier, fetches = worker.carrier, self._scheduler.fetches
+        host = hosts.read(db, carrier.host)  # only now, because the ask's result has changed its quota
         memory = VolunteerMemory(db, host, worker.request)
         if memory.keeps_job_waiting():
             return self._leave(db, carrier, now)
@@ -204,7 +222,7 @@ class Exchange:
                 return Fit.NO
             if not memory.has_room_for_guest(workunit.memory_bound):
                 return Fit.NO
-            fit = fitting.fit(db, carrier, worker.request, workunit, version, fetches, now)
+            fit = fitting.fit(db, carrier, worker.request, files, workunit, version, fetches, now)
             if fit is Fit.SOON:
                 downloading.append(workunit.name)
             if fit is Fit.NOW and not memory.is_free(carrier, workunit.memory_bound):
@@ -212,8 +230,10 @@ class Exchange:
                 return Fit.SOON
             return fit
 
-        guest = self._scheduler.next_job(db, host.id, fits, now, stay=carrier.name)
-        processor_time.note_download(db, host.id, next(iter(downloading), None))
+        guest = self._scheduler.next_job(
+            db, StayingWorker(carrier.name, fits), host, worker.request, versions, now
+        )
+        processor_time.note_download(db, host, next(iter(downloading), None))
         if isinstance(guest, MakeWay):
             return self._leave(db, carrier, now)
         if guest is None:
@@ -224,7 +244,7 @@ class Exchange:
             host.id, guest.workunit, client_files.borrowed(carrier, worker.request, guest.workunit), now
         )
         held = HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit)
-        return _admit(db, worker, memory, held, guest.workunit.memory_bound)
+        return _admit(db, worker, files, memory, held, guest.workunit.memory_bound)
 
     def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
         carrier = worker.carrier
@@ -232,15 +252,12 @@ class Exchange:
             (active_time,) = db.execute(_ACTIVE_TIME, (carrier.host,)).fetchone()
             stays.change(db, carrier, started=now, active_time=active_time)
             db.execute(_START, (now, carrier.name))
-            self._clear_queue(db, worker, now)
+            _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         return NOTHING
 
-    def _begin(
-        self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, address: str, now: float
-    ) -> bool:
-        """Begin a stay; return False if it must end at once, because there are too many."""
-        stays.change(db, carrier, began=now, address=address, is_lasting=ask.is_lasting)
-        in_all, of_address = db.execute(_CONNECTED, (address, now - wire.SILENCE)).fetchone()
+    def _may_begin(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> bool:
+        """Return False if a stay that has just begun must end at once, because there are too many."""
+        in_all, of_address = db.execute(_CONNECTED, (carrier.address, now - wire.SILENCE)).fetchone()
         problem = ""
         if in_all > MAX_STAYS:
             problem = f"{MAX_STAYS} workers stay already"
@@ -260,7 +277,7 @@ class Exchange:
             may_go_on = carrier.guest is not None or self._takes_more(worker, ask, now)
             if not may_go_on:
                 return self._leave(db, carrier, now)
-            return _carry_on(VolunteerMemory(db, worker.host, worker.request), carrier)
+            return _carry_on(_memory(db, worker), carrier)
         if guest is None or not guest.is_needed:
             return CANCEL
         worked = min(ask.elapsed, now - guest.sent) if ask.is_lasting else now - guest.sent
@@ -273,18 +290,14 @@ class Exchange:
         )
         if not is_suspended:
             attendance.note_computing(db, carrier.host)
-            self._clear_queue(db, worker, now)
+            _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
             return NOTHING
-        return _carry_on(VolunteerMemory(db, worker.host, worker.request), carrier)
+        return _carry_on(_memory(db, worker), carrier)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
         is_in_time = ask.left > 0 and now - (worker.carrier.began or now) < self._settings.stay_seconds
         return is_in_time and not worker.request.no_new_tasks
-
-    def _clear_queue(self, db: sqlite3.Connection, worker: _Worker, now: float) -> bool:
-        versions = self._scheduler.all_versions(db)
-        return client_queue.clear(db, worker.host.id, worker.request.computer.processors, versions, now)
 
     def _leave(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> Next:
         guests.give_back(db, carrier, now)
@@ -301,7 +314,7 @@ class Exchange:
         now: float,
     ) -> None:
         """Record the message and the end of the job that a worker holds, as if its client reported them."""
-        host = worker.host.id
+        host = worker.carrier.host
         if ask.message:
             messages.take(db, host, [(ask.job, task_messages.read(ask.message.decode("latin-1")))], now)
         if ask.state == wire.DONE:
@@ -312,12 +325,25 @@ class Exchange:
             reports.take(db, request, host, digests, now, self._settings)
 
 
+def _memory(db: sqlite3.Connection, worker: _Worker) -> VolunteerMemory:
+    return VolunteerMemory(db, hosts.read(db, worker.carrier.host), worker.request)
+
+
+def _clear_queue(db: sqlite3.Connection, worker: _Worker, versions: Sequence[AppVersion], now: float) -> bool:
+    return client_queue.clear(db, worker.carrier.host, worker.request.computer.processors, versions, now)
+
+
 def _admit(
-    db: sqlite3.Connection, worker: _Worker, memory: VolunteerMemory, guest: HeldJob, need: float
+    db: sqlite3.Connection,
+    worker: _Worker,
+    files: ClientFiles,
+    memory: VolunteerMemory,
+    guest: HeldJob,
+    need: float,
 ) -> Next:
     """Return the step with a guest that needs this much memory, and with what its worker may keep."""
     disk = fitting.disk_to_keep(db, worker.carrier, worker.request.computer, guest.workunit)
-    return Next(wire.JOB, guest, memory.admit(worker.carrier, need), need, disk)
+    return Next(wire.JOB, guest, memory.admit(worker.carrier, need), need, disk, files.held)
 
 
 def _carry_on(memory: VolunteerMemory, carrier: Carrier) -> Next:
@@ -328,14 +354,19 @@ def _carry_on(memory: VolunteerMemory, carrier: Carrier) -> Next:
 
 def _release_guest(
     db: sqlite3.Connection, carrier: Carrier, held: HeldJob | None, ask: wire.Ask, now: float
-) -> None:
-    """Part a worker that wants a job from its guest, unless it has only missed the answer that brought it."""
+) -> Carrier:
+    """Part a worker that wants a job from its guest, unless it has only missed the answer that brought it.
+
+    Returns its carrier after that.
+    """
     is_sign_off = ask.left <= 0
-    if carrier.guest is None or (held and held.name != ask.job and not is_sign_off):
-        return
+    is_named = held is not None and held.name == ask.job
+    if carrier.guest is None or (held and not is_named and not is_sign_off):
+        return carrier
+    if not (is_named and ask.state == wire.DONE):  # otherwise its report has just ended it
+        transitions.take_back(db, carrier.guest, now)
     is_unfinished = held is not None and held.is_in_progress and ask.state != wire.DONE
-    stays.change(db, carrier, was_interrupted=is_unfinished and is_sign_off)
-    guests.give_back(db, carrier, now)  # which leaves a finished one as it is
+    return stays.change(db, carrier, guest=None, was_interrupted=is_unfinished and is_sign_off)
 
 
 def _report(job: HeldJob, ask: wire.Ask, elapsed: float, digests: Mapping[str, Digest]) -> ReportedResult:

@@ -26,7 +26,7 @@ from pymw_server.embedded.scheduling.cached_data import CachedData
 from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Fit
 from pymw_server.embedded.stays import client_files
-from pymw_server.embedded.stays.client_files import Fetches
+from pymw_server.embedded.stays.client_files import ClientFiles, Fetches
 
 _LONGEST_SECONDS = 300.0  # a longer job gains nothing from a stay, and its client can plan with it
 _DISK_MARGIN = 2  # times a carrier's own bound: those of guests differ with their arguments
@@ -95,6 +95,7 @@ def fit(
     db: sqlite3.Connection,
     carrier: Carrier,
     request: SchedulerRequest,
+    files: ClientFiles,
     workunit: Workunit,
     version: AppVersion,
     fetches: Fetches,
@@ -118,21 +119,21 @@ def fit(
     in_slot = guest.disk_bound - _disk_of_one_platform(db, workunit)
     if in_slot > own.disk_bound - messages.MOST_KEPT:
         return Fit.NO
-    return _fit_of_files(db, carrier, request, guest, in_slot, fetches, now)
+    return _fit_of_files(db, carrier, request, files, guest, in_slot, fetches, now)
 
 
 def _fit_of_files(
     db: sqlite3.Connection,
     carrier: Carrier,
     request: SchedulerRequest,
+    files: ClientFiles,
     guest: Workunit,
     in_slot: float,
     fetches: Fetches,
     now: float,
 ) -> Fit:
     """Return whether a worker can get a guest's inputs. `in_slot` is its disk space without its layers."""
-    held = client_files.held(db, carrier, request)
-    missing = [file for file in guest.inputs if file.file not in held]
+    missing = [file for file in guest.inputs if file.file not in files.held]
     has_layers = not any(file.is_layer for file in missing)
     if has_layers and _fit_into_an_answer(db, {file.file for file in missing}):
         return Fit.NOW
@@ -143,7 +144,7 @@ def _fit_of_files(
     if not carrier.is_lasting or request.has_other_projects:
         return Fit.NO
     # An ordinary job also replaces damaged files, and makes layers give way (volunteer_disk.py).
-    if lacking & client_files.damaged(db, carrier.host):
+    if lacking & files.damaged:
         return Fit.NO
     # Once the client was asked, its last figure may be from before the deletions, or include the download.
     if not fetches.is_asked(carrier.host, lacking, now):

@@ -28,7 +28,7 @@ from pymw_server.embedded.records import last_requests, stays
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.stays import client_files, exchange, fitting, outputs
+from pymw_server.embedded.stays import exchange, fitting, outputs
 from pymw_server.embedded.stays.exchange import Exchange, Next
 from pymw_server.embedded.stays.long_polls import LongPolls
 from pymw_server.embedded.validation.validator import Validator
@@ -100,7 +100,7 @@ class StayHandler:
             log.info("%s: outputs refused: %s", address, error)
             return request_limits.busy()
         if step.guest is not None:
-            files = self._files_to_send(carrier, step.guest, ask.has)
+            files = fitting.files_to_send(self._files.reader, step.guest.workunit, {*step.held, *ask.has})
             return _response(await self._files.disk.run(partial(self._packed, step, step.guest, files)))
         answer = step.answer()
         answer.expects_work = exchange.wants_job(ask) and self._expects_work(carrier)
@@ -148,12 +148,6 @@ class StayHandler:
         """Return whether a worker without a job should wait long: its computer has nothing better to do."""
         request = last_requests.find(self._files.reader, carrier.host)
         return request is not None and not request.others_have_work
-
-    def _files_to_send(self, carrier: Carrier, guest: HeldJob, kept: Collection[str]) -> set[str]:
-        """Return the inputs of a guest that neither its worker has kept nor its client holds."""
-        db = self._files.reader
-        held = client_files.held(db, carrier, last_requests.find(db, carrier.host))
-        return fitting.files_to_send(db, guest.workunit, held | set(kept))
 
     def _packed(self, step: Next, guest: HeldJob, missing: Collection[str]) -> bytes:
         """Return the answer with a guest and these files. Raises OSError."""

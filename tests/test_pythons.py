@@ -12,8 +12,9 @@ from pathlib import Path
 import pymw_platforms
 import pytest
 from pymw_packager import tools
-from pymw_packager.interpreters.conda import parts, update
+from pymw_packager.interpreters.conda import parts
 
+from scripts import pin_pythons
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program
 from tests.support.require import require
 from tests.support.soak import only_soaking, rounds
@@ -22,8 +23,8 @@ pytestmark = pytest.mark.soak
 
 ROOT = Path(__file__).parent.parent
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
-# Not update.NEW_MINORS: some of the locked packages have no wheels for those yet.
-OLDEST, NEWEST = "3.10", update.MINORS[-1]
+# Not pin_pythons.NEW_MINORS: some of the locked packages have no wheels for those yet.
+OLDEST, NEWEST = "3.10", pin_pythons.MINORS[-1]
 TOOLS = (
     "pytest",
     "pytest-timeout",

@@ -113,7 +113,7 @@ MODULES = {
 }
 SOURCES = [
     path
-    for folder in ("worker", "packager", "platforms", "master", "examples", "benchmarks", "tests")
+    for folder in ("worker", "packager", "platforms", "master", "examples", "benchmarks", "scripts", "tests")
     for path in sorted((ROOT / folder).rglob("*.py"))
 ]
 
@@ -221,7 +221,7 @@ def test_text_files_are_opened_with_an_encoding() -> None:
     """Without one, Windows takes that of its language."""
     options = ["--isolated", "--preview", "--select=PLW1514", "--output-format=concise"]
     ruff = Path(sys.executable).with_name("ruff")
-    command = [ruff, "check", *options, "master", "packager", "platforms"]
+    command = [ruff, "check", *options, "master", "packager", "platforms", "scripts"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout
 

@@ -11,7 +11,7 @@ pub const Arguments = struct {
     worker: []const []const u8,
 };
 
-/// Takes out what docs/launcher.md names, up to `--`; the rest keeps its order.
+/// Takes out what docs/contributors/launcher.md names, up to `--`; the rest keeps its order.
 pub fn parse(arena: std.mem.Allocator, given: []const []const u8) !Arguments {
     var arguments: Arguments = .{ .worker = &.{} };
     // Must be the only option, so that the command line of a job that has other arguments cannot contain it.

@@ -2,7 +2,7 @@
 
 The repository carries the programs, in `pymw_platforms/programs/`, so only those who change the sources need
 the compiler. `built.txt` says what each was made from. For 32-bit Macs Zig compiles but does not link;
-`executables.macho_linker` does.
+`macho_linker.py` does.
 """
 
 import hashlib
@@ -15,9 +15,9 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from pathlib import Path
 from typing import NamedTuple
 
+from launcher import macho_linker
 from pymw_packager import subprocesses
 from pymw_packager.errors import PackagerError
-from pymw_packager.executables import macho_linker
 from pymw_packager.files import write_bytes
 from pymw_packager.native_programs import BUILT, PROGRAMS, file_name
 from pymw_packager.zig import SYSTEM_FLAGS, zig_cache, zig_version

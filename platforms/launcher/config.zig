@@ -1,5 +1,5 @@
 //! The text that pymw-package has put into this program: everything that differs between applications.
-//! docs/launcher.md describes it.
+//! docs/contributors/launcher.md describes it.
 //!
 //! It is in the program, not beside it, because BOINC signs the program: a file beside it may come from
 //! someone who has taken over the server.

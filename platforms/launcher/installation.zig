@@ -4,7 +4,7 @@ const files = @import("os/system.zig").files;
 const isUnderClient = @import("context.zig").isUnderClient;
 const messages = @import("messages.zig");
 
-/// Tells the project that the computer is at fault, and may do the same job later (docs/worker.md).
+/// Tells the project that the computer is at fault, and may do the same job later (docs/contributors/worker.md).
 pub const kind = "installation";
 
 /// Explains the failure. Under a client it also removes the file: a client downloads a missing file again, but believes

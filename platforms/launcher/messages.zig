@@ -32,7 +32,7 @@ pub fn say(comptime format: []const u8, values: anytype) void {
     process.writeError(text("{s} ({d}): " ++ signature ++ format ++ "\n", begin ++ values));
 }
 
-/// The last line before the end, for the scientist's program: why this computer cannot run the job (docs/worker.md).
+/// The last line before the end, for the scientist's program: why this computer cannot run the job (docs/contributors/worker.md).
 pub fn stateKind(word: []const u8) void {
     process.writeError(text("pymw unloadable: {s}\n", .{word}));
 }

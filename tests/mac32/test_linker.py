@@ -7,10 +7,10 @@ from itertools import pairwise
 from pathlib import Path
 
 import pytest
+from launcher import macho_linker, macho_object
 from macholib.MachO import MachO
 from pymw_packager import native_programs
 from pymw_packager.errors import FormatError
-from pymw_packager.executables import macho_linker, macho_object
 
 from tests.mac32 import MAC
 

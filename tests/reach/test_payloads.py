@@ -9,10 +9,10 @@ import pymw_platforms
 import pytest
 from pymw_packager import app_version
 from pymw_packager.interpreters import library
-from pymw_packager.interpreters.conda import update
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
+from scripts import pin_pythons
 from tests.reach import roots, running, tasks
 from tests.reach.plugin import Reached
 from tests.support.chroot import Chroot
@@ -67,10 +67,10 @@ def test_windows(
 
 OTHER_VERSIONS = [
     *product(
-        [minor for minor in update.MINORS if minor != library.RUNNING],
+        [minor for minor in pin_pythons.MINORS if minor != library.RUNNING],
         ["x86_64-pc-linux-gnu", "aarch64-unknown-linux-gnu", "windows_x86_64"],
     ),
-    *product(update.NEW_MINORS, ["x86_64-pc-linux-gnu"]),
+    *product(pin_pythons.NEW_MINORS, ["x86_64-pc-linux-gnu"]),
 ]
 
 

@@ -12,7 +12,7 @@ const Job = @This();
 modules: []const []const u8 = &.{},
 /// The marks of the Pythons that cannot run it, as the worker has found out.
 unfit: []const []const u8 = &.{},
-/// Why the last of them cannot, and what kind of reason that is (docs/worker.md).
+/// Why the last of them cannot, and what kind of reason that is (docs/contributors/worker.md).
 why: []const u8 = "",
 kind: []const u8 = "",
 
@@ -67,7 +67,7 @@ fn headOf(arena: Allocator, name: []const u8) !?[]const u8 {
     return small_files.beginning(arena, path, 1 << 16);
 }
 
-/// The names in the facts `imports` and `requires` (docs/formats.md).
+/// The names in the facts `imports` and `requires` (docs/contributors/formats.md).
 fn modulesOf(arena: Allocator, head: []const u8) ![]const []const u8 {
     var modules: std.ArrayList([]const u8) = .empty;
     if (!std.mem.startsWith(u8, head, "PYMW 1 bundle\n")) return modules.items;

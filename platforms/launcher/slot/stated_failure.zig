@@ -18,7 +18,7 @@ pub fn deliver(arena: Allocator, status: u32, kind: []const u8) !void {
     try small_files.replace(arena, "boinc_finish_called", "0\n");
 }
 
-/// A result container (docs/formats.md), for projects that do not read the stated status.
+/// A result container (docs/contributors/formats.md), for projects that do not read the stated status.
 fn result(arena: Allocator, kind: []const u8) ![]const u8 {
     const reason = try arena.dupe(u8, messages.reason);
     for (reason) |*character| switch (character.*) {

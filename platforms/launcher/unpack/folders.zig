@@ -1,4 +1,4 @@
-//! The folders in which the launcher may keep things, best first. docs/launcher.md: "Where it unpacks".
+//! The folders in which the launcher may keep things, best first. docs/contributors/launcher.md: "Where it unpacks".
 const std = @import("std");
 const system = @import("../os/system.zig");
 const folder_tree = @import("../os/folder_tree.zig");

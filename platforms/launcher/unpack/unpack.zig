@@ -10,7 +10,7 @@ const zstd = @import("zstd.zig");
 const files = system.files;
 const Allocator = std.mem.Allocator;
 
-/// The payload is not what docs/launcher.md describes; `detail` says why.
+/// The payload is not what docs/contributors/launcher.md describes; `detail` says why.
 pub const Error = files.Error || error{Malformed};
 
 pub var detail: []const u8 = "";

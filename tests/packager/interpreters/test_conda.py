@@ -15,10 +15,11 @@ from pymw_packager.errors import FetchError, FormatError, InterpreterError
 from pymw_packager.executables.missing_libraries import LibrarySearch
 from pymw_packager.files import sha256_of
 from pymw_packager.interpreters import library, wheels
-from pymw_packager.interpreters.conda import channel, parts, update
+from pymw_packager.interpreters.conda import channel, parts, targets
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
+from scripts import pin_pythons
 from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
@@ -32,17 +33,19 @@ def quiet(step: str) -> None:
 
 
 def test_every_python_is_pinned_for_every_platform() -> None:
-    assert {platform.name for platform in PLATFORMS} == set(update.TARGETS)
-    for name in (*update.TARGETS, "windows_intelx86"):
+    assert {platform.name for platform in PLATFORMS} == set(targets.TARGETS)
+    for name in (*targets.TARGETS, "windows_intelx86"):
         pinned = channel.pinned(name).items()
         pythons = [(minor, pin.version) for minor, pins in pinned for pin in pins if pin.package == "python"]
         assert all(version.startswith(f"{minor}.") for minor, version in pythons)
-        assert [minor for minor, _ in pythons if minor not in update.NEW_MINORS] == list(update.MINORS)
+        assert [minor for minor, _ in pythons if minor not in pin_pythons.NEW_MINORS] == list(
+            pin_pythons.MINORS
+        )
     assert dict(pythons) == wheels.releases(), "the library is of the interpreter's release"
 
 
-@pytest.mark.parametrize("minor", update.MINORS if SOAKING else [library.RUNNING])
-@pytest.mark.parametrize("name", update.TARGETS if SOAKING else ["windows_x86_64"])
+@pytest.mark.parametrize("minor", pin_pythons.MINORS if SOAKING else [library.RUNNING])
+@pytest.mark.parametrize("name", targets.TARGETS if SOAKING else ["windows_x86_64"])
 def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str) -> None:
     platform = pymw_platforms.load(name)
     python = parts.python(platform, minor, quiet)
@@ -58,7 +61,7 @@ def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str)
 
 @pytest.mark.soak
 @pytest.mark.only_if(SOAKING, reason="compiles a library for each")
-@pytest.mark.parametrize("minor", update.MINORS)
+@pytest.mark.parametrize("minor", pin_pythons.MINORS)
 def test_any_version_is_built_without_a_python_of_that_version(
     minor: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

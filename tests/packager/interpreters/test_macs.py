@@ -10,8 +10,9 @@ import pytest
 from pymw_packager.executables import machine_types, macho
 from pymw_packager.executables.missing_libraries import IN_MACOS
 from pymw_packager.interpreters import library
-from pymw_packager.interpreters.conda import parts, update
+from pymw_packager.interpreters.conda import parts
 
+from scripts import pin_pythons
 from tests.support.soak import SOAKING
 
 pytestmark = pytest.mark.slow
@@ -23,7 +24,7 @@ CODE_DIRECTORY = 0xFADE0C02
 HASHES = {1: "sha1", 2: "sha256"}
 
 
-@pytest.mark.parametrize("minor", update.MINORS if SOAKING else [library.RUNNING])
+@pytest.mark.parametrize("minor", pin_pythons.MINORS if SOAKING else [library.RUNNING])
 @pytest.mark.parametrize("name", OLDEST_MACOS)
 def test_the_oldest_promised_mac_can_load_every_file(name: str, minor: str) -> None:
     platform = pymw_platforms.load(name)

@@ -16,7 +16,7 @@ from pymw_platforms import Platform
 from pymw_packager import cache, tools
 from pymw_packager.downloader import NotOfferedError
 from pymw_packager.errors import FormatError, NoWheelError, UsageError
-from pymw_packager.interpreters.conda import channel, update
+from pymw_packager.interpreters.conda import channel, targets
 from pymw_packager.interpreters.conda.channel import Pin
 from pymw_packager.layers import store, workshop
 from pymw_packager.layers.conda.request import CondaRequest
@@ -38,9 +38,9 @@ def archives(request: CondaRequest, platform: Platform, minor: str, outage: Outa
         UsageError: a spec is invalid.
         FetchError: the channel does not answer.
     """
-    if platform.name not in update.TARGETS:
+    if platform.name not in targets.TARGETS:
         raise NoWheelError(f"conda-forge has no packages for {platform.name}.")
-    subdir = update.TARGETS[platform.name][0]
+    subdir = targets.TARGETS[platform.name][0]
     exact = [Pin(*archive) for archive in request.archives.get(subdir, ())]
     if any(pin.package == "python" and pin.version.startswith(f"{minor}.") for pin in exact):
         return exact
@@ -67,7 +67,7 @@ def _solved(
         return [Pin(*pin) for pin in remembered]
     rattler = tools.load("py-rattler", "rattler", say)
     errors = import_module("rattler.exceptions")
-    subdir, system, _ = update.TARGETS[platform.name]
+    subdir, system, _ = targets.TARGETS[platform.name]
     if "__glibc" in system:
         system = {**system, "__glibc": _GLIBC}
     say(f"choosing conda's packages for {platform.name}")
@@ -99,7 +99,7 @@ def _solve(
             except OSError as error:
                 raise FormatError(f"conda-forge's list for {subdir} is damaged: {_reason(error)}.") from error
             sources.append(stack.enter_context(closing(source)))
-        virtual = update.virtual_packages(rattler, system)
+        virtual = targets.virtual_packages(rattler, system)
         solution = rattler.solve_with_sparse_repodata(
             specs, sources, virtual_packages=virtual, constraints=constraints
         )

@@ -13,8 +13,7 @@ import struct
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from pymw_packager.errors import FormatError
-from pymw_packager.executables.macho_object import (
+from launcher.macho_object import (
     CPU_X86,
     DYNAMIC_SYMBOLS_COMMAND,
     HEADER,
@@ -27,6 +26,7 @@ from pymw_packager.executables.macho_object import (
     ZERO_FILL,
     Section,
 )
+from pymw_packager.errors import FormatError
 
 PAGE = 0x1000
 BASE = PAGE

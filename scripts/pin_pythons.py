@@ -1,34 +1,18 @@
-"""Pins the newest Pythons of conda-forge: `python -m pymw_packager.interpreters.conda.update`."""
+"""Pins the newest Pythons of conda-forge: `python scripts/pin_pythons.py`."""
 
 import asyncio
 import itertools
-from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pymw_packager import tools
 from pymw_packager.interpreters import wheels
 from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters.conda.targets import TARGETS, virtual_packages
 from pymw_packager.progress import PlainProgress
 
 MINORS = ("3.10", "3.11", "3.12", "3.13", "3.14")
 # These are pinned for the platforms for which conda-forge has them already.
 NEW_MINORS = ("3.15",)
-# The oldest C library whose loader has --argv0, which our `python` needs. The next one, 2.39, is compiled
-# for x86-64-v3, which many volunteers' processors lack; this one for v2 (see `parts.GLIBC_FOLDERS`).
-LINUX = ("sysroot_{subdir} 2.34.*", "libstdcxx", "libgomp")
-MACOS = ("llvm-openmp",)
-# BOINC's platform -> conda's, its oldest system, and the packages besides Python.
-TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {
-    "x86_64-pc-linux-gnu": ("linux-64", {"__glibc": "2.34", "__linux": "3.10", "__unix": "0"}, LINUX),
-    "aarch64-unknown-linux-gnu": (
-        "linux-aarch64",
-        {"__glibc": "2.34", "__linux": "3.10", "__unix": "0"},
-        LINUX,
-    ),
-    "windows_x86_64": ("win-64", {"__win": "10"}, ()),
-    "x86_64-apple-darwin": ("osx-64", {"__osx": "10.13", "__unix": "0"}, MACOS),
-    "arm64-apple-darwin": ("osx-arm64", {"__osx": "11.0", "__unix": "0"}, MACOS),
-}
 # ICU, which some builds of SQLite are linked to, is larger than all of Python.
 CONSTRAINTS = ("icu <0",)
 # fmt: off
@@ -39,19 +23,7 @@ UNUSED = (
 # fmt: on
 # The 32-bit Windows Python of `wheels` takes only its standard library and these licences from here.
 LICENSED = ("openssl", "libffi", "bzip2", "libexpat", "liblzma")
-HEADING = (
-    "# Written by `python -m pymw_packager.interpreters.conda.update`: platform, Pythons, file, SHA-256.\n"
-)
-
-
-def virtual_packages(rattler: Any, system: Mapping[str, str]) -> list[Any]:
-    """Describe a system to the solver, by versions as in TARGETS."""
-    return [
-        rattler.GenericVirtualPackage(
-            rattler.PackageName(name), rattler.Version(value), rattler.BuildString("0")
-        )
-        for name, value in system.items()
-    ]
+HEADING = "# Written by `python scripts/pin_pythons.py`: platform, Pythons, file, SHA-256.\n"
 
 
 async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:

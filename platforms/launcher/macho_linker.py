@@ -7,9 +7,8 @@ writes the result.
 
 import struct
 
-from pymw_packager.errors import FormatError
-from pymw_packager.executables import macho_program
-from pymw_packager.executables.macho_object import (
+from launcher import macho_program
+from launcher.macho_object import (
     SYMBOL_POINTERS,
     ZERO_FILL,
     ObjectFile,
@@ -17,6 +16,7 @@ from pymw_packager.executables.macho_object import (
     Section,
     read,
 )
+from pymw_packager.errors import FormatError
 
 ENTRY = "_start"
 # The linker itself defines it: the address of the program's header in memory.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import threading
+from contextlib import suppress
 from pathlib import Path
 
 PAGE = "<html><!-- <scheduler>http://127.0.0.1:{port}/sandbox_cgi/cgi</scheduler> --></html>"
@@ -32,7 +33,8 @@ class Web:
                 content = faults.encode() or (file.read_bytes() if file.is_file() else b"")
                 self.send_response(200 if content else 404)
                 self.end_headers()
-                self.wfile.write(content)
+                with suppress(ConnectionError):  # the check reads only the beginning of a large file
+                    self.wfile.write(content)
 
             def do_POST(self) -> None:
                 self.rfile.read(int(self.headers["Content-Length"]))

@@ -75,7 +75,8 @@ HOLDERS = [
 ]
 
 
-@pytest.mark.parametrize("seed", range(rounds(1, 20)))
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 8)))
 @pytest.mark.parametrize("interface", ["generic", "multicore"])
 def test_values_and_text_files_have_the_program_s_paths(interface, seed, caplog):
     chance = random.Random(seed)

@@ -25,6 +25,7 @@ def packages(tmp_path, monkeypatch):
     del sys.modules["optics"], sys.modules["lenses"]
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("seed", range(rounds(1, 20)))
 def test_bundles_that_are_used_again_have_the_files_of_new_ones(packages, tmp_path, seed):
     optics, lenses = packages

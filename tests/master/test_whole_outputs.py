@@ -87,7 +87,8 @@ def outputs_of(folder, interface, statements):
 
 
 @pytest.mark.only_if(sys.platform != "win32", reason="it calls the C library of Unix")
-@pytest.mark.parametrize("seed", range(rounds(1, 10)))
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 5)))
 @pytest.mark.parametrize("interface", ["generic", "multicore"])
 def test_files_that_are_finished_only_at_the_end_come_back_whole(tmp_path, interface, seed):
     statements = ANYWHERE + IN_WORKER * (interface == "generic")

@@ -23,7 +23,7 @@ from tests.embedded import invariants
 pytestmark = pytest.mark.moderate
 
 RELEASES = ("9bcab69", "a93e751", "1453d054", "5fd31074", "536ece46", "55ac0e7b", "e9a0bb05", "ead91b51")
-UNUSED = {"pace", "program.heard"}
+UNUSED = {"pace", "program.heard", "host.availability"}
 # Other tests show where their values go.
 REPLACED = {"learned", "suspension", "postponement", "account.authenticator", "account.weak"}
 

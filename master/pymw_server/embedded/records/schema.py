@@ -92,7 +92,6 @@ CREATE TABLE host (
     uptime REAL NOT NULL DEFAULT 0,
     active_time REAL NOT NULL DEFAULT 0,
     usage REAL NOT NULL DEFAULT 1,  -- the share of processor time to which the volunteer throttles tasks
-    availability REAL NOT NULL DEFAULT 1,  -- the share of the time in which it may compute
     short_pauses REAL NOT NULL DEFAULT 0,  -- the length of its latest series of them (load_pauses.py)
     last_short_pause REAL NOT NULL DEFAULT 0,
 

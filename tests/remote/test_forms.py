@@ -140,6 +140,19 @@ def test_content_is_passed_on_before_the_next_piece_is_read() -> None:
     assert asyncio.run(first_piece()) == bytes(1000)
 
 
+def test_others_are_served_while_a_piece_with_many_parts_is_read() -> None:
+    async def source() -> AsyncIterator[bytes]:
+        yield (b"--x\r\n" + NAMED + b"\r\n\r\n") * 1000
+
+    async def serves_another() -> bool:
+        another = asyncio.Event()
+        asyncio.get_running_loop().call_soon(another.set)
+        await anext(forms.parts(source(), b"x"))
+        return another.is_set()
+
+    assert asyncio.run(serves_another())
+
+
 @pytest.mark.parametrize("kind", ["", "text/plain", "multipart/form-data", "multipart/form-data; boundary="])
 def test_other_content_types_have_no_boundary(kind: str) -> None:
     assert forms.boundary_of(kind) == b""

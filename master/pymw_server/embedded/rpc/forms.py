@@ -5,6 +5,7 @@ Starlette's own reader would store the whole form first, before its key has been
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import re
 from collections import deque
@@ -95,7 +96,8 @@ class _Form:
             if piece is None:
                 raise Broken("the form has no end")
             try:
-                self._parser.write(piece)
+                # Anyone may send a piece with thousands of parts, which would hold up the event loop.
+                await asyncio.to_thread(self._parser.write, piece)
             except FormParserError:
                 self._is_malformed = True
         return self._events.popleft()

@@ -137,7 +137,7 @@ class RemoteHandler:
     async def _carry_out(self, http: Request, command: str, request: str) -> str:
         if command == "ping":
             return markup.element("success", 1)
-        self._check(http, request)
+        await self._check(http, request)
         if command == "wait_for_jobs":
             return await self._finished_jobs.answer(request)
         if command == "release_jobs":
@@ -171,7 +171,7 @@ class RemoteHandler:
         return await self._answered("upload_files", lambda: self._upload_files(http, parts))
 
     async def _query_files(self, http: Request, command: str, request: str) -> str:
-        self._check(http, request)
+        await self._check(http, request)
         if command == "release_files":
             return await self._files.release(request)
         if command != "query_files":
@@ -180,10 +180,10 @@ class RemoteHandler:
 
     async def _upload_files(self, http: Request, parts: AsyncIterator[Part]) -> str:
         async for part in parts:
-            command, request = _split(await _text(part))
+            command, request = await asyncio.to_thread(_split, await _text(part))
             if part.name != "request" or command != "upload_files":
                 raise BadRequest("the first part is the request, to upload_files")
-            self._check(http, request)
+            await self._check(http, request)
             return await self._files.upload(request, parts)
         raise BadRequest("an empty form")
 
@@ -197,8 +197,10 @@ class RemoteHandler:
         body = markup.block(command, text) if command else text
         return Response((_HEAD + body).encode(), media_type="text/xml")
 
-    def _check(self, http: Request, request: str) -> None:
-        key = Fields(request).get("authenticator", "").strip()
+    async def _check(self, http: Request, request: str) -> None:
+        """Raise Refusal unless a request has the owner's key."""
+        fields = await asyncio.to_thread(Fields, request)  # a stranger's long request takes seconds
+        key = fields.get("authenticator", "").strip()
         if not owner.same_secret(key, self._key):
             log.warning("%s submits without the owner's key", address_of(http))
             raise Refusal("bad authenticator" if key else "no authenticator")

@@ -22,7 +22,7 @@ from pymw_server.embedded.records import stays
 from pymw_server.embedded.records.programs import LEASE_SECONDS
 from pymw_server.embedded.records.schema import ACTIVE, program_of
 
-# Whether a result is being computed, as waiting_reasons decides it. It needs the parameter `since`.
+# Whether a result is being computed, as waiting_causes decides it. It needs the parameter `since`.
 IS_RUNNING = f"""
 result.state = {State.IN_PROGRESS:d} AND result.{ACTIVE}
 AND NOT EXISTS (SELECT 1 FROM pause WHERE pause.result = result.id)

@@ -255,7 +255,7 @@ CREATE TABLE result (
     width INTEGER NOT NULL DEFAULT 1,  -- the number of its processors
 
     -- What its computer does with it (stages.py).
-    stage TEXT NOT NULL DEFAULT '',  -- waiting_reasons.Stage
+    stage TEXT NOT NULL DEFAULT '',  -- waiting_causes.Stage
     started REAL,  -- since when it is computed
     worked REAL NOT NULL DEFAULT 0,  -- for how long it has been computed
     remaining REAL,  -- the client's last estimate of the time that it still takes

@@ -98,7 +98,13 @@ class FakeVolunteer(Interface):
 
     def compute(self, task: Task) -> Ending:
         assert task.bundle is not None
-        called = function.load_function(bundle.read(task.bundle.data), Loader({}), {})
+        loader = Loader({})
+        try:
+            return self._call(task, function.load_function(bundle.read(task.bundle.data), loader, {}))
+        finally:
+            loader.leave()  # it has replaced this module, which the program's next map would notice
+
+    def _call(self, task: Task, called: Callable[..., Any]) -> Ending:
         args, kwargs = pickle.loads(task.call)
         given = [pickle.loads(call)[0] for call in args[0]] if isinstance(task, Job) else [args]
         self.sizes.append(len(given))

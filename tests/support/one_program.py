@@ -7,13 +7,16 @@ because no file imports a test file. One file's settings would also reach the ta
 
 import sys
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
+_TESTS = Path(__file__).parents[1]
+
 
 def pytest_collection_finish() -> None:
-    for name in sys.modules.copy():
-        if name.startswith("tests.") and name.rpartition(".")[2].startswith("test_"):
+    for name, module in sys.modules.copy().items():
+        if name.rpartition(".")[2].startswith("test_") and Path(module.__file__).is_relative_to(_TESTS):
             del sys.modules[name]
 
 

@@ -63,11 +63,17 @@ def test_one_job_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached:
         end_cleanly(lab)
 
 
-def test_a_kept_process_takes_further_calls_and_leaves_an_empty_slot(lab: Lab, reached: Reached) -> None:
+def test_a_kept_process_takes_further_calls_and_leaves_an_empty_slot(
+    lab: Lab, reached: Reached, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     note(reached, lab, "a kept process")
+    monkeypatch.chdir(tmp_path)
+    Path("held.txt").write_text("an input, because a process that writes a file is not kept")
     interface = BOINCInterface(lab.project.folder)
     with lab.explaining(), pymw.Master(interface, portable=True, keep_process=True) as master:
         most_calls = 2 * FURTHER_CALLS + 1  # the first stay may reach its end among them
-        counts = (master.submit(old_tasks.count_in_process).result(SECONDS) for _ in range(most_calls))
+        with_file = master.options(files=["held.txt"])
+        futures = (with_file.submit(old_tasks.count_in_process, "held.txt") for _ in range(most_calls))
+        counts = (future.result(SECONDS) for future in futures)
         assert 1 + FURTHER_CALLS in counts
         end_cleanly(lab)

@@ -19,12 +19,12 @@ def echo(*args, **keywords):
     return args, keywords
 
 
-def count_in_process():
-    """Return how often this process has been asked. It leaves a file open, which Windows cannot delete."""
+def count_in_process(name):
+    """Return how often this process has been asked. It leaves an input open, which Windows cannot delete."""
     import sys
 
     streams = vars(sys).setdefault("streams_of_test", [])
-    streams.append(open("held.txt", "a"))
+    streams.append(open(name))
     return len(streams)
 
 

@@ -5,7 +5,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from pymw_packager import usual
 from pymw_packager.client_process import free_port
 
 from tests.reach import roots
@@ -59,16 +58,15 @@ def test_the_readmes_program_runs_on_a_volunteers_windows(
         (laptop.folder / "program.py").write_text(PROGRAM_ON_VOLUNTEERS, encoding="utf-8")
         (laptop.folder / "terminals.py").write_text(TERMINALS, encoding="utf-8")
         certificates = laptop.wine.path(system.path / CERTIFICATES)
+        log = laptop.folder / "serve.log"
         with ThreadPoolExecutor() as threads:
             terminals = threads.submit(laptop.run, "python", "terminals.py", certificates, timeout=SECONDS)
             try:
-                wait_for(
-                    (laptop.folder / "lab/apps/pymw" / usual.VERSION / "windows_x86_64").exists, terminals
-                )
+                wait_for(lambda: log.exists() and b"ready: " in log.read_bytes(), terminals)
                 client.start()
                 reached(client=client.version().removeprefix("BOINC client "))
                 (laptop.folder / "attached").touch()
                 assert terminals.result() == value
             finally:
                 client.stop(10)
-                print((laptop.folder / "serve.log").read_text(errors="replace"))
+                print(log.read_text(errors="replace"))

@@ -58,19 +58,17 @@ SERVERS = """\
 [These tests of a real server](testing.md) ran on servers that were compiled from BOINC's sources, with
 Apache, PHP 8.2 and MariaDB. The clients were Linux clients.
 
-**PyMW 1.4.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-29. All of this worked:
+**PyMW 1.5.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-30. All of this worked:
 
-* By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, and a
-  killed program that finds its jobs again.
-* By directory and by URL: large data in a variable and in a `partial`, which the client downloaded only once.
-  The server removed the data of earlier rounds. For 48 MB by URL, PHP's limits on uploads were raised.
-* `pymw_setup` and its check, agreement within a tolerance, and `--gpu` on a GPU that software simulates.
-* The first seven rows of the table below, and turns between two programs with packages.
-* Upgrades from PyMW 1.1.0 and from 1.3.0 while tasks were unfinished. A program of 1.4.0 with large data also
-  ran on a project of 1.3.0.
+* By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, a killed
+  program that finds its jobs again, and a task that brings numpy.
+* `pymw_setup` and its check, `monte_pi.py`, and a new app version that takes over from the old one.
+* Clients downloaded the launcher and the worker compressed, and each got the packages for its platform.
 
-With 1.4.0, the wasi runtime was not tried on a stock server, nor were packages together with a quorum,
-`--cores` or `--gpu`.
+These last ran with PyMW 1.4.0, on the same release: large data, agreement within a tolerance, `--gpu` on a
+GPU that software simulates, turns between two programs with packages, upgrades from 1.1.0 and 1.3.0 while
+tasks were unfinished, and the rest of the first seven rows of the table below. With neither version was the
+wasi runtime tried on a stock server, nor were packages together with a quorum, `--cores` or `--gpu`.
 
 **PyMW 1.2.0 was tried on three releases and on BOINC's development version**, on 2026-12-27. BOINC's example
 application got work on the same project during the tests. A 64-bit and a 32-bit client were attached, except

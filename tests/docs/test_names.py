@@ -13,6 +13,8 @@ import pytest
 
 from tests.docs.blocks import PAGES, ROOT, blocks_of, inline_code_of, name_of
 
+pytestmark = pytest.mark.moderate
+
 OURS = ("pymw", "pymw-package", "pymw_setup", "pymw_assimilator")
 COMMAND = re.compile(
     # In `from pymw import Pool` it is the module, not the command.

@@ -18,6 +18,8 @@ from tests.embedded.conftest import make_certificate, served
 from tests.embedded.server import Server
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 
 def shown(port: int) -> str:
     """The certificate that the server shows."""

@@ -24,6 +24,8 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 
 @contextmanager
 def redirected(old: str, new: str) -> Iterator[None]:

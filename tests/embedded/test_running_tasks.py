@@ -25,6 +25,8 @@ from tests.embedded.listeners import BATCH, Heard
 from tests.embedded.trickles import message, records
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 
 def heard(project: Project) -> list[TaskMessages]:
     return [each for _, each in project.messages(0, "")[1]]

@@ -20,6 +20,8 @@ from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.volunteering import work
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 HOUR = 3600.0

@@ -14,6 +14,8 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 
+pytestmark = pytest.mark.moderate
+
 Scenario = Callable[[Writer], Coroutine[Any, Any, None]]
 
 

@@ -17,6 +17,8 @@ from tests.support.waiting import wait_for
 from tests.worker.job import Job
 from tests.worker.probe import PROBE
 
+pytestmark = pytest.mark.moderate
+
 # Waits until the test has looked or done something, and fails if it says so.
 TASK = """
 import os, time

@@ -18,6 +18,8 @@ from tests.launcher.conftest import MakeFake
 from tests.launcher.embedded import FILES, VERSION, is_whole, leftovers
 from tests.launcher.pythons import forward
 
+pytestmark = pytest.mark.moderate
+
 
 def trap(application: Application) -> bytes:
     """A program that leaves a file behind if it is run."""

@@ -9,7 +9,7 @@ from tests.launcher.application import Application
 from tests.launcher.embedded import VERSION, age, leftovers, started_from
 from tests.launcher.mounts import mounted, read_only
 
-pytestmark = pytest.mark.fault("a file system without links or locks")
+pytestmark = [pytest.mark.moderate, pytest.mark.fault("a file system without links or locks")]
 
 WITHOUT_LINKS = "symlink,symlinkat:error=EPERM"  # as exFAT
 WITHOUT_LOCKS = "flock:error=ENOSYS"

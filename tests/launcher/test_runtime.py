@@ -17,6 +17,8 @@ from tests.launcher.embedded import VERSION, is_whole, leftovers, started_from
 from tests.support.require import require
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 
 def test_under_a_client_it_is_unpacked_into_the_project_folder(embedded: Application) -> None:
     done = embedded.run("a b")

@@ -13,6 +13,8 @@ from tests.launcher.embedded import FILES, VERSION, age, is_whole, leftovers, se
 from tests.launcher.mounts import mounted
 from tests.launcher.pythons import THIS_PYTHON, in_shell
 
+pytestmark = pytest.mark.moderate
+
 DAY = 86_400
 
 

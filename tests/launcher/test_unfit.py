@@ -13,6 +13,8 @@ from pymw_worker.formats import bundle
 from tests.launcher.application import Application
 from tests.worker.job import Job
 
+pytestmark = pytest.mark.moderate
+
 FindReal = Callable[[tuple[int, int]], Path]
 
 COMPRESS = "def task():\n    import lzma\n    return lzma.decompress(lzma.compress(b'well'))\n"

@@ -18,6 +18,8 @@ from tests.launcher.starts import Start, forget
 from tests.support import soak
 from tests.support.require import require
 
+pytestmark = pytest.mark.moderate
+
 DAY = 86_400
 LONG = 15 * DAY  # a runtime that has not been used for so long is removed
 OTHER = "pymw_runtime_0123456789abcdef"

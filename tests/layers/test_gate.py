@@ -21,6 +21,8 @@ from pymw_worker.formats import bundle
 
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 OWNER_KEY = "5d1c0e7a9b3f42688e21c4d7f0a6b953"
 RANDOM = "Zx81kQp0Lm47TbVc92RdWe63YhGf50JsAn2U"  # made up, as all tokens here
 

@@ -18,6 +18,8 @@ from pymw_packager.progress import Progress
 from tests.layers.planning import LINUX, packages_for, plan
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 KILLED = """
 import os, pathlib, sys
 from pymw_packager.layers import store, workshop

@@ -10,6 +10,8 @@ import cloudpickle
 import pytest
 from pymw.programs.pickles import pickling
 
+pytestmark = pytest.mark.moderate
+
 SWEEP = """
     import dataclasses, pymw
 

@@ -24,6 +24,8 @@ from pymw_worker.pickling import values
 from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
+pytestmark = pytest.mark.moderate
+
 CLOSE = pymw.Close(rel=1e-9)
 SLIGHTLY, MUCH = 1 + 1e-12, 1 + 1e-6
 

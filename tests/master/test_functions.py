@@ -18,6 +18,8 @@ from pymw_worker.formats import bundle, outcome
 
 from tests.master.programs import run, run_files, run_program
 
+pytestmark = pytest.mark.moderate
+
 CONSTANT = 10
 
 

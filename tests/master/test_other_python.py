@@ -11,6 +11,8 @@ import cloudpickle
 import pymw_worker
 import pytest
 
+pytestmark = pytest.mark.moderate
+
 PROGRAM = """
 import dataclasses, pickle, sys
 from dataclasses import KW_ONLY, InitVar, dataclass

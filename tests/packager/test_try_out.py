@@ -12,6 +12,8 @@ from pymw_platforms import load, this_host
 from tests.packager.command import run
 from tests.support.require import require
 
+pytestmark = pytest.mark.moderate
+
 
 @pytest.fixture
 def apps(tmp_path: Path) -> Path:

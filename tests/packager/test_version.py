@@ -8,6 +8,8 @@ from pathlib import Path
 import pymw
 import pytest
 
+pytestmark = pytest.mark.moderate
+
 ROOT = Path(__file__).parents[2]
 COMMANDS = metadata.distribution("pymw-boinc").entry_points.select(group="console_scripts")
 

@@ -12,6 +12,8 @@ from pymw_worker.formats import arguments
 
 from tests.support.waiting import wait_for
 
+pytestmark = pytest.mark.moderate
+
 
 def own_arguments() -> bytes:
     """Return the beginning of the task's own arguments file."""

@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.moderate
+
 EARLIER = Path(__file__).parent / "earlier"
 
 

@@ -1,11 +1,12 @@
 """Real clients whose volunteers lend little memory or disk space."""
 
-import itertools
 import operator
+import os
 import random
 import re
 from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
 import psutil
 import pymw
@@ -54,9 +55,11 @@ def memory_of(client):
 
 def disk_of(client):
     nbytes = 0
-    for path in itertools.chain(*(client.folder.glob(f"{name}/**/*") for name in ("projects", "slots"))):
-        with suppress(OSError):
-            nbytes += path.lstat().st_size
+    for top in ("projects", "slots"):
+        for folder, folders, files in os.walk(client.folder / top):  # unlike glob, it skips vanished folders
+            for name in [*folders, *files]:
+                with suppress(OSError):
+                    nbytes += Path(folder, name).lstat().st_size
     return nbytes
 
 

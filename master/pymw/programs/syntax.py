@@ -51,14 +51,14 @@ def children(node: ast.AST) -> list[ast.AST]:
 
     The first `submit` visits each node of all the program's modules, so Python's nested generators matter.
     """
-    found = []
+    nodes = []
     for field in node._fields:
         value = getattr(node, field, None)
         if type(value) is list:
-            found += [item for item in value if isinstance(item, ast.AST)]
+            nodes += [item for item in value if isinstance(item, ast.AST)]
         elif field != "ctx" and isinstance(value, ast.AST):
-            found.append(value)
-    return found
+            nodes.append(value)
+    return nodes
 
 
 def all_nodes(tree: ast.AST) -> list[ast.AST]:

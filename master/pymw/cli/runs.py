@@ -154,9 +154,9 @@ def _described(task: KeptTask) -> str:
     arguments += [f"{name}={value!r}" for name, value in task.kwargs.items()]
     call = f"{task.function}({', '.join(arguments)})"
     facts = [f"task {task.number}: {call[:500]}: {task.state}"]
-    if task.worker:
-        facts.append(f"by {task.worker}")
     if task.elapsed is not None:
         facts.append(f"after {task.elapsed:g} s")
+    if task.worker:  # labelled, because some interfaces only number their workers
+        facts.append(f"(worker: {task.worker})")
     error = task.exception
     return " ".join(facts) + (f": {error}" if error is not None and not task.traceback else "")

@@ -74,7 +74,8 @@ def test_nothing_that_a_run_holds_is_run_unless_it_is_trusted(run: Path) -> None
 def test_log_shows_what_a_task_has_printed(kept: Path) -> None:
     done = command("log", kept, 4)
     assert (done.returncode, done.stdout) == (1, "working on 3\n")
-    assert "task 4: work(3, " in done.stderr and "label='new'): failed by " in done.stderr
+    assert "task 4: work(3, " in done.stderr and "label='new'): failed after " in done.stderr
+    assert f" s (worker: {pymw.load_run(kept).task(4).worker})" in done.stderr
     assert r"ValueError: there is no \x1b[2J three" in done.stderr
     assert command("log", kept, 9).stderr.endswith("has no task 9.\n")
 

@@ -15,7 +15,7 @@ import pymw
 import pytest
 
 from tests.master.interfaces.tasks import SOON
-from tests.support.soak import rounds
+from tests.support.soak import more
 
 SHARED = []  # what calls have in common in each process
 REGISTRY = [{}]
@@ -212,7 +212,7 @@ class Apart:
     """A part of the conformance suite."""
 
     @pytest.mark.filterwarnings("ignore:.* uses a random generator")
-    @pytest.mark.parametrize("seed", range(rounds(1, 30)))
+    @pytest.mark.parametrize("seed", [0, *more(*range(1, 30))])
     @pytest.mark.needs("own_processes")
     def test_a_call_computes_what_it_would_as_the_only_one(self, master: pymw.Master, seed: int) -> None:
         assert wrong_calls(master, seed) == []

@@ -44,6 +44,7 @@ def test_every_python_is_pinned_for_every_platform() -> None:
     assert dict(pythons) == wheels.releases(), "the library is of the interpreter's release"
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("minor", pin_pythons.MINORS if SOAKING else [library.RUNNING])
 @pytest.mark.parametrize("name", targets.TARGETS if SOAKING else ["windows_x86_64"])
 def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str) -> None:

@@ -24,6 +24,7 @@ CODE_DIRECTORY = 0xFADE0C02
 HASHES = {1: "sha1", 2: "sha256"}
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("minor", pin_pythons.MINORS if SOAKING else [library.RUNNING])
 @pytest.mark.parametrize("name", OLDEST_MACOS)
 def test_the_oldest_promised_mac_can_load_every_file(name: str, minor: str) -> None:

@@ -207,6 +207,25 @@ def test_a_lost_result_is_reported_and_delays_no_other(
     assert f"[CRITICAL] [{BATCH}_1] {words}" in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("mask", [ErrorMask.CANCELLED, ErrorMask.TOO_MANY_ERRORS])
+def test_a_deleted_result_that_came_after_the_end_of_its_job_is_not_a_fault(
+    stock_project: StockProject,
+    batch: BatchFolder,
+    one_pass: Pass,
+    mask: ErrorMask,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """`pymw_setup --check` reports each critical line of the log as a fault."""
+    stock_project.finished({f"{BATCH}_1": VALUE, f"{BATCH}_2": VALUE})
+    stock_project.database.change("UPDATE workunit SET error_mask = %s", (int(mask),))
+    stock_project.upload(f"{BATCH}_1").unlink()
+    assert one_pass() == 0
+    deleted, still_there = batch.poll()
+    assert (deleted.result, deleted.cancelled) == (None, mask == ErrorMask.CANCELLED)
+    assert still_there.result.read_bytes() == b"value"
+    assert "[CRITICAL]" not in capsys.readouterr().err
+
+
 def test_a_missing_or_damaged_log_is_left_out(
     stock_project: StockProject, batch: BatchFolder, one_pass: Pass
 ) -> None:

@@ -180,8 +180,12 @@ class Handover:
         try:
             return self._copy_outputs(batch, workunit.name, result, sync)
         except LostOutput as error:
-            self._log.write(Level.CRITICAL, f"[{workunit.name}] {error}")
             tried = self._finished.attempts([workunit])[workunit.id]
+            if workunit.error_mask:
+                # BOINC validates a result that comes after its job was cancelled or has failed, and deletes
+                # that result's files at the same time. Nothing is wrong with the server.
+                return endings.failed(workunit.name, workunit.error_mask, tried)
+            self._log.write(Level.CRITICAL, f"[{workunit.name}] {error}")
             return endings.lost(workunit.name, str(error), tried)
 
     def _failure(

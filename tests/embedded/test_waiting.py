@@ -21,6 +21,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import builds
 
+from tests.embedded.command import run
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.site import OWNER, Site, read
@@ -182,6 +183,25 @@ def test_waiting_for_a_second_computer_is_reported(
     )
     new_client().ask()
     assert why(project).startswith("waiting for a second computer to agree: computer 2 is computing it")
+
+
+@pytest.mark.parametrize("cause", ["account", "ban"])
+def test_a_computer_that_may_not_have_a_task_is_not_waited_for(
+    project: Project, running: None, new_client: NewClient, submit: Submit, cause: str
+) -> None:
+    submit(target_nresults=2, min_quorum=2)
+    first, second = new_client(), new_client()
+    first.ask()
+    first.finish("wu_0")
+    first.ask(0)
+    second.ask(0)
+    assert why(project).endswith("a computer gets it when it has room for it")
+    if cause == "account":
+        object.__setattr__(project.settings, "one_result_per_account", True)
+    else:
+        run("ban", project.folder, "--computer", second.hostid)
+    taker = "account" if cause == "account" else "computer"
+    assert f"every {taker} has had it; it waits for another one" in why(project)
 
 
 @pytest.mark.parametrize("by_url", [False, True])

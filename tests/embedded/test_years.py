@@ -116,7 +116,7 @@ def test_a_task_returned_unstarted_under_a_wrong_clock_is_sent_again(
     other.ask()  # the queue's memory is each computer's own
     assert list(other.tasks) == ["wu_1"]
     with closing(database.connect(Layout(project.folder).database)) as db:
-        assert not deadlines.is_tried_by_all(db, 1, time.time())
+        assert not deadlines.is_tried_by_all(db, project.settings, 1, time.time())
 
 
 def test_a_computer_that_was_off_past_a_deadline_gets_no_error(

@@ -164,6 +164,7 @@ class JobFacts:
         ahead: the labels of the other programs with which its program takes turns.
         has_more_urgent: whether tasks of its own program with a higher priority are waiting.
         is_abandoned: whether no program can collect its value now.
+        is_per_account: whether only one computer of each account may have it.
     """
 
     holders: Sequence[Holder] = ()
@@ -179,6 +180,7 @@ class JobFacts:
     ahead: Sequence[str] = ()
     has_more_urgent: bool = False
     is_abandoned: bool = False
+    is_per_account: bool = False
 
 
 def no_computer(url: str) -> str:
@@ -383,9 +385,10 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
     if job.is_untried:
         return Reason("queue", _of_queue(job))
     until = "" if job.until is None else f" until {moment(job.until, now)}"
+    taker = "account" if job.is_per_account else "computer"
     if job.errors:
-        return Reason("failed", f"every computer has failed it; it waits for another one{until}", True)
-    return Reason("tried", f"every computer has had it; it waits for another one{until}", True)
+        return Reason("failed", f"every {taker} has failed it; it waits for another one{until}", True)
+    return Reason("tried", f"every {taker} has had it; it waits for another one{until}", True)
 
 
 def _of_queue(job: JobFacts) -> str:

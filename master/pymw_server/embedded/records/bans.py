@@ -14,10 +14,10 @@ from pymw_server.embedded.records import accounts, database
 from pymw_server.embedded.validation import transitions
 
 ACCOUNT, COMPUTER = "account", "computer"
-_ADMITTED = f"""
-SELECT 1 FROM host WHERE id = ?
-    AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND ban.id = host.account)
+# A condition for rows of `host`.
+IS_ADMITTED = f"""NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND ban.id = host.account)
     AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND ban.id = host.id)"""
+_ADMITTED = f"SELECT 1 FROM host WHERE id = ? AND {IS_ADMITTED}"
 _ACCOUNTS = f"""
 SELECT account.id, email, name, account.created, account.credit, count(host.id) AS computers,
     max(host.last_rpc) AS last_rpc, EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = account.id)

@@ -214,7 +214,8 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         successes,
         workunit["min_quorum"],
         errors=sum(row["outcome"] in _ERRORS for row in rows),
-        is_untried=not deadlines.is_tried_by_all(db, workunit["id"], now),
+        is_untried=not deadlines.is_tried_by_all(db, settings, workunit["id"], now),
+        is_per_account=settings.one_result_per_account,
         until=max(unsent, default=None),
         wrong_clocks=_wrong_clocks(rows),
         problem=next(

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
-from pymw_server.embedded.records import app_versions
+from pymw_server.embedded.records import app_versions, bans
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.settings import Settings
@@ -90,10 +90,12 @@ WHERE outcome = {Outcome.SUCCESS:d} AND validity = 0 AND problem != '' AND EXIST
 ORDER BY random() LIMIT {_PER_TRANSACTION}"""
 _NOT_TRIED = f"""
 SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
-FROM host WHERE last_rpc > :now - :recent
+FROM host WHERE last_rpc > :now - :recent AND {bans.IS_ADMITTED}
 AND (lent_memory = 0 OR lent_memory > (SELECT too_little_memory FROM workunit WHERE id = :workunit))
 AND id NOT IN (
-    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})"""
+    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})
+AND NOT (:per_account AND account IN (
+    SELECT account FROM result WHERE workunit = :workunit AND account IS NOT NULL AND {COUNT}))"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
 _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workunit = ? LIMIT 1"
 # Whether a computer has only been busy. It may be switched off for the night, and succeed tomorrow.
@@ -112,8 +114,9 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
     """
     # Just after the start, no computer has had the time to show that it is active.
     active = pauses.silence(settings.next_rpc_delay)
+    recent = active if uptime > active else _DAY
     for row in [*db.execute(_UNFIT), *db.execute(_CRASHED, {"now": now})]:
-        _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, active if uptime > active else _DAY)
+        _give_up(db, settings, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, recent)
     if uptime < settings.deadline_grace:
         return False
     for row in db.execute(_RAISED).fetchall():
@@ -127,19 +130,22 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
         for row in db.execute(_RETRIES, (now - settings.retry_patience,)).fetchall():
             success = db.execute(_SUCCEEDED, (row["workunit"],)).fetchone()
             if success is None:
-                _give_up(db, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now)
+                _give_up(db, settings, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now)
             elif success["validity"] == Validity.INCONCLUSIVE:
-                _give_up(db, row["workunit"], ErrorMask.TOO_MANY_SUCCESSES, now)
+                _give_up(db, settings, row["workunit"], ErrorMask.TOO_MANY_SUCCESSES, now)
     for row in db.execute(_REPLICAS, (now, uptime)).fetchall():
-        _give_up(db, row["workunit"], ErrorMask.COULDNT_SEND, now)
+        _give_up(db, settings, row["workunit"], ErrorMask.COULDNT_SEND, now)
     return len(overdue) == _PER_TRANSACTION or len(untaken) == _PER_TRANSACTION
 
 
-def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: float = _DAY) -> bool:
+def is_tried_by_all(
+    db: sqlite3.Connection, settings: Settings, workunit: int, now: float, recent: float = _DAY
+) -> bool:
     """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
 
     Only computers count that could get it: with an app version in which it has not failed for good, with
-    more memory than it has lacked, and with a graphics card if it needs one.
+    more memory than it has lacked, and with a graphics card if it needs one. A banned computer cannot get it.
+    With `one_result_per_account`, neither can one whose account has had it.
     """
     job = jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
     with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
@@ -147,7 +153,13 @@ def is_tried_by_all(db: sqlite3.Connection, workunit: int, now: float, recent: f
         return False
     versions = app_versions.all_versions(db)
     failing = causes.failing_versions(db, workunit)
-    for host in db.execute(_NOT_TRIED, {"workunit": workunit, "now": now, "recent": recent}):
+    values = {
+        "workunit": workunit,
+        "now": now,
+        "recent": recent,
+        "per_account": settings.one_result_per_account,
+    }
+    for host in db.execute(_NOT_TRIED, values):
         if with_card is not None and host["id"] not in with_card:
             continue
         chosen = app_versions.choose(versions, host["platforms"].split())
@@ -163,10 +175,15 @@ def adjust(db: sqlite3.Connection, seconds: float) -> None:
 
 
 def _give_up(
-    db: sqlite3.Connection, workunit: int, mask: ErrorMask, now: float, recent: float = _DAY
+    db: sqlite3.Connection,
+    settings: Settings,
+    workunit: int,
+    mask: ErrorMask,
+    now: float,
+    recent: float = _DAY,
 ) -> None:
     """Fail a workunit that every recently seen computer has already had."""
     queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY
     undecided = (db.execute(query, (workunit,)).fetchone() for query in queries)
-    if is_tried_by_all(db, workunit, now, recent) and not any(undecided):
+    if is_tried_by_all(db, settings, workunit, now, recent) and not any(undecided):
         transitions.fail(db, [workunit], mask)

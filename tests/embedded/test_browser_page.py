@@ -12,6 +12,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
 from pymw_server.embedded.web import display
 
+from tests.embedded.command import run
 from tests.embedded.conftest import served
 from tests.embedded.site import Site
 from tests.support.waiting import wait_for
@@ -61,6 +62,8 @@ def test_a_project_only_for_browsers_does_not_ask_to_install_boinc(invited: Proj
         db.execute("DELETE FROM app_version WHERE id = 2")
     page = site.get("/pymw/").text
     assert "Help from this browser" in page and "Install BOINC" not in page and "#join" not in page
+    status = run("status", invited.folder)
+    assert "No browser has joined yet" in status and "boinccmd" not in status
 
 
 def test_the_time_left_is_not_estimated_from_the_wait_for_the_first_results() -> None:

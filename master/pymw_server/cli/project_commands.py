@@ -87,7 +87,7 @@ def status(options: argparse.Namespace) -> int:
     """Show workunits, results and computers."""
     with Project.open(options.folder, to_read=True) as project:
         hosts = project.hosts(-1 if options.computers or options.json else _COMPUTERS)
-        counts, weaknesses, delay = project.counts(), project.weaknesses(), project.delay()
+        counts, weaknesses, obstacles = project.counts(), project.weaknesses(), project.obstacles()
         layers = project.large_files()
         problems, account = project.problems(), project.account()
         programs = project.time_of_programs(-1 if options.json else _PROGRAMS)
@@ -100,7 +100,7 @@ def status(options: argparse.Namespace) -> int:
                 "hosts": [dataclasses.asdict(host) for host in hosts],
                 "layers": layers._asdict(),
                 "weaknesses": weaknesses,
-                "delay": delay,
+                "delay": obstacles[0].text if obstacles else "",
                 "problems": problems,
                 "functions": [dataclasses.asdict(function) for function in account.functions],
                 "waiting": [{"tasks": share.count, "reason": share.reason.text} for share in account.waits],
@@ -113,7 +113,7 @@ def status(options: argparse.Namespace) -> int:
         else:
             from pymw_server.cli import project_tables  # noqa: PLC0415
 
-            project_tables.print_status(project.settings, counts, hosts, delay, account)
+            project_tables.print_status(project.settings, counts, hosts, obstacles, account)
             project_tables.print_time(programs, hosts, computers)
             if layers.files:
                 print(project_tables.layers(layers))

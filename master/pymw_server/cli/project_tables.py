@@ -18,7 +18,6 @@ from pymw_server.embedded.records.job_queries import Counts, HostSummary
 from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
 from pymw_server.embedded.records.waiting import TaskAccount
 from pymw_server.embedded.settings import Settings
-from pymw_server.protocol import waiting_causes
 
 _STATES = ("waiting", "running", "done", "failed")
 _FUNCTIONS = 20  # rows
@@ -27,9 +26,13 @@ _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", 
 
 
 def print_status(
-    settings: Settings, counts: Counts, hosts: Sequence[HostSummary], delay: str, account: TaskAccount
+    settings: Settings,
+    counts: Counts,
+    hosts: Sequence[HostSummary],
+    obstacles: Sequence[waiting_reasons.Reason],
+    account: TaskAccount,
 ) -> None:
-    """Print a project's status; `delay` says why no tasks are being sent."""
+    """Print a project's status; `obstacles` say why no tasks are being sent, in the order to fix them."""
     print(f"{settings.name}  {settings.url}")
     unfinished = counts.workunits - counts.succeeded - counts.failed
     print(
@@ -38,15 +41,16 @@ def print_status(
         f"{counts.results_over} over; app versions: {counts.app_versions}"
     )
     _print_functions(account.functions)
+    delay = obstacles[0].text if obstacles else ""
     if delay:
         print(f"no tasks are given out: {in_a_line(delay)}")
     for share in account.waits:
         if share.reason.text != delay:
             print(f"waiting, {in_a_line(share.line)}")
+    for later in obstacles[1:]:
+        if later.kind == "computers":  # the owner can invite them meanwhile
+            print(f"{later.text[:1].upper()}{later.text[1:]}.")
     if not hosts:
-        hint = waiting_causes.no_computer(settings.url)
-        if hint != delay:
-            print(f"{hint[:1].upper()}{hint[1:]}.")
         return
     if len(hosts) < counts.hosts:
         print(f"computers: {counts.hosts}; the most recently seen (--computers lists all):")

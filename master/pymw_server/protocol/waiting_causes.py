@@ -183,7 +183,7 @@ class JobFacts:
     is_per_account: bool = False
 
 
-def no_computer(url: str) -> str:
+def _no_computer(url: str) -> str:
     """Return how a project gets its first computer. `url` is "" for a stock server."""
     remedy = "install BOINC on one, and choose Add project in its BOINC Manager"
     if url:
@@ -220,7 +220,7 @@ def obstacles(project: Situation, now: float) -> Iterator[Reason]:
         yield _of_builds(project.builds) or _no_version(project)
     if project.last_request is None:
         invitation = f"no browser has joined yet: open {project.url}{BROWSER_PAGE} and press its button"
-        text = invitation if set(project.versions) == {BROWSER} else no_computer(project.url)
+        text = invitation if set(project.versions) == {BROWSER} else _no_computer(project.url)
         yield Reason("computers", text, True)
     else:
         yield from _obstacles_of_computers(project, project.last_request, now)

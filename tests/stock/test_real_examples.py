@@ -48,6 +48,7 @@ def test_results_agree_within_a_tolerance(server: RealServer) -> None:
         assert master.submit(nearly, 0.5).result(2 * SOON) == pytest.approx(0.5), server.tell()
 
 
+@pytest.mark.timeout(3600)  # with an empty cache, it compiles the runtime for each platform
 def test_tasks_run_in_pymw_s_own_python(server: RealServer) -> None:
     """Last, since all tasks of the project do so then."""
     server.setup("--upgrade", "--runtime", "wasi", "--quorum", 2)

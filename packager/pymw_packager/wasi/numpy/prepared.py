@@ -204,8 +204,13 @@ def _copy_library(folder: Path) -> None:
                 if file.suffix == ".py" and "tests" not in file.parts and not name.startswith(NOT_FOR_TASKS):
                     target = folder / LIBRARY / name
                     target.parent.mkdir(parents=True, exist_ok=True)
-                    text = file.read_text(encoding="utf-8").replace(str(sys.executable), "python")
+                    text = _without_our_paths(file.read_text(encoding="utf-8"))
                     target.write_text(text, encoding="utf-8", newline="\n")
+
+
+def _without_our_paths(text: str) -> str:
+    """Name the tools without their folders, which numpy's __config__.py would take to every volunteer."""
+    return text.replace(str(sys.executable), "python").replace(str(zig_program()), "zig")
 
 
 def _pack(folder: Path, result: Path) -> None:

@@ -19,11 +19,12 @@ def test_numpy_does_what_it_does_elsewhere(start: Start) -> None:
     assert start("whole.py").end() == (0, [], "")
 
 
-def test_all_computers_compute_the_same_bits(start: Start) -> None:
-    results = {platform: start("bits.py", platform=platform).end() for platform in EMULATED}
-    status, expected, complaints = results["x86_64-pc-linux-gnu"]
+# A test for each, because compiling the runtime for all of them can exceed the time limit of one.
+@pytest.mark.parametrize("platform", [name for name in EMULATED if name != "x86_64-pc-linux-gnu"])
+def test_other_computers_compute_the_same_bits(start: Start, platform: str) -> None:
+    status, expected, complaints = start("bits.py").end()
     assert (status, complaints, len(expected)) == (0, "", 37)
-    assert results == dict.fromkeys(EMULATED, (0, expected, ""))
+    assert start("bits.py", platform=platform).end() == (0, expected, "")
 
 
 def take_files(folder: Path) -> dict[str, bytes]:

@@ -16,7 +16,7 @@ from pymw.interfaces.multicore import MulticoreInterface
 from pymw_server.embedded.project import Project
 
 ARGUMENTS = ["-i", "multicore", "-n", "3", "-p", "/project", "-c", "/app", "-a", "more", "--own", "5", "rest"]
-NOWHERE = Path("/nowhere")
+NOWHERE = str(Path("/nowhere").absolute())  # on Windows, only a path with a drive is absolute
 PARSERS: dict[str, Callable[[], Any]] = {
     "none": lambda: None,
     "optparse": optparse.OptionParser,
@@ -81,7 +81,7 @@ def test_an_unknown_interface_ends_the_program_with_a_list_of_names(
         (["-n", "many"], "the number of workers is many: -n must be a whole number of at least 1"),
         (["-i", "boinc"], "the BOINC interface needs a project: give its directory or URL, as -p DIR or as"),
         (
-            ["-i", "boinc", "-p", "/nowhere"],
+            ["-i", "boinc", "-p", NOWHERE],
             f"the directory {NOWHERE} does not exist: check the path. If you have no project yet, `pymw ",
         ),
     ],
@@ -113,7 +113,7 @@ def test_a_boinc_project_is_named_by_one_word() -> None:
     with pytest.raises(errors.InterfaceError, match="needs a project: give its directory or URL"):
         pymw.Master("boinc")
     with pytest.raises(errors.InterfaceError, match=re.escape(f"the directory {NOWHERE} does not exist")):
-        pymw.Executor(interface="boinc", project="/nowhere")
+        pymw.Executor(interface="boinc", project=NOWHERE)
     with pytest.raises(errors.InterfaceError, match='only for the interface "boinc"'):
         pymw.Master("multicore", project="/nowhere")
 

@@ -25,6 +25,7 @@ BATCHES = ("pymw_000000000001", "pymw_000000000002", "pymw_000000000003")
 VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})
 ROUNDS = rounds(3, 100)
 JOBS = 60  # of each batch, each round
+KILLS_IN_A_ROW = 5  # after which a daemon may finish, so that the work does not pile up
 
 
 def add_jobs(project: StockProject, first: int, count: int) -> None:
@@ -63,15 +64,18 @@ def check(batches: Sequence[BatchFolder], count: int) -> None:
 def test_killed_at_random_moments(stock_project: StockProject, held: Callable[[str, int], None]) -> None:
     batches = [stock_project.tasks.create(name) for name in BATCHES]
     chance = random.Random(os.environ.get("PYMW_SEED", "5"))
-    for round_number in range(ROUNDS):
-        add_jobs(stock_project, round_number * JOBS, JOBS)
-        daemon = Assimilator(stock_project)
-        with daemon:
-            daemon.wait_for_log("Starting", round_number + 1)
-            time.sleep(chance.uniform(0, 0.12))
+    logged = 0  # the log has a line for each job that a daemon has worked on
+    for round_number in range(1, ROUNDS + 1):
+        add_jobs(stock_project, (round_number - 1) * JOBS, JOBS)
+        with Assimilator(stock_project) as daemon:
+            # The moment depends on its progress: on a busy machine, a fixed time ends before its first job.
+            daemon.wait_for_log("[pymw_", logged + chance.randint(1, len(BATCHES) * JOBS))
+            time.sleep(chance.uniform(0, 0.02))
             daemon.kill()
-    with Assimilator(stock_project) as daemon:
-        daemon.wait_for(lambda: set(stock_project.states().values()) == {2})
+        if round_number % KILLS_IN_A_ROW == 0 or round_number == ROUNDS:
+            with Assimilator(stock_project) as daemon:
+                daemon.wait_for(lambda: set(stock_project.states().values()) == {2})
+        logged = daemon.log().count("[pymw_")
     check(batches, ROUNDS * JOBS)
     held("kills of the assimilator", ROUNDS)
 

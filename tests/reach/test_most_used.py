@@ -63,7 +63,8 @@ def test_they_are_built_and_imported(field: str, empty_chroot: Chroot, reached: 
     interpreters.build(platform, "auto", None, tuple(modules), runtime, lambda text: None)
     failed = {}
     for name, module in modules.items():
-        done = empty_chroot.run(["/runtime/python", "-c", f"import {module}"], timeout=300)
+        # Some compile their kernels with numba when they are imported, as umap does.
+        done = empty_chroot.run(["/runtime/python", "-c", f"import {module}"], timeout=1200)
         if done.returncode != 0:
             failed[name] = done.stderr[-1500:]
     reached(imported=f"{len(modules) - len(failed)} of {len(modules)}")

@@ -21,6 +21,7 @@ LONGEST = (
     "tests/wasi/numpy/test_numpy_on_windows.py",
     "tests/reach/test_payloads.py",
     "tests/wasi/guest/test_bits.py",
+    "tests/reach/test_most_used.py",
     "tests/reach/test_packages.py",
     "tests/launcher/test_programs.py",
     "tests/wasi/tasks/test_browsers.py",

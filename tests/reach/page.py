@@ -63,12 +63,12 @@ Apache, PHP 8.2 and MariaDB. The clients were Linux clients.
 * By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, a killed
   program that finds its jobs again, and a task that brings numpy.
 * `pymw_setup` and its check, `monte_pi.py`, and a new app version that takes over from the old one.
-* Clients downloaded the launcher and the worker compressed, and each got the packages for its platform.
+* Clients downloaded the launcher and the worker compressed.
+* Agreement within a tolerance, the wasi runtime with a quorum, and `--gpu` on a GPU that software simulates.
+* Everything in the table below.
 
-These last ran with PyMW 1.4.0, on the same release: large data, agreement within a tolerance, `--gpu` on a
-GPU that software simulates, turns between two programs with packages, upgrades from 1.1.0 and 1.3.0 while
-tasks were unfinished, and the rest of the first seven rows of the table below. With neither version was the
-wasi runtime tried on a stock server, nor were packages together with a quorum, `--cores` or `--gpu`.
+These last ran with PyMW 1.4.0, on the same release: large data, turns between two programs with packages, and
+an upgrade from 1.3.0 while tasks were unfinished.
 
 **PyMW 1.2.0 was tried on three releases and on BOINC's development version**, on 2026-12-27. BOINC's example
 application got work on the same project during the tests. A 64-bit and a 32-bit client were attached, except

@@ -100,7 +100,7 @@ def status(options: argparse.Namespace) -> int:
                 "hosts": [dataclasses.asdict(host) for host in hosts],
                 "layers": layers._asdict(),
                 "weaknesses": weaknesses,
-                "delay": obstacles[0].text if obstacles else "",
+                "delay": project.delay(),
                 "problems": problems,
                 "functions": [dataclasses.asdict(function) for function in account.functions],
                 "waiting": [{"tasks": share.count, "reason": share.reason.text} for share in account.waits],

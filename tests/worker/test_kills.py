@@ -50,7 +50,7 @@ def test_kill_9_of_the_worker_at_any_moment_loses_no_checkpoint(jobs: Jobs, held
         wait_for(lambda: not processes_in(job.slot), "the task's processes to end", 30)
     job.start()
     # On a busy machine the killed workers get little done, and nearly all steps are left.
-    assert job.wait(60 + steps * 0.2) == 0, job.stderr()
+    assert job.wait(max(60, steps * 0.2)) == 0, job.stderr()
     assert job.succeeded()
     assert job.value() == steps * (steps + 1) // 2
     done = [int(line) for line in (job.slot / "step").read_text().split()]

@@ -108,12 +108,22 @@ def test_a_subclass_of_the_simulator_controls_its_workers(make_master: Make) -> 
     assert len([entry for entry in interface.log if isinstance(entry, tuple)]) == 6
 
 
-def test_an_interface_may_pass_tasks_on_to_ours(make_master: Make) -> None:
+@pytest.mark.parametrize("base", [interfaces.GenericInterface, interfaces.MulticoreInterface])
+def test_an_interface_may_pass_tasks_on_to_ours(make_master: Make, base: Any) -> None:
+    passed_on, opened = [], []
+
+    class SlowToOpen(base):
+        def open(self, listener):
+            opened.append(listener)
+            wait_for(lambda: len(passed_on) == 8, "the threads of all tasks")
+            super().open(listener)
+
     class Front:
         def __init__(self) -> None:
-            self.behind = interfaces.GenericInterface(2)
+            self.behind = SlowToOpen(2)
 
         def execute_task(self, task: Any, worker: Any) -> None:
+            passed_on.append(task)
             self.behind.execute_task(task, worker)
 
         def _cleanup(self) -> None:
@@ -121,7 +131,8 @@ def test_an_interface_may_pass_tasks_on_to_ours(make_master: Make) -> None:
 
     master = make_master(Front())
     tasks = [master.submit_task(double, (number,)) for number in range(8)]
-    assert [master.get_result(task)[1] for task in tasks] == [2 * number for number in range(8)]
+    assert [task.result(SOON) for task in tasks] == [2 * number for number in range(8)]
+    assert len(opened) == 1
 
 
 def test_an_interface_that_serves_a_master_refuses_execute_task(make_master: Make) -> None:

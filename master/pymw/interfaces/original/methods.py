@@ -116,14 +116,22 @@ def execute(interface: Any, task: Any, worker: Any) -> None:
     args, kwargs, packed = call
     if isinstance(packed, Exception) and not interface.in_process:
         raise packed
-    if not hasattr(interface, "listener"):
-        interface.open(Executions())
-        program_end.add_cleanup(interface.close)
-    listener = interface.listener
-    if not isinstance(listener, Executions):
-        raise InterfaceError("this interface already serves a master: create another one for execute_task")
+    listener = _executions_of(interface)
     task.call = (args, kwargs) if interface.in_process else packed
     end = listener.execute(interface, task, worker)
     if end is not None:
         task.call = call  # for another attempt
         task._report(task, end)
+
+
+def _executions_of(interface: Any) -> Executions:
+    """Return the interface's listener, after opening the interface if it has none. Raises InterfaceError."""
+    # The threads of the first tasks come at once. A second listener would get the first one's reports.
+    with vars(interface).setdefault("_opening", threading.Lock()):
+        if not hasattr(interface, "listener"):
+            interface.open(Executions())
+            program_end.add_cleanup(interface.close)
+    listener = interface.listener
+    if not isinstance(listener, Executions):
+        raise InterfaceError("this interface already serves a master: create another one for execute_task")
+    return listener

@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 from pymw import errors, interfaces, pymw
+from pymw.interfaces.environments import NotReadyError
+from pymw_packager.layers.plan import Plan
 from pymw_server.embedded.project import Project
 
 from tests.master.interfaces.tasks import SOON
@@ -80,6 +82,20 @@ def test_a_task_that_fails_is_tried_again(make_master: Make, tmp_path: Path) -> 
 
     master = make_master(noted(interfaces.GenericInterface)(1))
     assert master.options(retries=1).submit(second_time, str(tmp_path / "mark")).result(SOON) == "done"
+
+
+def test_a_task_starts_when_its_postponed_packages_are_ready(make_master: Make) -> None:
+    failures = [NotReadyError("the network is down")]
+
+    class Offline(noted(interfaces.GenericInterface)):
+        def plan(self, bundle, options):
+            if failures:
+                raise failures.pop()
+            return Plan()
+
+    master = make_master(Offline(1))
+    assert master.options(packages=["six"]).submit(double, 4).result(SOON) == 8
+    assert not failures
 
 
 def test_an_overridden_execute_task_finds_the_original_s_attributes(make_master: Make) -> None:

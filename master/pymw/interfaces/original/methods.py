@@ -72,7 +72,10 @@ class Executions:
                 self._ends[task] = ends
                 task.worker = worker
                 interface.start([task])
-            self._change.wait_for(lambda: ends or self._is_over)
+            while not ends and not self._is_over:
+                self._change.wait()
+                if not ends and not self._is_over:
+                    interface.no_task()  # as a master does, so that it starts the tasks that it has held
             return ends[0] if ends and ends[0] is not _STOPPED else None
 
     def give_up(self, task: Any = None) -> None:

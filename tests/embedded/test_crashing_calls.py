@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.embedded.command import run
 from tests.embedded.situations import tidy
 
 pytestmark = pytest.mark.usual
@@ -59,3 +60,17 @@ def test_a_crash_waits_for_a_computer_that_is_there_and_has_not_had_the_task(pro
     tidy(project)
     assert project.counts().failed == 0
     assert second.ask().tasks()
+
+
+@pytest.mark.parametrize("cause", ["account", "ban"])
+def test_a_crash_waits_for_no_computer_that_may_not_have_the_task(project, new_client, submit, cause):
+    first, second = new_client(), new_client()
+    complete(first, submit, "sweep_0")
+    second.ask(0)
+    crash_on([first], submit)
+    if cause == "account":
+        object.__setattr__(project.settings, "one_result_per_account", True)
+    else:
+        run("ban", project.folder, "--computer", second.hostid)
+    tidy(project)
+    assert project.counts().failed == 1

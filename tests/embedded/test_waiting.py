@@ -204,6 +204,21 @@ def test_a_computer_that_may_not_have_a_task_is_not_waited_for(
     assert f"every {taker} has had it; it waits for another one" in why(project)
 
 
+@pytest.mark.parametrize("cause", ["ban", "absence"])
+def test_no_computer_is_said_to_have_had_a_task_that_was_never_sent(
+    project, running, new_client, submit, cause
+):
+    suitable = new_client()
+    suitable.ask(0)
+    new_client(platforms=("windows_x86_64",)).ask(0)
+    submit()
+    if cause == "ban":
+        run("ban", project.folder, "--computer", suitable.hostid)
+    else:
+        change(project, "UPDATE host SET last_rpc = last_rpc - 2 * 86400 WHERE id = ?", suitable.hostid)
+    assert why(project) == "every active computer is banned or cannot run it; it waits for another one"
+
+
 @pytest.mark.parametrize("by_url", [False, True])
 def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
     project: Project,

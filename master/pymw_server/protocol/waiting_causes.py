@@ -165,6 +165,7 @@ class JobFacts:
         has_more_urgent: whether tasks of its own program with a higher priority are waiting.
         is_abandoned: whether no program can collect its value now.
         is_per_account: whether only one computer of each account may have it.
+        was_sent: whether any computer has had it.
     """
 
     holders: Sequence[Holder] = ()
@@ -181,6 +182,7 @@ class JobFacts:
     has_more_urgent: bool = False
     is_abandoned: bool = False
     is_per_account: bool = False
+    was_sent: bool = True
 
 
 def _no_computer(url: str) -> str:
@@ -384,6 +386,9 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
         return Reason("clock", text, True)
     if job.is_untried:
         return Reason("queue", _of_queue(job))
+    if not job.was_sent:
+        text = "every active computer is banned or cannot run it; it waits for another one"
+        return Reason("needs", text, True)
     until = "" if job.until is None else f" until {moment(job.until, now)}"
     taker = "account" if job.is_per_account else "computer"
     if job.errors:

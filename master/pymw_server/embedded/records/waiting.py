@@ -216,6 +216,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         errors=sum(row["outcome"] in _ERRORS for row in rows),
         is_untried=not deadlines.is_tried_by_all(db, settings, workunit["id"], now),
         is_per_account=settings.one_result_per_account,
+        was_sent=any(row["host"] is not None for row in rows),
         until=max(unsent, default=None),
         wrong_clocks=_wrong_clocks(rows),
         problem=next(

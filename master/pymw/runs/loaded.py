@@ -35,8 +35,9 @@ class KeptTask:
         state: "finished", "failed", "running" or "waiting".
         attempts: How often it was started.
         submitted: The Unix time of its submission.
-        started: The Unix time of its start; None before.
-        finished: The Unix time of its end; None before.
+        started: The Unix time of its start; None before. For a volunteer's task, it is counted back from
+            `finished`, because that computer's clock may be wrong.
+        finished: The Unix time at which the program got its value or error; None before.
         elapsed: Its run time in seconds; None before the end.
         worker: The worker that ran it, such as "computer 7"; None before.
         version: The function's version in this run, starting at 1: each edit creates a new one.

@@ -36,7 +36,7 @@ SELECT kind, COUNT(*), endings.message, MIN(tasks.number) FROM newest AS tasks
     JOIN endings ON endings.task = number
 WHERE state = 3 GROUP BY kind ORDER BY 2 DESC
 """
-_RATES = "SELECT COUNT(*), MIN(finished) FROM newest WHERE state = 2 AND finished >= ?"
+_RATES = "SELECT COUNT(*), MIN(submitted) FROM newest WHERE state = 2 AND finished >= ?"
 
 
 def summary(folder: Path) -> dict[str, Any]:
@@ -103,8 +103,8 @@ def summaries(parent: Path) -> list[dict[str, Any]]:
 def status(folder: Path) -> dict[str, Any]:
     """Return a summary with owner, per_minute, per_minute_lately, seconds_left, functions, workers, failures.
 
-    `per_minute` covers the time in which programs worked on the run, and is None if there are too few
-    results. `seconds_left` is the working program's estimate; None without one. `needs_program` has the
+    `per_minute` covers the time from the first submission to the last change, and is None if there are too
+    few results. `seconds_left` is the working program's estimate; None without one. `needs_program` has the
     calls of maps that are not tasks yet, and the reasons and platforms of a Dependence; it is None unless the
     last program has used a project. Raises RunError.
     """
@@ -134,7 +134,8 @@ def _rates(folder: Path, facts: dict[str, Any], connection: sqlite3.Connection) 
     lately, _ = connection.execute(_RATES, (since,)).fetchone()
     all_time, first = connection.execute(_RATES, (0.0,)).fetchone()
     last = facts["last_change"] or now
-    per_minute = 60.0 * (all_time - 1) / (last - first) if all_time > 1 and last > first else None
+    # Not from the first result: a program that returns to a project collects the night's results at once.
+    per_minute = 60.0 * all_time / (last - first) if all_time > 1 and last > first else None
     recent = 60.0 * lately / max(now - since, 1.0) if facts["in_use"] else None
     live = live_account.read(folder, facts["owner"].get("pid")) if facts["in_use"] else None
     return {

@@ -84,6 +84,13 @@ def test_status_shows_counts_failures_functions_and_workers(runs: Path) -> None:
     assert re.search(r"2 failed: ValueError, such as task 4:\n  no value of \[3\]", done.stdout)
 
 
+def test_values_that_are_collected_at_once_show_no_high_speed(runs: Path) -> None:
+    with contextlib.closing(sqlite3.connect(runs / "sweep-7" / "run.sqlite")) as run, run:
+        run.execute("UPDATE tasks SET submitted = 1000, finished = 1540 - number / 1000.0")
+    facts = json.loads(pymw("status", "sweep-7", "--json", cwd=runs).stdout)
+    assert facts["per_minute"] == pytest.approx(18 / 9, rel=0.01)
+
+
 def test_status_escapes_terminal_controls(runs: Path) -> None:
     escapes = "\x1b[2J\x9b6n\x07\r\n20 finished"
     with contextlib.closing(sqlite3.connect(runs / "sweep-7" / "run.sqlite")) as run, run:

@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from pymw import pymw
 
+from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
 
 pytestmark = pytest.mark.slow
@@ -313,3 +314,17 @@ def test_an_interface_may_wait_for_its_worker_itself(make_master: Make) -> None:
 def test_futures_work_on_it_as_well(make_master: Make) -> None:
     with pymw.PyMW_Master(Local()) as master:
         assert master.submit(pow, 2, 5).result(60) == 32
+
+
+def test_tasks_with_the_same_name_get_their_own_values(make_master: Make) -> None:
+    written = threading.Barrier(2)
+
+    class Together(Local):
+        def execute_task(self, task: Any, worker: int) -> None:
+            assert Path(task._input_arg).exists()
+            written.wait(SOON)
+            super().execute_task(task, worker)
+
+    master = make_master(Together())
+    tasks = [master.submit(pow, 2, exponent) for exponent in (3, 5)]
+    assert [task.result(SOON) for task in tasks] == [8, 32]

@@ -13,6 +13,7 @@ import io
 import pickle
 import re
 import threading
+import uuid
 import zipfile
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -74,13 +75,13 @@ def write(bundle: CodeBundle, arguments: bytes, name: str) -> Files:
     """Write the program and input of a task; equal bundles share their program. Raises OSError."""
     folder = Path(FOLDER).absolute()
     folder.mkdir(exist_ok=True)
-    file_name = re.sub(r"[^\w.-]", "_", name)
+    # Names repeat: in tasks from `submit`, and among the masters and programs that share the folder.
+    file_name = re.sub(r"[^\w.-]", "_", f"{name}_{uuid.uuid4().hex[:12]}")
     files = Files(
         folder / f"{bundle.entry.strip('<>')}_{bundle.digest[:16]}.py",
         folder / f"in_{file_name}.dat",
         folder / f"out_{file_name}.dat",
     )
-    files.output.unlink(missing_ok=True)
     with _lock:
         if not files.program.exists():
             durable.write_bytes(str(files.program), _program(bundle))

@@ -328,3 +328,11 @@ def test_tasks_with_the_same_name_get_their_own_values(make_master: Make) -> Non
     master = make_master(Together())
     tasks = [master.submit(pow, 2, exponent) for exponent in (3, 5)]
     assert [task.result(SOON) for task in tasks] == [8, 32]
+
+
+def test_a_task_ends_if_execute_task_exits(make_master: Make) -> None:
+    class Exiting:
+        def execute_task(self, task: Any, worker: Any) -> None:
+            sys.exit("no such host")
+
+    assert "no such host" in str(make_master(Exiting()).submit(null_worker, 1).exception(SOON))

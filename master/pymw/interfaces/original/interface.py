@@ -128,5 +128,5 @@ class OriginalInterface(Interface):
             if callable(reserve) and takes_nothing(reserve):  # until PyMW 0.2 it waited for a worker itself
                 worker = task.worker = reserve()
             self.given.execute_task(task, worker)
-        except Exception as error:
+        except BaseException as error:  # also sys.exit: nothing else would end the task
             self._report(task, Ending(ending.REFUSED, error=error))

@@ -336,3 +336,21 @@ def test_a_task_ends_if_execute_task_exits(make_master: Make) -> None:
             sys.exit("no such host")
 
     assert "no such host" in str(make_master(Exiting()).submit(null_worker, 1).exception(SOON))
+
+
+def test_a_task_that_is_cancelled_as_it_starts_does_not_fail_the_others(make_master: Make) -> None:
+    tasks: list[Any] = []
+
+    class Cancelling:
+        def get_available_workers(self) -> list[int]:
+            return [0, 1, 2] if len(tasks) == 3 else []  # so that all three start together
+
+        def reserve_worker(self, worker: int) -> None:
+            tasks[1].cancel()
+
+        def execute_task(self, task: Any, worker: int) -> None:
+            task.task_finished(result=task.input_data[0])
+
+    master = make_master(Cancelling())
+    tasks.extend(master.submit(null_worker, number) for number in (1, 2, 3))
+    assert [tasks[0].result(SOON), tasks[2].result(SOON)] == [1, 3]

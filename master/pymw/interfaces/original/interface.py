@@ -70,9 +70,12 @@ class OriginalInterface(Interface):
         """Execute each task in a separate thread."""
         for task in tasks:
             assert isinstance(task, PyMW_Task)
+            call = task.call
+            if call is None:  # cancelled meanwhile
+                continue
             if task.executable is None:  # submitted through the modern API
                 task.executable = task._raw_exec = task.work.function
-                task.input_data = task.call[0]
+                task.input_data = call[0]
             with self._lock:
                 workers = self._workers() or [None]
                 worker = task.worker if task.worker in workers else workers[0]

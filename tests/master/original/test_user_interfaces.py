@@ -16,6 +16,7 @@ from pymw import pymw
 
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -354,3 +355,22 @@ def test_a_task_that_is_cancelled_as_it_starts_does_not_fail_the_others(make_mas
     master = make_master(Cancelling())
     tasks.extend(master.submit(null_worker, number) for number in (1, 2, 3))
     assert [tasks[0].result(SOON), tasks[2].result(SOON)] == [1, 3]
+
+
+def test_each_attempt_releases_its_own_worker(make_master: Make) -> None:
+    may_end = threading.Event()
+
+    class Stuck(Local):
+        def execute_task(self, task: Any, worker: int) -> None:
+            if worker == 0:
+                may_end.wait()
+            task.task_finished(result="done")
+
+    interface = Stuck()
+    master = make_master(interface)
+    try:
+        assert master.options(timeout=0.5, retries=20).submit(null_worker, 1).result(SOON) == "done"
+        assert 0 not in interface.get_available_workers()
+    finally:
+        may_end.set()
+    wait_for(lambda: sorted(interface.get_available_workers()) == [0, 1], "both workers", SOON)

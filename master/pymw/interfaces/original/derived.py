@@ -80,5 +80,5 @@ class DerivedInterface(OriginalInterface):
 
     def _workers(self) -> list[Any]:
         """Return the workers without a task: our interfaces learn of a task only when it is executed."""
-        busy = [worker for worker in self._busy.values() if worker is not None]
+        busy = [attempt.worker for attempt in self._busy.values() if attempt.worker is not None]
         return [worker for worker in super()._workers() if worker not in busy]

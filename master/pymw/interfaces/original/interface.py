@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from typing import Any
+from typing import Any, NamedTuple
 
 from pymw.errors import FunctionError, InterfaceError
 from pymw.interfaces.base import Interface, Task
@@ -21,6 +21,13 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 _MAX_THREADS = 100  # as in the original; an interface that reports its workers has one for each of them
+
+
+class _Attempt(NamedTuple):
+    """A task and the worker that is reserved for it."""
+
+    task: Task
+    worker: Any
 
 
 class OriginalInterface(Interface):
@@ -40,7 +47,8 @@ class OriginalInterface(Interface):
             raise InterfaceError("Interface execute_task must be a function.")
         self.given = given
         self._lock = threading.Lock()  # the original calls an interface's methods for workers one at a time
-        self._busy: dict[Task, Any] = {}
+        # By thread, not by task: an attempt that has exceeded its time limit may run beside the next one.
+        self._busy: dict[threading.Thread, _Attempt] = {}
 
     def prepare(
         self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
@@ -81,10 +89,11 @@ class OriginalInterface(Interface):
                 worker = task.worker if task.worker in workers else workers[0]
                 with contextlib.suppress(Exception):
                     self.given.reserve_worker(worker)
-                self._busy[task] = worker
-            threading.Thread(
-                target=self._execute, args=(task, worker), name=f"pymw {task}", daemon=True
-            ).start()
+                thread = threading.Thread(
+                    target=self._execute, args=(task, worker), name=f"pymw {task}", daemon=True
+                )
+                self._busy[thread] = _Attempt(task, worker)
+            thread.start()
 
     def cancel(self, task: Task) -> None:
         """Do nothing: the original cannot stop a task. It runs until it ends, and its value is discarded."""
@@ -112,11 +121,14 @@ class OriginalInterface(Interface):
         self.listener.ended([(task, end)])
 
     def _free(self, task: Task) -> None:
+        """Release the worker of this thread's attempt; in any other thread, that of the latest attempt."""
+        current = threading.current_thread()
         with self._lock:
-            if task in self._busy:
-                worker = self._busy.pop(task)
+            threads = [thread for thread, attempt in self._busy.items() if attempt.task is task]
+            if threads:
+                attempt = self._busy.pop(current if current in threads else threads[-1])
                 with contextlib.suppress(Exception):
-                    self.given.worker_finished(worker)
+                    self.given.worker_finished(attempt.worker)
 
     def _workers(self) -> list[Any]:
         return workers_of(self.given)

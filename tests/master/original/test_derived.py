@@ -161,3 +161,31 @@ def test_an_interface_that_serves_a_master_refuses_execute_task(make_master: Mak
     master = make_master(Front())
     with pytest.raises(pymw.InterfaceException, match="already serves a master"):
         master.get_result(master.submit_task(double, (1,)))
+
+
+class FrontWithWorkers:
+    """Has its own workers, and passes their tasks on."""
+
+    def __init__(self, behind: Any) -> None:
+        self.behind = behind
+        self.free = ["left", "right"]
+
+    def get_available_workers(self) -> list[str]:
+        return list(self.free)
+
+    def reserve_worker(self, worker: str) -> None:
+        self.free.remove(worker)
+
+    def worker_finished(self, worker: str) -> None:
+        self.free.append(worker)
+
+    def execute_task(self, task: Any, worker: str) -> None:
+        self.behind.execute_task(task, worker)
+
+    def _cleanup(self) -> None:
+        self.behind.close()
+
+
+def test_a_task_for_a_worker_that_ours_does_not_have_runs_on_any(make_master: Make) -> None:
+    master = make_master(FrontWithWorkers(interfaces.MulticoreInterface(1)))
+    assert master.submit(double, 4).result(SOON) == 8

@@ -70,8 +70,10 @@ class Executions:
             self._change.wait_for(lambda: ends or self._is_over or interface.room() > 0)
             if not ends and not self._is_over:
                 self._ends[task] = ends
-                task.worker = worker
+                # The interface would wait for this worker, even if it is one of the user's that it lacks.
+                task.worker = worker if worker in workers_of(interface) else None
                 interface.start([task])
+                task.worker = task.worker or worker
             while not ends and not self._is_over:
                 self._change.wait()
                 if not ends and not self._is_over:

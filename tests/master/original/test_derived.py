@@ -189,3 +189,46 @@ class FrontWithWorkers:
 def test_a_task_for_a_worker_that_ours_does_not_have_runs_on_any(make_master: Make) -> None:
     master = make_master(FrontWithWorkers(interfaces.MulticoreInterface(1)))
     assert master.submit(double, 4).result(SOON) == 8
+
+
+def slow_at_first(path):  # type: ignore[no-untyped-def]
+    if not Path(path).exists():
+        Path(path).touch()
+        time.sleep(1000)
+    return "done"
+
+
+@pytest.mark.parametrize("base", [interfaces.GenericInterface, interfaces.MulticoreInterface])
+@pytest.mark.parametrize("is_subclass", [True, False])
+def test_a_late_task_is_tried_again(make_master: Make, tmp_path: Path, base: Any, is_subclass: bool) -> None:
+    master = make_master(noted(base)(1) if is_subclass else FrontWithWorkers(base(1)))
+    # More than one retry, because on a busy computer other attempts are late too.
+    task = master.options(timeout=1, retries=20).submit(slow_at_first, str(tmp_path / "mark"))
+    assert task.result(SOON) == "done"
+
+
+@pytest.mark.parametrize("base", [interfaces.GenericInterface, interfaces.MulticoreInterface])
+def test_cancelled_tasks_that_were_passed_on_free_all_workers(
+    make_master: Make, tmp_path: Path, base: Any
+) -> None:
+    front = FrontWithWorkers(base(1))
+    master = make_master(front)
+    running = master.submit(slow_at_first, str(tmp_path / "mark"))
+    wait_for((tmp_path / "mark").exists)
+    waiting = master.submit(sleep_long)
+    wait_for(waiting.running)
+    assert waiting.cancel() and running.cancel()
+    assert master.submit(double, 4).result(SOON) == 8
+    wait_for(lambda: len(front.free) == 2, "both workers")
+
+
+def test_a_task_that_is_cancelled_before_it_is_passed_on_frees_its_worker(make_master: Make) -> None:
+    class Cancelling(FrontWithWorkers):
+        def execute_task(self, task: Any, worker: str) -> None:
+            if task.input_data != (4,):
+                task.cancel()
+            super().execute_task(task, worker)
+
+    master = make_master(Cancelling(interfaces.MulticoreInterface(1)))
+    tasks = [master.submit(double, number) for number in range(5)]
+    assert tasks[4].result(SOON) == 8

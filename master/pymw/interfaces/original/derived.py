@@ -43,6 +43,7 @@ class DerivedInterface(OriginalInterface):
     def __init__(self, given: Interface) -> None:
         """Wrap an instance of such a subclass."""
         super().__init__(given)
+        self._behind = given
         self.any_python, self.allow = given.any_python, given.allow
         self.on_volunteers = given.on_volunteers
 
@@ -63,20 +64,11 @@ class DerivedInterface(OriginalInterface):
         fraction: float = self.given.progress(task)
         return fraction
 
-    def cancel(self, task: Task) -> None:
-        self.given.cancel(task)
-        self._executions.give_up(task)
-        self._free(task)
-
     def close(self) -> None:
         """Close the interface, even if its _cleanup fails."""
         super().close()
         self.given.close()
         self._executions.give_up()
-
-    def _execute(self, task: Any, worker: Any) -> None:
-        task._ends = []  # those of this attempt
-        super()._execute(task, worker)
 
     def _workers(self) -> list[Any]:
         """Return the workers without a task: our interfaces learn of a task only when it is executed."""

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from pymw.errors import FunctionError, InterfaceError
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.original.methods import takes_nothing, workers_of
+from pymw.interfaces.original.methods import stop, takes_nothing, workers_of
 from pymw.interfaces.original.task import PyMW_Task
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
@@ -35,6 +35,7 @@ class OriginalInterface(Interface):
 
     task_class = PyMW_Task
     any_python = True  # it starts the programs of tasks with any Python
+    _behind: Interface | None = None  # ours that all tasks go to, if that is known in advance
 
     def __init__(self, given: Any) -> None:
         """Wrap the object. Raises InterfaceError if it has no execute_task."""
@@ -96,7 +97,12 @@ class OriginalInterface(Interface):
             thread.start()
 
     def cancel(self, task: Task) -> None:
-        """Do nothing: the original cannot stop a task. It runs until it ends, and its value is discarded."""
+        """Stop a task that runs on one of our interfaces.
+
+        The original cannot stop a task, so any other one runs until it ends, and its value is discarded.
+        """
+        if stop(task):
+            self._free(task)
 
     def close(self) -> None:
         """Call the interface's _cleanup, if it has one."""
@@ -135,6 +141,7 @@ class OriginalInterface(Interface):
 
     def _execute(self, task: Any, worker: Any) -> None:
         task._assigned_worker, task._report = worker, self._report
+        task._ends, task._behind = [], self._behind
         if not self.listener.started(task, worker):
             self._free(task)
             return

@@ -65,8 +65,10 @@ class Executions:
 
     def execute(self, interface: Any, task: Any, worker: Any) -> Ending | None:
         """Start a task as soon as there is room, and wait until it ends; return None after `give_up`."""
-        ends: list[Ending] = task._ends if task._ends is not None else []
+        ends: list[Ending] = task._ends
         with self._change:
+            if task.done():  # it was cancelled before `stop` could find this interface
+                return None
             self._change.wait_for(lambda: ends or self._is_over or interface.room() > 0)
             if not ends and not self._is_over:
                 self._ends[task] = ends
@@ -78,14 +80,15 @@ class Executions:
                 self._change.wait()
                 if not ends and not self._is_over:
                     interface.no_task()  # as a master does, so that it starts the tasks that it has held
-            return ends[0] if ends and ends[0] is not _STOPPED else None
+            return ends[0] if ends and ends[-1] is not _STOPPED else None
 
     def give_up(self, task: Any = None) -> None:
         """Stop waiting for a task; None: for all tasks, permanently."""
         with self._change:
             if task is None:
                 self._is_over = True
-            elif task._ends is not None:
+            else:
+                self._ends.pop(task, None)
                 task._ends.append(_STOPPED)
             self._change.notify_all()
 
@@ -117,16 +120,38 @@ def execute(interface: Any, task: Any, worker: Any) -> None:
     """Run a task of a user's interface on PyMW's, after opening that if necessary, and report its end."""
     call = task.call
     if call is None:  # cancelled meanwhile
+        task._report(task, _STOPPED)  # only to release its worker
         return
     args, kwargs, packed = call
     if isinstance(packed, Exception) and not interface.in_process:
         raise packed
     listener = _executions_of(interface)
+    task._own_call, task._behind = call, interface
     task.call = (args, kwargs) if interface.in_process else packed
     end = listener.execute(interface, task, worker)
     if end is not None:
-        task.call = call  # for another attempt
+        _take_back(task)
         task._report(task, end)
+    elif task.done():
+        task._report(task, _STOPPED)
+
+
+def stop(task: Any) -> bool:
+    """Stop a task that was passed on to one of our interfaces; return False for any other task."""
+    interface = task._behind
+    if interface is None:
+        return False
+    interface.listener.give_up(task)  # first, or its thread could still start it after `cancel`
+    interface.cancel(task)
+    _take_back(task)
+    return True
+
+
+def _take_back(task: Any) -> None:
+    """Give a task's call the form that another attempt needs."""
+    call, task._own_call = task._own_call, None
+    if call is not None and not task.done():
+        task.call = call
 
 
 def _executions_of(interface: Any) -> Executions:

@@ -128,7 +128,10 @@ class PyMW_Task(Future[Any]):
     _task_name = "task"
     _assigned_worker: Any = None
     _report: Callable[[PyMW_Task, Ending], None] | None = None
-    _ends: list[Ending] | None = None  # of pymw.interfaces.original.methods
+    # Of pymw.interfaces.original.methods:
+    _ends: list[Ending] | None = None  # those of this attempt
+    _behind: Any = None  # our interface that this attempt is passed on to
+    _own_call: Any = None  # its `call`, while that has the form for `_behind`
     _files: Files | None = None
     _is_script = False
     _refused: FunctionError | None = None

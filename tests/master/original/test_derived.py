@@ -232,3 +232,14 @@ def test_a_task_that_is_cancelled_before_it_is_passed_on_frees_its_worker(make_m
     master = make_master(Cancelling(interfaces.MulticoreInterface(1)))
     tasks = [master.submit(double, number) for number in range(5)]
     assert tasks[4].result(SOON) == 8
+
+
+def test_a_task_runs_on_the_worker_that_a_subclass_has_reserved(make_master: Make) -> None:
+    class OnlySecond(FrontWithWorkers, interfaces.MulticoreInterface):
+        def __init__(self) -> None:
+            interfaces.MulticoreInterface.__init__(self, 2)
+            self.behind = super(FrontWithWorkers, self)
+            self.free = ["worker 2"]
+
+    task = make_master(OnlySecond()).submit(double, 4)
+    assert (task.result(SOON), task.worker) == (8, "worker 2")

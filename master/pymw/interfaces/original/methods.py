@@ -45,6 +45,12 @@ def workers_of(interface: Any) -> list[Any]:
     return list(workers) if isinstance(workers, list) else [None]
 
 
+def _idle_workers(interface: Any) -> list[Any]:
+    """Return the workers of our interface that have no task. A subclass may hide those that it reserves."""
+    ours: Any = next(cls for cls in type(interface).__mro__ if cls.__module__.startswith("pymw."))
+    return list(ours.get_available_workers(interface))
+
+
 def takes_nothing(function: Callable[..., Any]) -> bool:
     """Return whether a function has no parameters, like some in the original's first releases."""
     try:
@@ -73,7 +79,7 @@ class Executions:
             if not ends and not self._is_over:
                 self._ends[task] = ends
                 # The interface would wait for this worker, even if it is one of the user's that it lacks.
-                task.worker = worker if worker in workers_of(interface) else None
+                task.worker = worker if worker in _idle_workers(interface) else None
                 interface.start([task])
                 task.worker = task.worker or worker
             while not ends and not self._is_over:

@@ -28,6 +28,7 @@ from pymw.errors import TaskError as TaskException
 from pymw.future import Future, Owner
 from pymw.interfaces import registry
 from pymw.interfaces.original.task import PyMW_Task
+from pymw.interfaces.original.task_files import TaskFiles
 from pymw.master import Master
 from pymw.original.mapreduce import PyMW_MapReduce
 from pymw.original.result_queue import ResultQueue
@@ -80,7 +81,7 @@ class PyMW_Master(Master):
         logging.basicConfig(level=loglevel, format="%(asctime)s %(levelname)s %(message)s")
         self._match = scheduler_func
         self._delete_files = delete_files
-        self._inner_tasks: list[PyMW_Task] = []
+        self._task_files = TaskFiles()
         self._tasks = ResultQueue()
         self._started = int(time.time())
         self._numbers = itertools.count()
@@ -182,7 +183,6 @@ class PyMW_Master(Master):
             function, args, self._options.changed(modules=modules, dep_funcs=dep_funcs)
         )
         task.executable, task.input_data = function, args
-        self._inner_tasks.append(task)
         self._add(task)
         return task
 
@@ -194,6 +194,14 @@ class PyMW_Master(Master):
         return self._tasks.know(task)
 
     # Helpers.
+
+    def _new_task(
+        self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
+    ) -> Future[Any]:
+        task = super()._new_task(fn, args, kwargs, options)
+        assert isinstance(task, PyMW_Task)
+        task._all_files = self._task_files
+        return task
 
     def _function_task(
         self, function: Callable[..., Any], args: tuple[Any, ...], options: Options
@@ -245,8 +253,8 @@ class PyMW_Master(Master):
 
     def _close(self) -> None:
         super()._close()
-        for task in (*self._tasks.submitted, *self._inner_tasks):
-            task.cleanup(self._delete_files)
+        if self._delete_files:
+            self._task_files.remove()
         program_end.remove_cleanup(self._close)
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw import pymw
+from pymw import Master, pymw
 
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
@@ -210,6 +210,21 @@ def test_cleanup_is_called_and_the_files_are_removed_at_the_end(make_master: Mak
     assert len(list((tmp_path / "tasks").iterdir())) >= 3
     master.shutdown()
     assert interface.log[-1] == "cleanup"
+    assert not (tmp_path / "tasks").exists()
+
+
+@pytest.mark.parametrize("kind", [Master, pymw.PyMW_Master])
+def test_a_master_removes_the_files_of_its_futures_and_no_others(
+    make_master: Make, tmp_path: Path, kind: Any
+) -> None:
+    other = make_master(Local())
+    kept = other.submit(null_worker, 1)
+    assert kept.result(SOON) == 1
+    before = sorted((tmp_path / "tasks").iterdir())
+    with kind(Local()) as master:
+        assert list(master.map(null_worker, [1, 2])) == [1, 2]
+    assert sorted((tmp_path / "tasks").iterdir()) == before
+    other.shutdown()
     assert not (tmp_path / "tasks").exists()
 
 

@@ -15,6 +15,7 @@ from pymw.errors import FunctionError, InterfaceError
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.original.methods import stop, takes_nothing, workers_of
 from pymw.interfaces.original.task import PyMW_Task
+from pymw.interfaces.original.task_files import TaskFiles
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
@@ -50,6 +51,7 @@ class OriginalInterface(Interface):
         self._lock = threading.Lock()  # the original calls an interface's methods for workers one at a time
         # By thread, not by task: an attempt that has exceeded its time limit may run beside the next one.
         self._busy: dict[threading.Thread, _Attempt] = {}
+        self._files = TaskFiles()  # unless the master keeps them itself, as PyMW_Master does
 
     def prepare(
         self, work: UserFunction, args: tuple[Any, ...], kwargs: dict[str, Any]
@@ -82,6 +84,7 @@ class OriginalInterface(Interface):
             call = task.call
             if call is None:  # cancelled meanwhile
                 continue
+            task._all_files = task._all_files or self._files
             if task.executable is None:  # submitted through the modern API
                 task.executable = task._raw_exec = task.work.function
                 task.input_data = call[0]
@@ -105,10 +108,13 @@ class OriginalInterface(Interface):
             self._free(task)
 
     def close(self) -> None:
-        """Call the interface's _cleanup, if it has one."""
+        """Call the interface's _cleanup, if it has one, and remove the tasks' files."""
         cleanup = getattr(self.given, "_cleanup", None)
-        if cleanup is not None:
-            cleanup()
+        try:
+            if cleanup is not None:
+                cleanup()
+        finally:
+            self._files.remove()
 
     def no_match(self) -> bool:
         """Ask the interface whether to check again at once."""

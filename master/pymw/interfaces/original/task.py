@@ -1,108 +1,25 @@
 """The original PyMW's task: a Future with the original's names, for programs and interfaces written for it.
 
 User-written interfaces start `python task._executable_name task._input_arg task._output_arg` and call
-task.task_finished(). The three files are in the folder `tasks` of the current folder, as in the original, and
-are written when their names are first read, because most interfaces never use them. The program is a zip
-file that any Python can run (pymw_worker/single_file.py).
+task.task_finished(). The three files are written when their names are first read, because most interfaces
+never use them.
 """
 
 from __future__ import annotations
 
-import contextlib
-import io
 import pickle
-import re
 import threading
-import uuid
-import zipfile
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import cloudpickle
-from pymw_packager import worker_archive
-from pymw_worker import names, single_file
-from pymw_worker.system import durable
 
 from pymw.errors import FunctionError, InterfaceError, TaskError, VersionMismatch
 from pymw.future import FINISHED, RUNNING, Future
-from pymw.programs.code_bundle import CodeBundle
-from pymw.results.worker_files import read_ending
+from pymw.interfaces.original.task_files import Files, TaskFiles, read
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
-
-FOLDER = "tasks"
-_MAIN = "from pymw_worker import single_file\n\nsingle_file.main()\n"
-
-_lock = threading.Lock()
-
-
-@dataclass(frozen=True)
-class Files:
-    """Absolute paths of a task's program, input and output."""
-
-    program: Path
-    input: Path
-    output: Path
-
-    def remove(self) -> None:
-        """Remove the existing ones, and the folder when it is empty."""
-        for path in (self.program, self.input, self.output, log_of(self.output)):
-            path.unlink(missing_ok=True)
-        with contextlib.suppress(OSError):  # it may still contain other files, from this program or another
-            self.input.parent.rmdir()
-
-
-def log_of(output: Path) -> Path:
-    """Return the log file that the program leaves beside its output."""
-    return output.with_name(output.name + single_file.LOG_SUFFIX)
-
-
-def read(output: Path) -> Ending:
-    """Return how a task ended, from its program's output."""
-    mark = single_file.STREAM_MARK.encode()
-    with contextlib.suppress(OSError), output.open("rb") as stream:
-        first = stream.readline(100)
-        if first.startswith(mark):  # the program wrote to its stdout, including its log
-            result = stream.read(int(first[len(mark) :]))
-            log_of(output).write_bytes(stream.read())
-            output.write_bytes(result)
-    return read_ending(output, log_of(output))
-
-
-def write(bundle: CodeBundle, arguments: bytes, name: str) -> Files:
-    """Write the program and input of a task; equal bundles share their program. Raises OSError."""
-    folder = Path(FOLDER).absolute()
-    folder.mkdir(exist_ok=True)
-    # Names repeat: in tasks from `submit`, and among the masters and programs that share the folder.
-    file_name = re.sub(r"[^\w.-]", "_", f"{name}_{uuid.uuid4().hex[:12]}")
-    files = Files(
-        folder / f"{bundle.entry.strip('<>')}_{bundle.digest[:16]}.py",
-        folder / f"in_{file_name}.dat",
-        folder / f"out_{file_name}.dat",
-    )
-    with _lock:
-        if not files.program.exists():
-            durable.write_bytes(str(files.program), _program(bundle))
-    durable.write_bytes(str(files.input), arguments)
-    return files
-
-
-def _program(bundle: CodeBundle) -> bytes:
-    """Return the worker archive with a bundle and another main program in it."""
-    _, archive = worker_archive.build()
-    buffer = io.BytesIO()
-    with (
-        zipfile.ZipFile(io.BytesIO(archive)) as source,
-        zipfile.ZipFile(buffer, "w", zipfile.ZIP_STORED) as target,
-    ):
-        for member in source.infolist():
-            if member.filename != "__main__.py":
-                target.writestr(member, source.read(member))
-        target.writestr(zipfile.ZipInfo("__main__.py"), _MAIN)
-        target.writestr(zipfile.ZipInfo(names.BUNDLE), bundle.data)
-    return buffer.getvalue()
 
 
 class PyMW_Task(Future[Any]):
@@ -133,6 +50,7 @@ class PyMW_Task(Future[Any]):
     _behind: Any = None  # our interface that this attempt is passed on to
     _own_call: Any = None  # its `call`, while that has the form for `_behind`
     _files: Files | None = None
+    _all_files: TaskFiles | None = None  # of its master
     _is_script = False
     _refused: FunctionError | None = None
     _read: Callable[[bytes], Any] = staticmethod(pickle.loads)
@@ -277,13 +195,14 @@ class PyMW_Task(Future[Any]):
                     raise TaskError(f"the task {self} has no files: its interface calls the function itself")
                 code = self.bundle.whole
                 arguments = code.arguments_file(self._task_name, packed or b"", network=self.options.network)
-                self._files = write(code, arguments, self._task_name)
+                all_files = self._all_files or TaskFiles()
+                self._files = all_files.write(code, arguments, self._task_name)
             return self._files
 
     def cleanup(self, delete_files: bool) -> None:
-        """Remove the task's files, if requested."""
+        """Remove the task's input and output, if requested."""
         if self._files is not None and delete_files:
-            self._files.remove()
+            self._files.remove_data()
 
 
 def _words(error: BaseException) -> str:

@@ -15,6 +15,7 @@ from pymw_server.embedded.project import Project
 
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
+from tests.master.original.late import exceed_limit
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -202,8 +203,9 @@ def slow_at_first(path):  # type: ignore[no-untyped-def]
 @pytest.mark.parametrize("is_subclass", [True, False])
 def test_a_late_task_is_tried_again(make_master: Make, tmp_path: Path, base: Any, is_subclass: bool) -> None:
     master = make_master(noted(base)(1) if is_subclass else FrontWithWorkers(base(1)))
-    # More than one retry, because on a busy computer other attempts are late too.
-    task = master.options(timeout=1, retries=20).submit(slow_at_first, str(tmp_path / "mark"))
+    task = master.options(timeout=1000, retries=1).submit(slow_at_first, str(tmp_path / "mark"))
+    wait_for((tmp_path / "mark").exists)
+    exceed_limit(task)
     assert task.result(SOON) == "done"
 
 

@@ -16,6 +16,7 @@ from pymw import Master, pymw
 
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
+from tests.master.original.late import exceed_limit
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -384,7 +385,10 @@ def test_each_attempt_releases_its_own_worker(make_master: Make) -> None:
     interface = Stuck()
     master = make_master(interface)
     try:
-        assert master.options(timeout=0.5, retries=20).submit(null_worker, 1).result(SOON) == "done"
+        task = master.options(timeout=1000, retries=1).submit(null_worker, 1)
+        wait_for(task.running)
+        exceed_limit(task)
+        assert task.result(SOON) == "done"
         assert 0 not in interface.get_available_workers()
     finally:
         may_end.set()

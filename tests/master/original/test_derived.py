@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pymw import errors, interfaces, pymw
+from pymw import Master, errors, interfaces, pymw
 from pymw.interfaces.environments import NotReadyError
 from pymw_packager.layers.plan import Plan
 from pymw_server.embedded.project import Project
@@ -245,3 +245,19 @@ def test_a_task_runs_on_the_worker_that_a_subclass_has_reserved(make_master: Mak
 
     task = make_master(OnlySecond()).submit(double, 4)
     assert (task.result(SOON), task.worker) == (8, "worker 2")
+
+
+def test_a_subclass_is_closed_although_its_cleanup_fails() -> None:
+    closed = []
+
+    class Untidy(interfaces.GenericInterface):
+        def _cleanup(self) -> None:
+            raise LookupError("cannot tidy up")
+
+        def close(self) -> None:
+            closed.append(True)
+            super().close()
+
+    with pytest.raises(LookupError, match="cannot tidy up"):
+        Master(Untidy(1)).shutdown()
+    assert closed

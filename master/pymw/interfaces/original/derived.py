@@ -9,6 +9,7 @@ class Noted(pymw.interfaces.GenericInterface):
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import ExitStack
 from typing import Any
 
 from pymw.files.publishing import Outgoing
@@ -66,9 +67,10 @@ class DerivedInterface(OriginalInterface):
 
     def close(self) -> None:
         """Close the interface, even if its _cleanup fails."""
-        super().close()
-        self.given.close()
-        self._executions.give_up()
+        with ExitStack() as stack:  # the last one first
+            stack.callback(self._executions.give_up)
+            stack.callback(self.given.close)
+            super().close()
 
     def _workers(self) -> list[Any]:
         """Return the workers without a task: our interfaces learn of a task only when it is executed."""

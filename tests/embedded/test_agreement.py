@@ -50,7 +50,7 @@ def master(
 ) -> Iterator[pymw.Master]:
     """A master whose tasks need two results that agree. It reaches the project by its folder or its URL."""
     monkeypatch.setenv(VARIABLE, project.owner_key())
-    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
     interface = BOINCInterface(project.folder if request.param == "folder" else f"{http.base_url}/pymw/")
     interface.set_boinc_args(target_nresults=2, min_quorum=2, max_total_results=3)
     with pymw.Master(interface, portable=True) as created:

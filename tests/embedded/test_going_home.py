@@ -43,8 +43,8 @@ def square(x: int) -> int:
 
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
-    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
     monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", 0.3)
     monkeypatch.setattr("pymw.interfaces.packing.advance._QUIET", 0.1)
     monkeypatch.setattr("pymw.runs.promise._STEADY", 0.1)
@@ -126,7 +126,7 @@ def test_a_start_that_only_collects_repeats_the_promise_only_on_a_terminal(
 
 
 def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Path, caplog, monkeypatch):
-    monkeypatch.setattr("pymw.interfaces.boinc._MAX_JOBS", 10)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._MAX_JOBS", 10)
     monkeypatch.setattr("pymw.tasks.dependence.MOST_CALLS", 30)
     with ended_by(NameError, opened(project, run)) as master:
         for number in range(30):

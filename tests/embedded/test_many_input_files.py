@@ -9,7 +9,7 @@ import pytest
 from pymw.boinc.protocol.backend import Job
 from pymw.boinc.remote import account_key
 from pymw.files import data_files, parcels
-from pymw.interfaces.boinc_jobs import JobMaker
+from pymw.interfaces.boinc.jobs import JobMaker
 from pymw_server.embedded.layout import Layout
 
 from tests.embedded.conftest import Lab, opened

@@ -8,7 +8,6 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw import errors
-from pymw.interfaces import boinc
 from pymw_server.embedded import backup
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout
@@ -23,8 +22,8 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.1)
-    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
 
 
 @pytest.fixture

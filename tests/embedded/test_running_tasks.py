@@ -102,8 +102,8 @@ def test_a_result_replaces_its_task_s_messages(project: Project, client: FakeVol
 def test_messages_about_a_job_that_has_ended_are_dropped(
     project: Project, new_client: Callable[..., FakeVolunteer], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
-    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.05)
     interface = BOINCInterface(project.folder)
     interface.set_boinc_args(target_nresults=2, min_quorum=1)
     with pymw.Master(interface) as master:
@@ -125,8 +125,8 @@ def test_a_restarted_program_gets_all_messages(
     submit: Callable[..., Workunit],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.05)
-    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.05)
     names = [f"{BATCH}_{number}" for number in (1, 2)]
     for name in names:
         submit(name, batch=BATCH)

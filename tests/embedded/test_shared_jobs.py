@@ -55,7 +55,7 @@ def has_job_with_the_rest(project: Project) -> bool:
 
 @pytest.fixture
 def quick_polls(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
 
 
 @pytest.mark.parametrize("agreement", [pymw.Close(), math.isclose], ids=["close", "function"])

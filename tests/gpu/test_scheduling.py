@@ -10,7 +10,7 @@ from pathlib import Path
 import httpx
 from pymw.boinc.protocol import project_facts, rpc_format
 from pymw.boinc.protocol.jobs import Workunit
-from pymw.interfaces.boinc_jobs import Refusals
+from pymw.interfaces.boinc.jobs import Refusals
 from pymw.tasks.options import Options
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http.serve import only_server

@@ -8,7 +8,6 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw.dispatching.repairs import additions, repairer
-from pymw.interfaces import boinc
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
 from pymw_worker.files.file_watch import MISSED
@@ -59,8 +58,8 @@ def laptop(index, site, installed_in_site, tmp_path, monkeypatch):
 
 @pytest.fixture
 def master(project, http, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
-    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.05)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.0)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.05)
     with (
         only_server(Layout(project.folder)),
         pymw.Master("boinc", project.folder, environment=True, max_error_results=0) as made,

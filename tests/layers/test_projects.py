@@ -180,8 +180,8 @@ def two_platforms(
     """A computer with Linux, and one with Windows that has not asked yet. Programs look for it at once."""
     monkeypatch.setattr(Layout, "is_served", lambda self: True)
     monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
-    monkeypatch.setattr(boinc, "_STATUS_SECONDS", 0.0)
-    monkeypatch.setattr(boinc, "_POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.0)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
     monkeypatch.setenv(account_key.VARIABLE, project.owner_key())
     project.add_version(packages.get(WINDOWS, "none"))
     index.add("shared")

@@ -85,8 +85,8 @@ def quick(fetching: bool = True) -> Iterator[None]:
             patch.setattr("pymw_server.embedded.rpc.finished_jobs._SMALL", -1)
         patch.setattr("pymw.boinc.remote.backend._SOONEST", 0.05)
         patch.setattr("pymw.boinc.remote.backend._BESIDE_NEWS", 0.05)
-        patch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.2)
-        patch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+        patch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.2)
+        patch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
         patch.setattr("pymw.interfaces.boinc.BOINCInterface.message_seconds", 2.0)
         patch.setattr("pymw_server.embedded.http.app.TIDY_SECONDS", 0.5)
         yield

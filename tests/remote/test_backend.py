@@ -145,7 +145,7 @@ def test_a_new_task_waits_for_the_end_of_a_long_outage(
 def test_the_wait_for_the_network_ends(
     site: Site, outage: Callable[[str], threading.Event], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("pymw.interfaces.boinc._OUTAGE_SECONDS", 0.3)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._OUTAGE_SECONDS", 0.3)
     with pymw.Master(BOINCInterface(site.url)) as master:
         down = outage("query_files")
         with pytest.raises(Unreachable, match="the network is down"):

@@ -15,7 +15,7 @@ from tests.support.waiting import wait_for
 
 @pytest.mark.slow
 def test_a_stalled_job_is_copied_and_then_cancelled(tmp_path, packages, monkeypatch):
-    monkeypatch.setattr("pymw.interfaces.boinc_copies._SLACK", 0.0)
+    monkeypatch.setattr("pymw.interfaces.boinc.copies._SLACK", 0.0)
     # A stock server neither moves nor copies tasks itself.
     monkeypatch.setattr("pymw_server.embedded.scheduling.work_choice._MAX_TAKEOVERS", 0)
     with (

@@ -11,9 +11,8 @@ import pymw
 import pytest
 from pymw.boinc.remote.backend import RemoteBackend
 from pymw.boinc.remote.rpc import Rpc
-from pymw.interfaces import boinc_blobs, boinc_collected
-from pymw.interfaces.boinc_blobs import StagedBlobs
-from pymw.interfaces.boinc_collected import CollectedJobs
+from pymw.interfaces.boinc.blobs import StagedBlobs
+from pymw.interfaces.boinc.collected import CollectedJobs
 from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.large_data.blobs import Blob
 from pymw.tasks import ending
@@ -56,7 +55,7 @@ def megabytes_of_inputs(site):
 @pytest.mark.slow
 @pytest.mark.parametrize("by_url", [False, True])
 def test_rounds_with_new_weights_have_one_bundle_and_fill_no_disk(site, by_url, monkeypatch):
-    monkeypatch.setattr(boinc_blobs, "_TIMES_ITS_SIZE", 1)  # for fewer rounds
+    monkeypatch.setattr("pymw.interfaces.boinc.blobs._TIMES_ITS_SIZE", 1)  # for fewer rounds
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.Sizes.next", lambda *_: 2)
     before = megabytes_of_inputs(site)
     project = site.url if by_url else site.project.folder
@@ -125,7 +124,7 @@ class Run:
 
 
 def test_a_job_is_released_only_when_its_run_has_saved_all_calls_and_until_the_project_agrees(monkeypatch):
-    monkeypatch.setattr(boinc_collected, "_PAUSE", 0)
+    monkeypatch.setattr("pymw.interfaces.boinc.collected._PAUSE", 0)
     asked = []
     collected = CollectedJobs(
         SimpleNamespace(is_embedded=True, release_jobs=lambda names: asked.append(names) or names[:1])
@@ -140,7 +139,7 @@ def test_a_job_is_released_only_when_its_run_has_saved_all_calls_and_until_the_p
 
 def test_only_releases_that_are_slow_twice_put_off_the_next(monkeypatch):
     clock = SimpleNamespace(now=0.0)
-    monkeypatch.setattr(boinc_collected, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    monkeypatch.setattr("pymw.interfaces.boinc.collected.time", SimpleNamespace(monotonic=lambda: clock.now))
     durations = [0.0, 5.0, 0.0, 5.0, 5.0, 0.0]
 
     def release_none(names):
@@ -229,6 +228,8 @@ def test_arrays_that_are_used_in_turn_stay_once_one_has_come_back(count, is_shar
 def test_volunteers_keep_data_longer_that_a_program_keeps_using(monkeypatch):
     staged, lifetimes = StagedBlobs(Project()), []
     for now in (0, 800, 1000, 80_000, 10**7):
-        monkeypatch.setattr(boinc_blobs, "time", type("Clock", (), {"monotonic": lambda now=now: now}))
+        monkeypatch.setattr(
+            "pymw.interfaces.boinc.blobs.time", type("Clock", (), {"monotonic": lambda now=now: now})
+        )
         lifetimes.append(staged.stage(file_of(1, 100), "batch_1", "").lifetime)
     assert lifetimes == [900, 900, 3600, 230_400, 14 * 86_400]

@@ -52,7 +52,7 @@ def test_a_program_without_a_run_holds_a_lease_while_it_runs(
         with lab.project._reading() as db:
             return [row["lease"] for row in db.execute("SELECT lease FROM program ORDER BY id")]
 
-    monkeypatch.setattr("pymw.interfaces.boinc_reporter._HEARTBEAT_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.reporter._HEARTBEAT_SECONDS", 0.1)
     with_run = pymw.Master("boinc", project=lab.url, run=tmp_path / "run")
     without = pymw.Master("boinc", project=lab.url)
     try:

@@ -83,7 +83,7 @@ def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypat
     monkeypatch.setattr(
         time_shares, "advice", lambda db, program: asked.append(program) or "use <map> & wait"
     )
-    monkeypatch.setattr("pymw.interfaces.boinc_reporter._HEARTBEAT_SECONDS", 0)
+    monkeypatch.setattr("pymw.interfaces.boinc.reporter._HEARTBEAT_SECONDS", 0)
     with quick(), opened(tmp_path, packages, 0) as site:
         monkeypatch.setenv(VARIABLE, site.key)
         with pymw.Master("boinc", site.url if by_url else site.project.folder, environment=False) as master:

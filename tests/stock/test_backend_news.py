@@ -15,8 +15,7 @@ from pymw.boinc.protocol.backend import FinishedJob, batch_of
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.errors import InterfaceError, ProjectError
-from pymw.interfaces import boinc_backends
-from pymw.interfaces.boinc import BOINCInterface, Manager
+from pymw.interfaces.boinc import BOINCInterface, Manager, backends
 from pymw_server.stock.backend import ServerBackend
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.task_folder import TaskFolder, line_of
@@ -169,11 +168,11 @@ def test_the_keys_and_the_quorum_are_those_of_pymw_setup(project: StockProject) 
 
 
 def test_a_stock_project_is_known_by_its_config_xml(project: StockProject) -> None:
-    opened = boinc_backends.open_backend(project.home.folder, None)
+    opened = backends.open_backend(project.home.folder, None)
     assert isinstance(opened, ServerBackend)
     opened.close()
     with pytest.raises(InterfaceError, match="pymw_setup adds application versions"):
-        boinc_backends.open_backend(project.home.folder, "apps")
+        backends.open_backend(project.home.folder, "apps")
 
 
 @pytest.mark.parametrize(
@@ -201,7 +200,7 @@ def test_stopped_daemons_are_named_as_the_reason_for_waiting(project: StockProje
     host = socket.gethostname().partition(".")[0]
     config = project.home.folder / "config.xml"
     config.write_text(config.read_text().replace("<host>host</host>", f"<host>{host}</host>"))
-    backend = boinc_backends.open_backend(project.home.folder, None)
+    backend = backends.open_backend(project.home.folder, None)
     assert isinstance(backend, ServerBackend)
     assert backend.status()["daemons"] == {"pymw_assimilator": False}
     (reason,) = backend.reasons(["job"]).values()

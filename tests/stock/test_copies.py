@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pymw
 import pytest
 from pymw.boinc.protocol.backend import FinishedJob, Unreachable
-from pymw.interfaces.boinc_copies import Copies
+from pymw.interfaces.boinc.copies import Copies
 from pymw.tasks.options import Options
 from pymw_server.stock.database import Database
 
@@ -28,7 +28,7 @@ class Program:
 
     def __init__(self, monkeypatch, tasks, **options):
         self.now = 0.0
-        monkeypatch.setattr("pymw.interfaces.boinc_copies.time", SimpleNamespace(monotonic=lambda: self.now))
+        monkeypatch.setattr("pymw.interfaces.boinc.copies.time", SimpleNamespace(monotonic=lambda: self.now))
         self.unsent = [f"job_{number}" for number in range(tasks)]
         self.sent, self.copied, self.cancelled, self.ends = set(), [], [], {}
         self.tasks = {name: self._task(name, Options(**options)) for name in self.unsent}
@@ -227,8 +227,8 @@ def test_a_computer_that_has_got_nothing_gets_copies_from_one_that_has_taken_all
 
 @pytest.mark.slow
 def test_a_suspended_computer_does_not_hold_up_the_last_value(served, monkeypatch):
-    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
-    monkeypatch.setattr("pymw.interfaces.boinc_copies._SLACK", 0.0)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.copies._SLACK", 0.0)
     served.active, served.suspended = 1, {1}
     with pymw.Master("boinc", project=served.home.folder) as master:
         held_up = master.submit(same, "first")

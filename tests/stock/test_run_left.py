@@ -16,7 +16,7 @@ CALLS = 8
 
 
 def test_the_next_start_has_all_values(served, tmp_path, caplog, monkeypatch):
-    monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
     monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", 0.1)
     # Only the first call gets its job before the others are handed over.
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job._UNTAKEN", 0)

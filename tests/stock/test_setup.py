@@ -16,7 +16,7 @@ from pymw.boinc.protocol.backend import Job
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.errors import ProjectError
-from pymw.interfaces.boinc_jobs import Refusals
+from pymw.interfaces.boinc.jobs import Refusals
 from pymw.tasks import task_keys
 from pymw.tasks.options import Options
 from pymw_packager import launcher_config

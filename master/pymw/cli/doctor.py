@@ -110,9 +110,9 @@ def _boinc_client() -> Finding:
 
 
 def _remote(url: str) -> Iterator[Finding]:
-    from pymw.interfaces import boinc_backends  # noqa: PLC0415
+    from pymw.interfaces.boinc import backends  # noqa: PLC0415
 
-    boinc_backends.open_backend(url, None).close()
+    backends.open_backend(url, None).close()
     yield ok(f"{url} answers, and takes your tasks")
 
 

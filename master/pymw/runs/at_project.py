@@ -15,7 +15,7 @@ from typing import Any
 from pymw.boinc.protocol.backend import Backend, JobState
 from pymw.boinc.protocol.waiting_reasons import spread
 from pymw.errors import PyMWError
-from pymw.interfaces import boinc_backends
+from pymw.interfaces.boinc import backends
 from pymw.runs import store
 from pymw.runs.run_folder import error_context
 
@@ -77,7 +77,7 @@ def ask(folder: Path, last_change: float) -> AtProject | None:
 
 def _answer(origin: dict[str, Any], left: _Left) -> AtProject:
     try:
-        backend = boinc_backends.open_backend(origin["project_home"], None, origin.get("account"))
+        backend = backends.open_backend(origin["project_home"], None, origin.get("account"))
         with contextlib.closing(backend):
             return _count(backend, left)
     except (PyMWError, OSError) as error:

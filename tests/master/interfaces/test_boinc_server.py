@@ -33,8 +33,8 @@ class TestStockServer(OnProject):
     def lookout(cls, served: FakeServer, monkeypatch: pytest.MonkeyPatch) -> None:
         """Poll without delay, as the fake computers answer at once."""
         cls.server = served
-        monkeypatch.setattr("pymw.interfaces.boinc._STATUS_SECONDS", 0.1)
-        monkeypatch.setattr("pymw.interfaces.boinc._POLL_SECONDS", 0.1)
+        monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+        monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
         monkeypatch.setattr("pymw_server.stock.backend._POLL", 0.05)
 
     def make(self, workers: int) -> Interface:

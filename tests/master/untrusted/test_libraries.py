@@ -27,7 +27,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pymw import UntrustedResult, results
 from pymw.boinc.protocol.abilities import Comparison
-from pymw.interfaces import boinc_jobs
+from pymw.interfaces.boinc import jobs
 from pymw.results import read_untrusted
 from pymw.results.untrusted import accounting, libraries, stand_ins
 from pymw.tasks import ending
@@ -397,7 +397,7 @@ def test_no_more_computers_are_asked_for_a_value_that_is_refused(tmp_path):
     for file in files:
         outcome.write(str(file), outcome.VALUE, value_bytes=values.dumps(Model()))
     comparison = Comparison("job", "two", files[1], {"one": files[0]})
-    assert boinc_jobs.agreeing(comparison, lambda a, b: False, 1 << 20, results.untrusted_reader()) == "one"
+    assert jobs.agreeing(comparison, lambda a, b: False, 1 << 20, results.untrusted_reader()) == "one"
 
 
 class TestDocumentation:

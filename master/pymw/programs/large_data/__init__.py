@@ -13,7 +13,7 @@ On this computer, all processes map one copy:
 Volunteers download it once, whether it is in a variable, a closure, a partial or an argument:
     blobs.py             takes it out of a pickle, and names it by its contents
     lean_function.py     does that for a function, and takes the values of a partial out of its bundle
-    blob_files.py        puts the blobs of a job into data files; interfaces/boinc_blobs.py stages these
+    blob_files.py        puts the blobs of a job into data files; interfaces/boinc/blobs.py stages these
 
 shared_memory.py recognizes the arrays that the program itself shares with other processes.
 """

@@ -11,10 +11,10 @@ from collections.abc import Collection, Sequence
 from pymw.boinc.protocol.backend import Backend, FinishedJob
 from pymw.boinc.protocol.endings import ending_of
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.boinc_collected import CollectedJobs
-from pymw.interfaces.boinc_copies import Copies
-from pymw.interfaces.boinc_job_table import JobTable
-from pymw.interfaces.boinc_jobs import JobMaker, agreeing
+from pymw.interfaces.boinc.collected import CollectedJobs
+from pymw.interfaces.boinc.copies import Copies
+from pymw.interfaces.boinc.job_table import JobTable
+from pymw.interfaces.boinc.jobs import JobMaker, agreeing
 from pymw.results.worker_files import Outputs
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending

@@ -12,9 +12,9 @@ from pymw.boinc.protocol.backend import Backend, Job, LimitExceeded, NotStaged, 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, PyMWError
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.boinc_copies import Copies
-from pymw.interfaces.boinc_job_table import JobTable
-from pymw.interfaces.boinc_jobs import JobMaker
+from pymw.interfaces.boinc.copies import Copies
+from pymw.interfaces.boinc.job_table import JobTable
+from pymw.interfaces.boinc.jobs import JobMaker
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.tasks import ending

@@ -1,16 +1,4 @@
-"""The BOINC interface: runs tasks on volunteers' computers.
-
-Each task is a job of a BOINC project. All tasks of a function share its code bundle, which is staged once;
-the arguments of a task are a small file. Results are untrusted, so they are never unpickled.
-
-This module answers the master, and runs the thread that collects results. The others do the work:
-
-    boinc_backends.py    opens the project
-    boinc_jobs.py        makes the job of a task; boinc_blobs.py stages its large data
-    boinc_submitter.py   submits jobs, and replaces lost or outdated ones; boinc_copies.py copies overdue ones
-    boinc_reporter.py    reports between the project and the master; boinc_collected.py frees results' files
-    boinc_job_table.py   records which job belongs to which task
-"""
+"""BOINCInterface: answers the master, and runs the thread that collects results."""
 
 from __future__ import annotations
 
@@ -29,7 +17,6 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats.arguments import Live
 
 from pymw import results
-from pymw.boinc import servers
 from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import (
     Backend,
@@ -40,12 +27,12 @@ from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
-from pymw.interfaces import boinc_backends, boinc_jobs
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.boinc_job_table import Comparer, JobTable
-from pymw.interfaces.boinc_jobs import JobMaker
-from pymw.interfaces.boinc_reporter import Reporter
-from pymw.interfaces.boinc_submitter import Submitter
+from pymw.interfaces.boinc import backends, jobs
+from pymw.interfaces.boinc.job_table import Comparer, JobTable
+from pymw.interfaces.boinc.jobs import JobMaker
+from pymw.interfaces.boinc.reporter import Reporter
+from pymw.interfaces.boinc.submitter import Submitter
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.packing.job import comparing
 from pymw.programs.code_bundle import CodeBundle
@@ -56,8 +43,6 @@ from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
-
-__all__ = ["BOINCInterface", "Manager"]  # noqa: F822  __getattr__ finds Manager
 
 _MAX_JOBS = 10_000  # in the project at a time, of a master without a run, so that priorities still matter
 _POLL_SECONDS = 1.0  # seconds to wait for finished jobs in one call
@@ -114,9 +99,9 @@ class BOINCInterface(Interface):
         Raises:
             InterfaceError, ProjectError, KeyFileError: the project cannot be used.
         """
-        self._backend: Backend = boinc_backends.open_backend(project_home, custom_app_dir, account)
+        self._backend: Backend = backends.open_backend(project_home, custom_app_dir, account)
         try:
-            task_key = boinc_jobs.load_key(self._backend, user_path(key) if key else None)
+            task_key = jobs.load_key(self._backend, user_path(key) if key else None)
         except BaseException:
             self._backend.close()
             raise
@@ -200,7 +185,7 @@ class BOINCInterface(Interface):
         self._submitter.batch = self._batch
         if self.trusted:
             try:
-                boinc_backends.require_closed(self.origin["project_home"], self._backend)
+                backends.require_closed(self.origin["project_home"], self._backend)
             except BaseException:
                 self.close()
                 raise
@@ -434,8 +419,8 @@ class BOINCInterface(Interface):
                     self._reporter.report_ended(finished)
                     self._submitter.submit_better_jobs()
                 if time.monotonic() >= next_status:
-                    jobs = self._follow_all_jobs()
-                    next_status = time.monotonic() + _STATUS_SECONDS * max(1, jobs / _MAX_JOBS)
+                    open_jobs = self._follow_all_jobs()
+                    next_status = time.monotonic() + _STATUS_SECONDS * max(1, open_jobs / _MAX_JOBS)
             except PyMWError as error:
                 if not self._backend.may_recover(error):
                     self._fail(error)
@@ -484,10 +469,3 @@ def _origin(
 def _absolute(path: str | Path) -> str:
     """Return a path that is valid in every folder, or the URL."""
     return str(path) if "://" in str(path) else str(user_path(path).absolute())
-
-
-def __getattr__(name: str) -> Any:
-    """Find the class Manager, which the original PyMW had in this module."""
-    if name == "Manager":
-        return servers.find("stock.manager:Manager")
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

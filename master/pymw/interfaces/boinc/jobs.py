@@ -31,7 +31,7 @@ from pymw.files import parcels, publishing
 from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
-from pymw.interfaces.boinc_blobs import StagedBlobs, StagedFile
+from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads

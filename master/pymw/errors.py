@@ -214,7 +214,7 @@ class RemoteTraceback(Exception):
         return f"\n{visible(self.text.rstrip())}"
 
 
-_OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server")
+_OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server", "contextlib")  # which runs our `with` blocks
 
 
 def warn(message: str) -> None:

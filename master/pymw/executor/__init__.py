@@ -2,6 +2,7 @@
 
 process_pool: pymw.Executor. pool: pymw.Pool, on such an executor. joblib_backend: runs joblib's calls on one.
 replacement: gives these to libraries that create their own pools.
+blocks: warns if no call has reached a backend or a replacement.
 """
 
 from types import ModuleType

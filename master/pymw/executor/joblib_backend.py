@@ -17,12 +17,13 @@ from functools import partial
 from typing import Any
 from weakref import WeakSet
 
-from joblib import cpu_count
+from joblib import cpu_count, parallel_config
 from joblib.externals.loky.process_executor import TerminatedWorkerError
 from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
 from pymw.errors import FunctionError
 from pymw.executor import broken_pool
+from pymw.executor.blocks import Block
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
@@ -32,6 +33,10 @@ from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction, shown_name
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
+_OTHER_BACKEND_ADVICE = (
+    'joblib does not use "pymw" for a Parallel that names another backend, requires shared memory, has '
+    "n_jobs=1 or runs in another thread: look for such an option of your library"
+)
 
 _lock = threading.Lock()
 _last: list[_Pool] = []  # what the last Parallel used: starting processes takes long
@@ -103,6 +108,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
         options.pop("idle_worker_timeout", None)  # of joblib's own processes
         self._options = options
+        self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)
         self._executor: _Pool | None = None
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
 
@@ -147,6 +153,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     ) -> AnyFuture[Any]:
         """Run a batch of calls."""
         assert self._executor is not None
+        self.block.is_used = True
         futures = self._executor.submit_batch(func)
         self._futures.update(futures)
         future = futures[0] if len(futures) == 1 else _joined(futures)
@@ -199,3 +206,17 @@ def _executor(*wanted: Any) -> _Pool:
         if not (_last and _last[0].serves(*wanted)):
             _last[:] = [_Pool(*wanted)]
         return _last[0]
+
+
+def _leave_block(config: Any, error_class: type[BaseException] | None, *details: Any) -> None:
+    """End a `with parallel_config(...)` block as joblib does, and warn if our backend had nothing to do."""
+    _leave_as_joblib(config, error_class, *details)
+    backend = config.parallel_config["backend"]
+    is_inherited = backend is config.old_parallel_config["backend"]  # the outer block has not ended yet
+    if isinstance(backend, Backend) and not is_inherited and error_class is None:
+        backend.block.warn_if_unused()
+
+
+# joblib tells a backend nothing about a block in which it is not used.
+_leave_as_joblib = parallel_config.__exit__
+parallel_config.__exit__ = _leave_block

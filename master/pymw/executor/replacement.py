@@ -16,12 +16,17 @@ from contextvars import ContextVar
 from traceback import walk_stack
 from typing import Any
 
+from pymw.executor.blocks import Block
 from pymw.executor.pool import Pool
 from pymw.executor.process_pool import Executor, replaced_for
 from pymw.programs.own_modules import import_hook
 
-# The arguments of the innermost block of this thread; None outside of all.
-_options: ContextVar[dict[str, Any] | None] = ContextVar("pymw.replace_pools", default=None)
+_NO_POOL_ADVICE = (
+    "It replaces only a multiprocessing.Pool or ProcessPoolExecutor that this thread creates inside it: ask "
+    'your library for more than one process, or use joblib.parallel_config("pymw", ...) if it uses joblib'
+)
+# The innermost block of this thread; None outside of all.
+_block: ContextVar[Block | None] = ContextVar("pymw.replace_pools", default=None)
 
 
 @contextmanager
@@ -42,11 +47,13 @@ def replace_pools(**options: Any) -> Iterator[None]:
     _redirect(multiprocessing.pool.Pool, Pool)
     _redirect(ProcessPoolExecutor, Executor)
     import_hook.when_imported("multiprocess.pool", lambda module: _redirect(module.Pool, Pool))
-    token = _options.set(options)
+    block = Block("replace_pools(...)", options, _NO_POOL_ADVICE)
+    token = _block.set(block)
     try:
         yield
     finally:
-        _options.reset(token)
+        _block.reset(token)
+    block.warn_if_unused()
 
 
 def _redirect(theirs: Any, ours: Any) -> None:
@@ -56,16 +63,17 @@ def _redirect(theirs: Any, ours: Any) -> None:
     """
 
     def create(cls: type, /, *args: Any, **kwargs: Any) -> Any:
-        options = _options.get()
-        if options is None or cls is not theirs:
+        block = _block.get()
+        if block is None or cls is not theirs:
             return object.__new__(cls)
+        block.is_used = True  # already now: a library may keep its pool, and use it after the block
         frames = (frame for frame, _ in walk_stack(sys._getframe()))
         callers = {frame.f_code: str(frame.f_globals.get("__name__")) for frame in frames}
 
         def initialize(pool: Any, /, *args: Any, **kwargs: Any) -> None:
             token = replaced_for.set(callers)
             try:
-                ours.__init__(pool, *args, **{**options, **kwargs})
+                ours.__init__(pool, *args, **{**block.options, **kwargs})
             finally:
                 replaced_for.reset(token)
 
@@ -80,4 +88,4 @@ def _redirect(theirs: Any, ours: Any) -> None:
 
 
 if hasattr(os, "register_at_fork"):  # a task's own pools are for the computer that runs it
-    os.register_at_fork(after_in_child=lambda: _options.set(None))
+    os.register_at_fork(after_in_child=lambda: _block.set(None))

@@ -82,6 +82,17 @@ def interface(
     return _adapted(given)
 
 
+def is_multicore(given: Any, project: object) -> bool:
+    """Return whether these arguments of Master ask for this computer's own cores."""
+    from pymw.interfaces.multicore import MulticoreInterface  # noqa: PLC0415
+
+    if given is None:
+        return project is None
+    if isinstance(given, str):
+        return given.lower() == "multicore"
+    return given is MulticoreInterface or isinstance(given, int | MulticoreInterface)
+
+
 def _adapted(given: Any) -> Interface:
     """Return an Interface for an object that the program has made. Raises InterfaceError."""
     if isinstance(given, Interface):

@@ -143,7 +143,9 @@ class Feeder:
                 self._left -= len(calls)
             if not calls:
                 return
-            piece = Piece(self._tasks, calls, partial(self._pass_on, receiver, number))
+            piece = Piece(
+                self._tasks, calls, number * self._chunksize, partial(self._pass_on, receiver, number)
+            )
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
                 raise

@@ -17,11 +17,12 @@ from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, Run
 from pymw.files.returning import file_hints
 from pymw.future import PENDING, Future
 from pymw.interfaces.packing import job
+from pymw.maps import call_note
 from pymw.maps.chunking import Arguments
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
-from pymw.programs.user_function import PackedCall
+from pymw.programs.user_function import PackedCall, shown_name
 from pymw.results import Reader
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -53,6 +54,7 @@ class Tasks:
     Attributes:
         chunk: Makes several calls in one task; None if each task makes one.
         read: Reads a pickle.
+        name: The function's name, for messages.
         returns_errors: Whether the exception of a call takes the place of its value.
     """
 
@@ -68,6 +70,7 @@ class Tasks:
         self.returns_errors = returns_errors
         self.chunk = chunk
         self.read = read
+        self.name = shown_name(function)
         self.is_stopped = False
         self.counting = threading.Lock()  # of the tasks of a piece that have not ended
         self._submit = submit
@@ -130,8 +133,8 @@ class Piece:
         stored: The number and size of each of its large arrays.
     """
 
-    def __init__(self, tasks: Tasks, calls: list[Any], over: Callable[[Piece], None]) -> None:
-        """Submit the calls. Raises as Tasks.together, but no ArgumentError.
+    def __init__(self, tasks: Tasks, calls: list[Any], first: int, over: Callable[[Piece], None]) -> None:
+        """Submit the map's calls from the index `first` on. Raises as Tasks.together, but no ArgumentError.
 
         `over` is called when all have ended, but not before `listen`.
         """
@@ -141,6 +144,8 @@ class Piece:
         self.is_over = False
         self._tasks = tasks
         self._calls = calls
+        self._first = first
+        self._notes: dict[int, str] = {}  # for the exceptions, by the position of their call
         self._over = over
         self._is_chunk = tasks.chunk is not None
         try:
@@ -193,8 +198,12 @@ class Piece:
 
     def outcomes(self) -> Outcomes:
         """Return how the calls have ended. Raises CancelledError."""
-        if self._is_chunk:
-            return self._outcomes_of_chunk(self._futures[0])
+        outcomes = self._outcomes_of_chunk(self._futures[0]) if self._is_chunk else self._outcomes_of_each()
+        for number in self._notes.keys() & outcomes.failures.keys():
+            call_note.add(outcomes.failures[number], self._notes[number])
+        return outcomes
+
+    def _outcomes_of_each(self) -> Outcomes:
         outcomes = Outcomes([], {})
         for number, future in enumerate(self._futures):
             error = future.exception()
@@ -235,8 +244,28 @@ class Piece:
                     return
         if self._is_chunk and not future.cancelled() and self._is_replaced(future):
             return
+        for number in self._failed_calls():
+            position = self._first + number
+            self._notes[number] = call_note.describe(self._tasks.name, position, self._calls[number])
         self._calls = []
         self._over(self)
+
+    def _failed_calls(self) -> list[int]:
+        """Return the positions of the calls that have failed with an exception of their own."""
+        failed: list[int] = []
+        for number, future in enumerate(self._futures):
+            if future.cancelled():
+                continue
+            if future.exception() is None:
+                failures = future.result()[1] if self._is_chunk else None
+                if failures and isinstance(failures, dict):  # a volunteer's result may name any position
+                    failed += [each for each in range(self.size) if each in failures]
+                continue
+            # An interface that refuses tasks gives the same exception to all of them.
+            is_shared = isinstance(future, Future) and future.end.error is not None
+            if not is_shared and (self.size == 1 or not self._is_chunk):
+                failed.append(number)
+        return failed if self._tasks.returns_errors else failed[:1]
 
     def _is_replaced(self, future: AnyFuture[Any]) -> bool:
         """Look at the end of a chunk; returns whether other tasks have taken its place."""

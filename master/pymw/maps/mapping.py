@@ -276,7 +276,7 @@ class Map:
         piece, error = None, self._source.error
         try:
             if calls:
-                piece = Piece(self._tasks, calls, self._note_end)
+                piece = Piece(self._tasks, calls, self._source.taken - len(calls), self._note_end)
                 # The user hears of it at once, not after all other calls.
                 if self._reading is Reading.NOT_RETURNED and not self._tasks.returns_errors:
                     error = piece.refused or error

@@ -23,7 +23,7 @@ class _ShortRepr(reprlib.Repr):
         self.maxstring = self.maxother = _MAX_ARGUMENT
         self.maxdict = _MAX_ARGUMENTS
 
-    repr_bytes = repr_bytearray = reprlib.Repr.repr_str  # type: ignore[assignment]  # it slices them first
+    repr_bytes = repr_bytearray = reprlib.Repr.repr_str  # it slices them first
 
 
 _short_repr = _ShortRepr().repr

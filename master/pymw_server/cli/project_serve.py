@@ -90,31 +90,35 @@ def serve(options: argparse.Namespace) -> int:
         log.info("the database is upgraded; %s is a copy from before, which you may delete", earlier)
     with Administration.open(options.folder) as project:
         layout, settings = Layout(project.folder), project.settings
+        listening = _listening(settings.url, options)
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
-        if options.browser and options.build and not usual.build_for_browsers(layout.apps, key):
-            raise ProjectError("the app version for browsers could not be built: the log says why")
+        if options.browser and options.build:
+            with _advice_on_port(layout, listening, options):
+                server.check_start(layout, listening)  # the build takes minutes
+            if not usual.build_for_browsers(layout.apps, key):
+                raise ProjectError("the app version for browsers could not be built: the log says why")
         _add_versions(project, layout)
         _warn_at_start(project, options)
-    listening = _listening(settings.url, options)
     if options.browser or options.compute:
         _check_address(settings.url, listening.port, layout)
-    with _building(layout, key, options) as awaited:
-        ready = _ready(layout, settings.url, options)
-        try:
-            server.serve(layout, listening, options.browsers, awaited, ready)
-        except server.PortInUse as error:
-            if options.port is not None:
-                raise
-            raise ProjectError(_port_in_use(listening.port, layout)) from error
+    with _building(layout, key, options) as awaited, _advice_on_port(layout, listening, options):
+        server.serve(layout, listening, options.browsers, awaited, _ready(layout, settings.url, options))
     return OK
 
 
-def _port_in_use(port: int, layout: Layout) -> str:
-    """Return what to do if the URL's port is taken. With --port, clients would ask the other program."""
-    return (
-        f"another program listens at port {port}, perhaps the server of another project: stop it. If no "
-        f"other computer has attached yet, you can instead change the port of url in {layout.settings}"
-    )
+@contextmanager
+def _advice_on_port(layout: Layout, listening: Listening, options: argparse.Namespace) -> Iterator[None]:
+    """Say what to do if the URL's port is taken. With another --port, clients would ask the other program."""
+    try:
+        yield
+    except server.PortInUse as error:
+        if options.port is not None:
+            raise
+        raise ProjectError(
+            f"another program listens at port {listening.port}, perhaps the server of another project: stop "
+            "it. If no other computer has attached yet, you can instead change the port of url in "
+            f"{layout.settings}"
+        ) from error
 
 
 def _check_combination(options: argparse.Namespace) -> None:

@@ -293,23 +293,56 @@ def _is_of_this_computer(host: str) -> bool:
     return True
 
 
+def check_start(layout: Layout, listening: Listening) -> None:
+    """Raise the ProjectError with which `serve` would refuse to start now.
+
+    It neither listens nor keeps the lock, because clients and programs would take that for a server.
+    """
+    if layout.is_served():
+        raise ProjectError(_served_already(layout))
+    with _explained(listening), socket.socket(_family(listening)) as probe:
+        if sys.platform != "win32":  # as socket.create_server does: a port is free again at once
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        probe.bind((listening.host, listening.port))
+    if listening.certificate is not None and listening.key is not None:
+        Certificate(listening.certificate, listening.key)
+
+
 @contextlib.contextmanager
 def only_server(layout: Layout) -> Iterator[None]:
     """Prevent other servers from serving a project while this block runs. Raises ProjectError if one runs."""
-    with held(layout.lock, f"another server serves {layout.folder}: stop it first"):
+    with held(layout.lock, _served_already(layout)):
         yield
+
+
+def _served_already(layout: Layout) -> str:
+    return f"another server serves {layout.folder}: stop it first"
 
 
 @contextlib.contextmanager
 def bound(listening: Listening) -> Iterator[socket.socket]:
     """Open a socket that listens at an address; "" for all IPv4 addresses. Raises ProjectError."""
-    try:
-        family = socket.AF_INET
-        if listening.host:
-            family = socket.getaddrinfo(listening.host, None, type=socket.SOCK_STREAM)[0][0]
-        listener = socket.create_server((listening.host, listening.port), family=family, backlog=1024)
+    with _explained(listening):
+        address = (listening.host, listening.port)
+        listener = socket.create_server(address, family=_family(listening), backlog=1024)
         # Connections inherit it. Without it, each reply waits 40 ms for the client's acknowledgement.
         listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    _allow_connections()
+    with listener:
+        yield listener
+
+
+def _family(listening: Listening) -> socket.AddressFamily:
+    if not listening.host:
+        return socket.AF_INET
+    return socket.getaddrinfo(listening.host, None, type=socket.SOCK_STREAM)[0][0]
+
+
+@contextlib.contextmanager
+def _explained(listening: Listening) -> Iterator[None]:
+    """Turn the block's OSError into the ProjectError that the server cannot listen."""
+    try:
+        yield
     except OSError as error:
         address = f"{listening.host} port {listening.port}".strip()
         kind = PortInUse if error.errno == errno.EADDRINUSE else ProjectError
@@ -317,9 +350,6 @@ def bound(listening: Listening) -> Iterator[socket.socket]:
             f"the server cannot listen at {address}: {error.strerror}. Stop what listens there, or choose "
             "another --host or --port"
         ) from error
-    _allow_connections()
-    with listener:
-        yield listener
 
 
 @contextlib.contextmanager

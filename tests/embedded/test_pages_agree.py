@@ -28,7 +28,8 @@ def test_both_pages_count_calls(site, new_client, submit):
     client.ask(1)
     site.sign_in()
     public, overview = read(site, "/pymw/"), read(site, f"{OWNER}/overview")
-    assert (counts(overview)["tasks waiting"], counts(overview)["tasks running"]) == (12, 6)
+    assert (counts(overview)["tasks waiting"], counts(overview)["tasks in 1 running job"]) == (12, 6)
+    assert "tasks running" not in counts(overview), "only one processor is busy"
     assert counts(public)["tasks waiting or running"] == 18
     for page in (public, overview):
         assert counts(page)["results since the project began"] == 6 and "6 good results" in page

@@ -21,7 +21,7 @@ from pymw_server.embedded.settings import Settings
 
 _STATES = ("waiting", "running", "done", "failed")
 _FUNCTIONS = 20  # rows
-_COLUMNS = ("computer", "account", "platform", "processors", "client", "tasks", "credit", "errors", "seen")
+_COLUMNS = ("computer", "account", "platform", "processors", "client", "jobs", "credit", "errors", "seen")
 _ACCOUNT_COLUMNS = ("account", "e-mail", "name", "computers", "credit", "seen", "made", "")
 
 
@@ -34,12 +34,7 @@ def print_status(
 ) -> None:
     """Print a project's status; `obstacles` say why no tasks are being sent, in the order to fix them."""
     print(f"{settings.name}  {settings.url}")
-    unfinished = counts.workunits - counts.succeeded - counts.failed
-    print(
-        f"workunits: {unfinished} open, {counts.succeeded} succeeded, {counts.failed} failed; "
-        f"results: {counts.results_unsent} unsent, {counts.results_in_progress} in progress, "
-        f"{counts.results_over} over; app versions: {counts.app_versions}"
-    )
+    _print_counts(counts, account)
     _print_functions(account.functions)
     delay = obstacles[0].text if obstacles else ""
     if delay:
@@ -96,6 +91,21 @@ def layers(large: LargeFiles) -> str:
     """Return the line about the layers on the project's disk."""
     size = waiting_reasons.size(large.nbytes)
     return f"layers and large data files: {large.files}, {size}; kept for two weeks after their last job"
+
+
+def _print_counts(counts: Counts, account: TaskAccount) -> None:
+    """Print the tasks, and then the workunits, which are gone once their program has ended."""
+    print(
+        f"tasks: {account.count('waiting'):,} waiting, {account.count('running'):,} {account.running_label}; "
+        f"results since the project began: {account.results:,}; app versions: {counts.app_versions}"
+    )
+    if counts.workunits:
+        unfinished = counts.workunits - counts.succeeded - counts.failed
+        print(
+            f"stored workunits: {unfinished} open, {counts.succeeded} succeeded, {counts.failed} failed; "
+            f"their results: {counts.results_unsent} unsent, {counts.results_in_progress} in progress, "
+            f"{counts.results_over} over"
+        )
 
 
 def _print_functions(functions: Sequence[FunctionSummary]) -> None:

@@ -35,6 +35,10 @@ SELECT {program_of("workunit")} AS program, function, sum(calls) AS calls FROM w
 WHERE id IN (SELECT workunit FROM result INDEXED BY result_active WHERE {IS_RUNNING})
     AND canonical IS NULL AND error_mask = 0
 GROUP BY 1, 2"""
+_RUNNING_JOBS = f"""
+SELECT count(*) FROM workunit
+WHERE id IN (SELECT workunit FROM result INDEXED BY result_active WHERE {IS_RUNNING})
+    AND canonical IS NULL AND error_mask = 0"""
 _FUNCTIONS = """
 SELECT program, function, batch, coalesce(reported, tasks) AS tasks, done, failed, created, ended,
     coalesce(busy, 0) AS busy, coalesce(is_open, 0) AS is_open, coalesce(successor, program) AS shown_as,
@@ -139,6 +143,11 @@ def summaries(db: sqlite3.Connection, since: float, now: float) -> list[Function
         groups[row["shown_as"], row["function"]].append(row)
     functions = [_summary(group, running, left_behind) for group in groups.values()]
     return sorted(functions, key=lambda each: (each.waiting + each.running == 0, -each.created))
+
+
+def running_jobs(db: sqlite3.Connection, since: float) -> int:
+    """Return the number of jobs that computers are computing; `since` is as for `summaries`."""
+    return int(db.execute(_RUNNING_JOBS, {"since": since}).fetchone()[0])
 
 
 def _calls(db: sqlite3.Connection, query: str, **values: object) -> dict[tuple[str, str], int]:

@@ -29,6 +29,7 @@ from pymw_server.embedded.records import (
     problems,
     programs,
     stays,
+    tallies,
     undelivered,
 )
 from pymw_server.embedded.records.functions import FunctionSummary
@@ -74,10 +75,21 @@ class TaskAccount:
     Attributes:
         functions: Their numbers, for each function of each program.
         waits: Why those that wait do so.
+        running_jobs: The number of jobs that have the running tasks.
+        results: The number of tasks with a good result, including those that programs have removed.
     """
 
     functions: Sequence[FunctionSummary]
     waits: Sequence[Share]
+    running_jobs: int
+    results: int
+
+    @property
+    def running_label(self) -> str:
+        """The words after the number of running tasks. A job's calls take turns on one processor."""
+        if self.count("running") <= self.running_jobs:
+            return "running"
+        return f"in {self.running_jobs:,} running job{'s' * (self.running_jobs != 1)}"
 
     def count(self, state: str) -> int:
         """Return how many tasks are "waiting", "running", "done" or "failed"."""
@@ -103,7 +115,7 @@ def account(db: sqlite3.Connection, settings: Settings, now: float, stopped: str
         census.add(
             [(reason, calls[name]) for name, reason in reasons.items() if not reason.is_running], total
         )
-    return TaskAccount(summaries, census.shares())
+    return TaskAccount(summaries, census.shares(), functions.running_jobs(db, since), tallies.values(db))
 
 
 def warnings(db: sqlite3.Connection, settings: Settings, now: float) -> list[str]:

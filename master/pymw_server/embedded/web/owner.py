@@ -29,7 +29,7 @@ from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.request_limits import Rate
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import bans, functions, problems, submission, tallies, time_shares, waiting
+from pymw_server.embedded.records import bans, functions, problems, submission, time_shares, waiting
 from pymw_server.embedded.records.problems import Cause
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import browser, figures, listings, metrics, plots, timeline
@@ -235,7 +235,6 @@ class OwnerPages:
             "beginnings": time_shares.beginnings(db, programs),
             "time_of_computers": time_shares.of_computers(db, [row.computer for row in drawing.rows]),
             "advice": {name: time_shares.advice(db, name) for name in programs if name in unfinished},
-            "total": tallies.values(db),
             "connected": figures.active(db, now, figures.connected_seconds(settings)),
             "delay": delay.text if delay else "",
             "notices": waiting.warnings(db, settings, now),

@@ -47,7 +47,7 @@ _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
-_UNPACKED = Reason("unpacked", "it goes into a later job, as the computers have enough for now")
+_UNPACKED = Reason("unpacked", "it goes into a later job, behind those that the project has")
 
 log = logging.getLogger("pymw")
 
@@ -188,17 +188,17 @@ class Packer(Interface):
         return self._interface.progress(self._jobs.get(task, (task, 0))[0])
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
-        """Return the reasons of the tasks' jobs. A call without a job waits as the jobs before it do."""
+        """Return the reasons of the tasks' jobs. A call without a job waits as its group's last job does."""
         with self._lock:
-            untaken = next((job for group in self._all_groups() for job in group.untaken), None)
             jobs = {task: self._job_of(task) for task in tasks}
-        asked = dict.fromkeys(job or untaken for job in jobs.values())
+            ahead = {task: self._job_ahead_of(task) for task, job in jobs.items() if job is None}
+        asked = dict.fromkeys([*jobs.values(), *ahead.values()])
         of_jobs = self._interface.reasons([job for job in asked if job is not None])
-        in_line = of_jobs.get(untaken) if untaken else None
-        if in_line is None or in_line.is_running:
-            in_line = _UNPACKED
-        reasons = {task: in_line if job is None else of_jobs.get(job) for task, job in jobs.items()}
-        return {task: reason for task, reason in reasons.items() if reason is not None}
+        reasons = {task: of_jobs[job] for task, job in jobs.items() if job in of_jobs}
+        for task, job in ahead.items():
+            reason = of_jobs.get(job) if job else None
+            reasons[task] = _UNPACKED if reason is None or reason.is_running else reason
+        return reasons
 
     def check(self, task: Task) -> None:
         self._interface.check(task)
@@ -275,6 +275,14 @@ class Packer(Interface):
         if task in self._jobs:
             return self._jobs[task][0]
         return None if not task.done() and _may_share(task) else task
+
+    def _job_ahead_of(self, task: Task) -> Task | None:
+        """Return the newest waiting job with this call's function and options: other jobs may need less."""
+        bundle = task.bundle
+        for group in self._groups.get(task.work, {}).get(bundle.digest, []) if bundle else []:
+            if group.options.job_key == task.options.job_key:
+                return next(reversed(group.untaken), None)
+        return None
 
     def _group(self, task: Task) -> Group:
         """Return the group of tasks that this one may share a job with."""

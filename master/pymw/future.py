@@ -13,8 +13,9 @@ import threading
 import time
 from collections.abc import Callable, Container, Mapping
 from concurrent.futures import CancelledError
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from pymw_worker import text
 from pymw_worker.task_api import reports
@@ -292,6 +293,11 @@ class Future(concurrent.futures.Future[T]):
 
     # For the code that runs the task.
 
+    @property
+    def attempt(self) -> Attempt:
+        """The attempt that the interface has now, or had last."""
+        return Attempt(self, self.attempts)
+
     def run(self, worker: Any = None) -> bool:
         """Mark the task as running on a worker; return False if it has ended already."""
         with _making:
@@ -370,6 +376,21 @@ class Future(concurrent.futures.Future[T]):
         if state != CANCELLED and self.bundle is not None and self.bundle.without_arguments:
             self.bundle = self.bundle.without_arguments
         return True
+
+
+class Attempt(NamedTuple):
+    """One try to run a task. An attempt that was given up may still be running beside the next one.
+
+    Attributes:
+        number: 1 for the task's first attempt.
+    """
+
+    task: Future[Any]
+    number: int
+
+    def report(self, end: Ending) -> tuple[Future[Any], Ending]:
+        """Return the pair for Listener.ended, which can end this attempt and no later one."""
+        return self.task, replace(end, attempt=self.number)
 
 
 def _renew_lock() -> None:
@@ -455,4 +476,4 @@ class Reports:
             log.warning("skipped an unreadable report of a task: %s", text.message_of(error))
 
 
-__all__ = ["CancelledError", "Future", "Owner"]
+__all__ = ["Attempt", "CancelledError", "Future", "Owner"]

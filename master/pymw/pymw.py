@@ -227,7 +227,7 @@ class PyMW_Master(Master):
         try:
             task = self._create(function, args, {}, options)
             # A user's interface may not need the task's files, so it gets the error when it asks for them.
-            error = task.call[-1] if task.call and isinstance(task.call, tuple) else None
+            error = task._unsendable if isinstance(task, PyMW_Task) else None
         except FunctionError as raised:
             error = raised
         if not isinstance(error, FunctionError):

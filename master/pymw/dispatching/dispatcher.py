@@ -15,6 +15,8 @@ The threads share the queue, the limits, the set `_running` and the counts, unde
   and callbacks may submit or cancel: either would deadlock.
 * Only the thread that removes a task from `_running` handles its end. So an attempt ends once, even if a
   result, a time limit and `cancel` meet.
+* A task enters `_running` together with the number of its new attempt (`_begin_attempts`). So `_current` can
+  drop every report of an earlier attempt, whenever it arrives.
 * Every change that may let a task start calls `_tell`. The thread sleeps only if the count of those calls is
   the same as before it looked, so no wakeup is lost.
 * No exception may end the thread while tasks are open: nothing else would settle them (`_fail_all`).
@@ -312,11 +314,20 @@ class Dispatcher(Owner):
 
     def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:
         """Settle tasks that have ended, or queue them again."""
-        self._take_ends(self._repairer.examined(reports) if self._repairer else reports)
+        self._take_ends(self._repairer.examined(self._current(reports)) if self._repairer else reports)
+
+    def _current(self, reports: Iterable[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
+        """Return the reports without those of stale attempts, which have ended or were given up."""
+        with self._lock:
+            return [
+                (task, end)
+                for task, end in reports
+                if task in self._running and end.attempt in (0, task.attempts)
+            ]
 
     def _take_ends(self, reports: Iterable[tuple[Task, Ending]]) -> None:
         with self._lock:
-            reported = [report for report in reports if report[0] in self._running]
+            reported = self._current(reports)
             self._running.difference_update([task for task, _ in reported])
             self._tell()
         now = time.time()
@@ -530,8 +541,14 @@ class Dispatcher(Owner):
             return self._has_waiting() and self._interface.no_match()
         with self._lock:
             tasks = self._queue.take(min(room, _MAX_HANDED_OVER))
-            self._running.update(tasks)
+            self._begin_attempts(tasks)
         return self._start(tasks)
+
+    def _begin_attempts(self, tasks: list[Task]) -> None:
+        """Count tasks as running, each with its next attempt. Call it with the lock held."""
+        self._running.update(tasks)
+        for task in tasks:
+            task.attempts += 1
 
     def _has_waiting(self) -> bool:
         with self._lock:
@@ -551,7 +568,7 @@ class Dispatcher(Owner):
             if task is None or not self._queue.remove(task):
                 task = None
             else:
-                self._running.add(task)
+                self._begin_attempts([task])
         if task is None:
             return self._interface.no_match()
         task.worker = worker
@@ -570,8 +587,6 @@ class Dispatcher(Owner):
     def _start(self, tasks: list[Task]) -> bool:
         if self.keeps_running:
             tasks = [task for task in tasks if task.run()]
-        for task in tasks:
-            task.attempts += 1
         try:
             if self._repairer:
                 self._repairer.complete(tasks)

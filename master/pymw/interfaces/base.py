@@ -27,7 +27,11 @@ class Listener(Protocol):
         """
 
     def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:
-        """Report tasks that have ended; several in one call are cheaper. Implies `room_again`."""
+        """Report tasks that have ended; several in one call are cheaper. Implies `room_again`.
+
+        A pair from Attempt.report is dropped if that attempt has ended or was given up. Any other pair is
+        about the task's present attempt.
+        """
 
     def room_again(self) -> None:
         """Report that `room` may return more than before."""
@@ -84,7 +88,10 @@ class Interface(
 
     @abstractmethod
     def cancel(self, task: Task) -> None:
-        """Stop a task that was started. After this returns, its end is no longer reported."""
+        """Stop a task's present attempt. After this returns, its end is no longer reported.
+
+        If the attempt was late, `start` may get the same task again at once.
+        """
 
     @abstractmethod
     def close(self) -> None:

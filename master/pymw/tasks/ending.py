@@ -52,6 +52,7 @@ class Ending:
         files: paths of the output files by their names in the task's folder.
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets a package that this one lacked.
+        attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
     """
 
     status: str
@@ -71,6 +72,7 @@ class Ending:
     files: dict[str, Path] | None = None
     advice: str = ""
     is_repaired: bool = False
+    attempt: int = 0
 
     @property
     def is_function_unloadable(self) -> bool:

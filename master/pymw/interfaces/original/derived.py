@@ -15,7 +15,7 @@ from typing import Any
 from pymw.files.publishing import Outgoing
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.original.interface import OriginalInterface
-from pymw.interfaces.original.methods import Executions
+from pymw.interfaces.original.relay import Relay
 
 # A subclass with one of these methods is called through them, unless it also has its own `start`.
 _ORIGINAL = {
@@ -44,15 +44,14 @@ class DerivedInterface(OriginalInterface):
     def __init__(self, given: Interface) -> None:
         """Wrap an instance of such a subclass."""
         super().__init__(given)
-        self._behind = given
         self.any_python, self.allow = given.any_python, given.allow
         self.on_volunteers = given.on_volunteers
 
     def open(self, listener: Listener) -> None:
         super().open(listener)
-        self._executions = Executions(listener.room_again)
+        self._relay = Relay(self.given, listener.room_again)
         self.given.allow, self.given.trusted = self.allow, self.trusted
-        self.given.open(self._executions)
+        self.given.open(self._relay)
 
     def read(self, data: bytes) -> Any:
         """Read like the interface itself: values may be untrusted."""
@@ -62,17 +61,22 @@ class DerivedInterface(OriginalInterface):
         self.given.will_publish(files)
 
     def progress(self, task: Task) -> float:
-        fraction: float = self.given.progress(task)
+        fraction: float = self.given.progress(self._passed(task) or task)
         return fraction
+
+    def cancel(self, task: Task) -> None:
+        """Stop a task, and release its worker at once, wherever the subclass's execute_task is."""
+        super().cancel(task)
+        self._report(task.attempt, None)
 
     def close(self) -> None:
         """Close the interface, even if its _cleanup fails."""
         with ExitStack() as stack:  # the last one first
-            stack.callback(self._executions.give_up)
+            stack.callback(self._relay.close)
             stack.callback(self.given.close)
             super().close()
 
     def _workers(self) -> list[Any]:
         """Return the workers without a task: our interfaces learn of a task only when it is executed."""
-        busy = [attempt.worker for attempt in self._busy.values() if attempt.worker is not None]
+        busy = [execution.worker for execution in self._busy.values() if execution.worker is not None]
         return [worker for worker in super()._workers() if worker not in busy]

@@ -9,12 +9,15 @@ from __future__ import annotations
 
 import contextlib
 import threading
-from typing import Any, NamedTuple
+from typing import Any
 
 from pymw.errors import FunctionError, InterfaceError
+from pymw.future import Attempt
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.original.methods import stop, takes_nothing, workers_of
-from pymw.interfaces.original.task import PyMW_Task
+from pymw.interfaces.original.execution import Execution
+from pymw.interfaces.original.methods import takes_nothing, workers_of
+from pymw.interfaces.original.relay import PassedTask
+from pymw.interfaces.original.task import PreparedCall, PyMW_Task
 from pymw.interfaces.original.task_files import TaskFiles
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
@@ -24,19 +27,11 @@ from pymw.tasks.ending import Ending
 _MAX_THREADS = 100  # as in the original; an interface that reports its workers has one for each of them
 
 
-class _Attempt(NamedTuple):
-    """A task and the worker that is reserved for it."""
-
-    task: Task
-    worker: Any
-
-
 class OriginalInterface(Interface):
     """Adapts an object with the original's methods to an Interface."""
 
     task_class = PyMW_Task
     any_python = True  # it starts the programs of tasks with any Python
-    _behind: Interface | None = None  # ours that all tasks go to, if that is known in advance
 
     def __init__(self, given: Any) -> None:
         """Wrap the object. Raises InterfaceError if it has no execute_task."""
@@ -49,8 +44,7 @@ class OriginalInterface(Interface):
             raise InterfaceError("Interface execute_task must be a function.")
         self.given = given
         self._lock = threading.Lock()  # the original calls an interface's methods for workers one at a time
-        # By thread, not by task: an attempt that has exceeded its time limit may run beside the next one.
-        self._busy: dict[threading.Thread, _Attempt] = {}
+        self._busy: dict[Attempt, Execution] = {}  # also those that were given up, until they end
         self._files = TaskFiles()  # unless the master keeps them itself, as PyMW_Master does
 
     def prepare(
@@ -63,8 +57,8 @@ class OriginalInterface(Interface):
         try:
             bundle, packed = work.pack(args, kwargs)
         except FunctionError as error:
-            return None, (args, kwargs, error)
-        return bundle, (args, kwargs, packed)
+            return None, PreparedCall(args, kwargs, error)
+        return bundle, PreparedCall(args, kwargs, packed)
 
     def get_available_workers(self) -> list[Any]:
         """Return the interface's answer; [None] if it is not valid."""
@@ -81,31 +75,29 @@ class OriginalInterface(Interface):
         """Execute each task in a separate thread."""
         for task in tasks:
             assert isinstance(task, PyMW_Task)
-            call = task.call
-            if call is None:  # cancelled meanwhile
+            if task.done():  # cancelled meanwhile
                 continue
             task._all_files = task._all_files or self._files
             if task.executable is None:  # submitted through the modern API
                 task.executable = task._raw_exec = task.work.function
-                task.input_data = call[0]
+                task.input_data = task._arguments[0]
             with self._lock:
                 workers = self._workers() or [None]
                 worker = task.worker if task.worker in workers else workers[0]
                 with contextlib.suppress(Exception):
                     self.given.reserve_worker(worker)
-                thread = threading.Thread(
-                    target=self._execute, args=(task, worker), name=f"pymw {task}", daemon=True
-                )
-                self._busy[thread] = _Attempt(task, worker)
-            thread.start()
+                execution = self._busy[task.attempt] = Execution(task.attempt, worker, self._report)
+            threading.Thread(
+                target=self._execute, args=(execution,), name=f"pymw {task}", daemon=True
+            ).start()
 
     def cancel(self, task: Task) -> None:
         """Stop a task that runs on one of our interfaces.
 
         The original cannot stop a task, so any other one runs until it ends, and its value is discarded.
         """
-        if stop(task):
-            self._free(task)
+        if (execution := self._busy.get(task.attempt)) is not None:
+            execution.give_up()
 
     def close(self) -> None:
         """Call the interface's _cleanup, if it has one, and remove the tasks' files."""
@@ -127,34 +119,50 @@ class OriginalInterface(Interface):
         with self._lock:
             return self.given.get_status()  # type: ignore[no-any-return]
 
-    def _report(self, task: Task, end: Ending) -> None:
-        """Release the worker of an ended task, then report the task."""
-        self._free(task)
-        self.listener.ended([(task, end)])
+    def progress(self, task: Task) -> float:
+        passed = self._passed(task)
+        return 0.0 if passed is None else passed.relay.interface.progress(passed)
 
-    def _free(self, task: Task) -> None:
-        """Release the worker of this thread's attempt; in any other thread, that of the latest attempt."""
-        current = threading.current_thread()
+    def records(self, task: Task) -> bytes:
+        passed = self._passed(task)
+        return b"" if passed is None else passed.relay.interface.records(passed)
+
+    def output(self, task: Task) -> tuple[str, str]:
+        passed = self._passed(task)
+        return ("", "") if passed is None else passed.relay.interface.output(passed)
+
+    def _passed(self, task: Task) -> PassedTask | None:
+        """Return the task that one of our interfaces has for a task's present attempt, if there is one."""
+        execution = self._busy.get(task.attempt)
+        return None if execution is None else execution.passed
+
+    def _report(self, attempt: Attempt, end: Ending | None) -> None:
+        """Release the worker of an attempt, then report its ending, unless it was stopped."""
+        self._free(attempt)
+        if end is None:
+            self.listener.room_again()
+        else:
+            self.listener.ended([attempt.report(end)])
+
+    def _free(self, attempt: Attempt) -> None:
+        """Release an attempt's worker, unless that has been done."""
         with self._lock:
-            threads = [thread for thread, attempt in self._busy.items() if attempt.task is task]
-            if threads:
-                attempt = self._busy.pop(current if current in threads else threads[-1])
+            if (execution := self._busy.pop(attempt, None)) is not None:
                 with contextlib.suppress(Exception):
-                    self.given.worker_finished(attempt.worker)
+                    self.given.worker_finished(execution.worker)
 
     def _workers(self) -> list[Any]:
         return workers_of(self.given)
 
-    def _execute(self, task: Any, worker: Any) -> None:
-        task._assigned_worker, task._report = worker, self._report
-        task._ends, task._behind = [], self._behind
+    def _execute(self, execution: Execution) -> None:
+        task, worker = execution.attempt.task, execution.worker
         if not self.listener.started(task, worker):
-            self._free(task)
+            execution.end(None)
             return
         reserve = getattr(self.given, "reserve_worker", None)
         try:
             if callable(reserve) and takes_nothing(reserve):  # until PyMW 0.2 it waited for a worker itself
                 worker = task.worker = reserve()
-            self.given.execute_task(task, worker)
+            self.given.execute_task(execution.task, worker)
         except BaseException as error:  # also sys.exit: nothing else would end the task
-            self._report(task, Ending(ending.REFUSED, error=error))
+            execution.end(Ending(ending.REFUSED, error=error))

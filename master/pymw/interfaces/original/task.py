@@ -1,28 +1,35 @@
-"""The original PyMW's task: a Future with the original's names, for programs and interfaces written for it.
-
-User-written interfaces start `python task._executable_name task._input_arg task._output_arg` and call
-task.task_finished(). The three files are written when their names are first read, because most interfaces
-never use them.
-"""
+"""The original PyMW's task: a Future with the names that its programs and interfaces use."""
 
 from __future__ import annotations
 
 import pickle
-import threading
 from collections.abc import Callable
-from pathlib import Path
-from typing import Any
-
-import cloudpickle
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pymw.errors import FunctionError, InterfaceError, TaskError, VersionMismatch
-from pymw.future import FINISHED, RUNNING, Future
-from pymw.interfaces.original.task_files import Files, TaskFiles, read
-from pymw.tasks import ending
-from pymw.tasks.ending import Ending
+from pymw.future import FINISHED, RUNNING, Future, Owner
+from pymw.interfaces.original.attempt_members import AttemptMembers
+from pymw.interfaces.original.task_files import TaskFiles
+
+if TYPE_CHECKING:
+    from pymw.programs.code_bundle import CodeBundle
+    from pymw.programs.user_function import UserFunction
+    from pymw.tasks.options import Options
 
 
-class PyMW_Task(Future[Any]):
+class PreparedCall(NamedTuple):
+    """A call in all forms that a user's interface may need.
+
+    Attributes:
+        packed: The pickled arguments, or the reason why the call cannot be sent.
+    """
+
+    args: tuple[Any, ...]
+    kwargs: dict[str, Any]
+    packed: bytes | FunctionError
+
+
+class PyMW_Task(AttemptMembers, Future[Any]):
     """A task of the original API.
 
     Attributes:
@@ -31,6 +38,8 @@ class PyMW_Task(Future[Any]):
         _times: The unix times of submission, start and end; 0 before they happen.
         _read: Turns a script's output into its value.
         _refused: Why its source could not be sent.
+        _arguments: On a user's interface, the pair (args, kwargs).
+        _unsendable: On a user's interface, why the task can have no files.
     """
 
     TASK_SUBMITTED = "submitted"
@@ -43,17 +52,23 @@ class PyMW_Task(Future[Any]):
     _raw_exec: Any = None
     _file_input = False
     _task_name = "task"
-    _assigned_worker: Any = None
-    _report: Callable[[PyMW_Task, Ending], None] | None = None
-    # Of pymw.interfaces.original.methods:
-    _ends: list[Ending] | None = None  # those of this attempt
-    _behind: Any = None  # our interface that this attempt is passed on to
-    _own_call: Any = None  # its `call`, while that has the form for `_behind`
-    _files: Files | None = None
+    _arguments: Any = None
+    _unsendable: FunctionError | None = None
     _all_files: TaskFiles | None = None  # of its master
     _is_script = False
     _refused: FunctionError | None = None
     _read: Callable[[bytes], Any] = staticmethod(pickle.loads)
+
+    def __init__(
+        self, work: UserFunction, bundle: CodeBundle | None, call: Any, options: Options, owner: Owner
+    ) -> None:
+        if isinstance(call, PreparedCall):
+            self._arguments = call.args, call.kwargs
+            if isinstance(call.packed, FunctionError):
+                self._unsendable, call = call.packed, self._arguments
+            else:
+                call = call.packed
+        super().__init__(work, bundle, call, options, owner)
 
     def __str__(self) -> str:
         return self._task_name
@@ -139,82 +154,6 @@ class PyMW_Task(Future[Any]):
             value, self.end.stdout, self.end.stderr = value
         return value
 
-    # Used by user-written interfaces.
-
-    @property
-    def _executable_name(self) -> str:
-        return str(self._written().program)
-
-    @property
-    def _executable(self) -> str:
-        """Return the executable, under the name that it had until PyMW 0.3."""
-        return self._executable_name
-
-    @property
-    def _input_arg(self) -> str:
-        return str(self._written().input)
-
-    @property
-    def _output_arg(self) -> str:
-        return str(self._written().output)
-
-    # Modules and data files are sent inside the program.
-    _data_file_zip = None
-    _modules_file_zip = None
-
-    def task_finished(self, task_err: Any = None, result: Any = None) -> None:
-        """Report that the task has ended. User-written interfaces call this.
-
-        Args:
-            task_err: The exception if it failed.
-            result: Its value, or a list of pairs whose first items name files with pickled values; None if
-                the program has written its output file.
-        """
-        if self._report is not None:
-            self._report(self, self._ending(task_err, result))
-
-    def _ending(self, error: Any, result: Any) -> Ending:
-        if error is not None:
-            return Ending(
-                ending.REFUSED, error=error if isinstance(error, BaseException) else TaskError(str(error))
-            )
-        if result is not None:
-            return Ending(ending.VALUE, cloudpickle.dumps(_from_files(result)))
-        if self._files is None:
-            return Ending(ending.VALUE, pickle.dumps(None))
-        return read(self._files.output)
-
-    def _written(self) -> Files:
-        # The program may read the names at the same time as the interface.
-        with vars(self).setdefault("_writing", threading.Lock()):
-            if self._files is None:
-                packed = self.call[-1] if isinstance(self.call, tuple) else self.call
-                if isinstance(packed, Exception):
-                    raise packed
-                if self.bundle is None:
-                    raise TaskError(f"the task {self} has no files: its interface calls the function itself")
-                code = self.bundle.whole
-                arguments = code.arguments_file(self._task_name, packed or b"", network=self.options.network)
-                all_files = self._all_files or TaskFiles()
-                self._files = all_files.write(code, arguments, self._task_name)
-            return self._files
-
-    def cleanup(self, delete_files: bool) -> None:
-        """Remove the task's input and output, if requested."""
-        if self._files is not None and delete_files:
-            self._files.remove_data()
-
 
 def _words(error: BaseException) -> str:
     return str(error) if isinstance(error, TaskError) else f"{type(error).__name__}: {error}"
-
-
-def _from_files(result: Any) -> Any:
-    """Return the values in the files that an interface names as its result.
-
-    If it names none, return the result itself.
-    """
-    try:
-        return [pickle.loads(Path(file[0]).read_bytes()) for file in result]
-    except Exception:
-        return result

@@ -21,7 +21,7 @@ from pymw_packager import client_folder, client_programs, usual
 from pymw_packager.client_process import LOG_FILE, ClientProcess
 from pymw_packager.errors import PackagerError
 
-from pymw_server.embedded import volunteer
+from pymw_server.embedded import private_client
 from pymw_server.embedded.layout import Layout
 
 FOLDER = "client"  # in the project's
@@ -30,16 +30,6 @@ _LOOK_SECONDS = 1.0  # between checks whether it still runs
 _SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
 _REPLIES = "sched_reply_*.xml"  # where it keeps the last reply of each project
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
-# These keep it from pausing. All other limits, as on memory and disk space, remain BOINC's own.
-_PREFERENCES = """<global_preferences>
-<run_if_user_active>1</run_if_user_active>
-<run_gpu_if_user_active>1</run_gpu_if_user_active>
-<suspend_cpu_usage>0</suspend_cpu_usage>
-<niu_suspend_cpu_usage>0</niu_suspend_cpu_usage>
-</global_preferences>
-"""
-# It asks every few seconds, for months: its log would grow by megabytes a day.
-_LOG_FLAGS = "<sched_ops>0</sched_ops><file_xfer>0</file_xfer>"
 
 log = logging.getLogger("pymw.server")
 
@@ -89,7 +79,7 @@ def _run(
         return ""
     folder = layout.folder / FOLDER
     # On Windows, a client without --dir takes the installed client's folder.
-    options = ("--dir", str(folder), *volunteer.RETRY_DELAYS)
+    options = ("--dir", str(folder), *private_client.RETRY_DELAYS)
     try:
         client = ClientProcess(folder, options, gpus=True, environment=environment)
         client.stop_leftover(_STOP_SECONDS)
@@ -124,12 +114,10 @@ def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.E
 
 def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
     """Write the client's settings and its account; all that it has downloaded and computed stays."""
-    account = volunteer.account_name(url)
+    account = private_client.account_name(url)
     contents = {
         client_folder.PASSWORD_FILE: secrets.token_hex(16),
-        "global_prefs_override.xml": _PREFERENCES,
-        "cc_config.xml": volunteer.configuration(processors, _LOG_FLAGS),
-        account: volunteer.account(url, key),
+        **private_client.files(url, key, processors),
         LOG_FILE: "",
     }
     with files.error_context(folder, "written"):

@@ -27,7 +27,17 @@ _BUILD_ALL_FIRST = (
     "if computers of other types will join, first let `serve --build-all` finish, because serve adds no "
     "platform after your own build; then "
 )
-_WHY_SUSPENDED = "by default BOINC pauses while a computer is busy or in use, and its user can pause it"
+_WHY_SUSPENDED = (
+    "by default BOINC pauses while a computer is busy or in use, or on battery, and its user can pause it"
+)
+_ALL_LEFT = (
+    "all computers have left: start the script of `pymw project join-script` again, unless its batch jobs "
+    "are still queued"
+)
+_CUT_OFF = (
+    "it was cut off {times} times because its computer left, after at most {longest}: if that was the time "
+    "limit of batch jobs, give them more time, or make the calls shorter"
+)
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
@@ -38,6 +48,7 @@ _WHY_UNDELIVERED = (
     "otherwise check that computer's connection"
 )
 _SECOND_UPLOAD = 10.0  # seconds in which a client delivers what its worker could not
+_LEAST_CUT_OFF = 10.0  # seconds
 _ORDINALS = {2: "second", 3: "third"}
 _SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
@@ -78,6 +89,7 @@ class Situation:
         builds: the app versions that the server builds and has not added yet, in their order.
         packaging: returns the command that builds app versions, given platforms and a runtime.
         buildable: returns the platforms that the server would still build by itself.
+        have_all_left: whether the last computers have left the project, as scripts' computers do.
     """
 
     stopped: str = ""
@@ -92,6 +104,7 @@ class Situation:
     packaging: Callable[[Iterable[str], str], str] | None = None
     suspended: float | None = None
     buildable: Callable[[], Sequence[str]] = tuple
+    have_all_left: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -166,6 +179,7 @@ class JobFacts:
         is_abandoned: whether no program can collect its value now.
         is_per_account: whether only one computer of each account may have it.
         was_sent: whether any computer has had it.
+        cut_offs: for how many seconds it had been computed, each time that its computer left.
     """
 
     holders: Sequence[Holder] = ()
@@ -183,6 +197,7 @@ class JobFacts:
     is_abandoned: bool = False
     is_per_account: bool = False
     was_sent: bool = True
+    cut_offs: Sequence[float] = ()
 
 
 def _no_computer(url: str) -> str:
@@ -234,7 +249,9 @@ def _obstacles_of_computers(project: Situation, last_request: float, now: float)
     if project.versions and project.computers and usable.isdisjoint(project.versions):
         builds = [build for build in project.builds if build.platform in usable]
         yield _of_builds(builds) or _no_version(project)
-    if not project.stopped and now - last_request > project.silence:
+    if not project.stopped and project.have_all_left:
+        yield Reason("left", _ALL_LEFT, True)
+    elif not project.stopped and now - last_request > project.silence:
         silence = duration(now - last_request)
         yield Reason("silence", f"no computer has asked for {silence}; {_for_silence(project.url)}", True)
     if project.suspended is not None:
@@ -287,6 +304,10 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
     reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
+    # A single one is bad luck. Short ones come from many jobs that are cancelled at once.
+    if len(cut_offs := [seconds for seconds in job.cut_offs if seconds >= _LEAST_CUT_OFF]) > 1:
+        advice = _CUT_OFF.format(times=len(cut_offs), longest=duration(max(cut_offs)))
+        reason = replace(reason, kind="cut-off", text=f"{reason.text}; {advice}", is_fixable=True)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"

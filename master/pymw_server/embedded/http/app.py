@@ -22,7 +22,7 @@ from starlette.routing import Route
 
 from pymw_server.embedded import signing_key
 from pymw_server.embedded.bell import ServerBell
-from pymw_server.embedded.http import request_limits
+from pymw_server.embedded.http import joined, request_limits
 from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.new_versions import NewVersions
 from pymw_server.embedded.http.news import News
@@ -38,6 +38,7 @@ from pymw_server.embedded.records import (
     builds,
     damaged_inputs,
     database,
+    hosts,
     problems,
     processor_time,
     removal,
@@ -103,8 +104,7 @@ class Application:
         self._is_building = True
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
         self._large_request = asyncio.Lock()
-        last_sign = self._files.reader.execute("SELECT max(last_rpc) FROM host").fetchone()[0]
-        self._clock = SystemClock(last_sign or 0.0)
+        self._clock = SystemClock(hosts.last_request(self._files.reader) or 0.0)
 
     def asgi(self) -> RateLimiter:
         """Return the application for a web server."""
@@ -113,6 +113,7 @@ class Application:
             self._stays.route(),  # the router tries them in order, so the frequent ones come first
             *self._files.routes(),
             Route(f"{path}cgi", self._answer, methods=["POST"]),
+            *joined.routes(path, self._scheduler.standings, self._writer),
             *self._pages.routes(),
             *self._remote.routes(),
             Route(f"{path}get_project_config.php", self._project_config, methods=["GET", "POST"]),

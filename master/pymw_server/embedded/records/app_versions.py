@@ -25,10 +25,10 @@ from pymw_server.protocol import code_signing
 from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 
 KNOWN_SECONDS = 30 * 86_400.0  # for which a computer counts as one of the project's
-# An earlier version has written no `platforms`.
+# An earlier version has written no `platforms`. Computers that have left count: more like them may come.
 _PLATFORMS = """
 SELECT DISTINCT CASE platforms WHEN '' THEN platform ELSE platforms END AS names FROM host
-WHERE last_rpc > ? LIMIT 100"""
+WHERE last_rpc > ?1 OR last_rpc < -max(0, ?1) LIMIT 100"""
 
 
 @dataclass(frozen=True, slots=True)

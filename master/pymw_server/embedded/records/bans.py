@@ -10,18 +10,25 @@ from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.errors import ProjectError
 from pymw.terminal import typed
 
-from pymw_server.embedded.records import accounts, database
+from pymw_server.embedded.records import accounts, database, hosts
+from pymw_server.embedded.records.schema import HAS_LEFT
 from pymw_server.embedded.validation import transitions
 
 ACCOUNT, COMPUTER = "account", "computer"
-# A condition for rows of `host`.
+# For rows of `host`. Each start of a script is a new computer, so the ban of one holds for its whole node.
+_BANNED_ON_NODE = f"""
+SELECT banned.id FROM ban CROSS JOIN host AS banned ON banned.id = ban.id
+WHERE kind = '{COMPUTER}' AND {hosts.is_scripts("banned")} AND banned.domain_name = host.domain_name"""
 IS_ADMITTED = f"""NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND ban.id = host.account)
-    AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND ban.id = host.id)"""
+    AND NOT EXISTS (SELECT 1 FROM ban WHERE kind = '{COMPUTER}' AND ban.id = host.id)
+    AND NOT ({hosts.is_scripts("host")} AND EXISTS ({_BANNED_ON_NODE}))"""
+_EARLIER_BAN = f"SELECT ({_BANNED_ON_NODE}) FROM host WHERE id = ? AND {hosts.is_scripts('host')}"
 _ADMITTED = f"SELECT 1 FROM host WHERE id = ? AND {IS_ADMITTED}"
 _ACCOUNTS = f"""
-SELECT account.id, email, name, account.created, account.credit, count(host.id) AS computers,
-    max(host.last_rpc) AS last_rpc, EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = account.id)
-    AS is_banned
+SELECT account.id, email, name, account.created, account.credit,
+    count(CASE WHEN NOT {HAS_LEFT} THEN 1 END) AS computers,
+    max(abs(host.last_rpc)) AS last_rpc,
+    EXISTS (SELECT 1 FROM ban WHERE kind = '{ACCOUNT}' AND id = account.id) AS is_banned
 FROM account LEFT JOIN host ON host.account = account.id GROUP BY account.id ORDER BY account.id"""
 
 
@@ -33,6 +40,16 @@ def lift(db: sqlite3.Connection, kind: str, identity: int) -> bool:
 def is_admitted(db: sqlite3.Connection, computer: int) -> bool:
     """Return whether a computer exists, and neither it nor its account is banned."""
     return db.execute(_ADMITTED, (computer,)).fetchone() is not None
+
+
+def refusal(db: sqlite3.Connection, computer: int) -> str:
+    """Return what a banned computer is told; "" if it is admitted."""
+    if is_admitted(db, computer):
+        return ""
+    text = "The project no longer accepts results from this computer"
+    # The owner needs the number to lift the ban, and no list shows a computer that has left.
+    earlier = db.execute(_EARLIER_BAN, (computer,)).fetchone()
+    return f"{text}, which was banned as computer {earlier[0]}" if earlier and earlier[0] else text
 
 
 @dataclass(frozen=True, slots=True)

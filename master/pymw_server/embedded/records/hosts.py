@@ -8,8 +8,9 @@ from dataclasses import dataclass
 
 from pymw.boinc.protocol.statuses import Outcome, State
 
+from pymw_server.embedded.records.schema import HAS_LEFT
 from pymw_server.embedded.scheduling import cards
-from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX, SchedulerRequest
 from pymw_server.embedded.settings import Settings
 
 _TOLERATED_ERRORS = 5  # errors in a row that have no consequence
@@ -45,6 +46,8 @@ SELECT id, account, ncpus, fpops, memory, credit, errors, last_error, quota, day
     paused_since IS NOT NULL AS is_paused, downloading
 FROM host WHERE id = ?"""
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
+_NEW = f"SELECT count(*) FROM host WHERE account = ? AND created > ? AND NOT {HAS_LEFT}"
+_EXTREMES = "SELECT (SELECT max(last_rpc) FROM host), (SELECT min(last_rpc) FROM host)"
 
 
 class TooManyHosts(Exception):
@@ -94,7 +97,7 @@ def identify(
     CPID, which depends on its network card and its folder: so it is the same after a reset, and in a copied
     folder. A sequence number that goes back comes from a copied or restored folder. If it still looks the
     same, it is the same computer; else it is new. Raises TooManyHosts if the account has `most_new` new
-    computers of the last day already.
+    computers of the last day already, besides those that have left.
     """
     row = _claimed(db, request, account, address)
     if row is not None and row["rpc_seqno"] <= request.rpc_seqno:
@@ -115,11 +118,7 @@ def identify(
         ).fetchone()
     if known is not None:
         return _store(db, request, known["id"], account, address, now, assigned=True)
-    if not most_new:
-        raise TooManyHosts
-    newest = "SELECT created FROM host WHERE account = ? ORDER BY created DESC LIMIT 1 OFFSET ?"
-    last = db.execute(newest, (account, most_new - 1)).fetchone()
-    if last is not None and last["created"] > now - _DAY:
+    if db.execute(_NEW, (account, now - _DAY)).fetchone()[0] >= most_new:
         raise TooManyHosts
     return _store(db, request, None, account, address, now, assigned=True)
 
@@ -127,6 +126,28 @@ def identify(
 def read(db: sqlite3.Connection, host: int, assigned: bool = False) -> Host:
     """Return the computer with this id, which must exist."""
     return Host(assigned=assigned, **db.execute(_HOST, (host,)).fetchone())
+
+
+def stored_forms(cpid: str) -> tuple[str, str]:
+    """Return the values that host.cpid may have for a client with this CPID."""
+    return cpid, _REPLACED + cpid
+
+
+def is_scripts(row: str) -> str:
+    """Return the SQL for whether a row of `host` is a computer that `join-script`'s script has started."""
+    return f"(instr({row}.cpid, '{IDENTITY_PREFIX}') > 0)"
+
+
+def last_request(db: sqlite3.Connection) -> float | None:
+    """Return when any computer has last asked, even one that has left since; None if none has."""
+    latest, latest_of_left = db.execute(_EXTREMES).fetchone()
+    return None if latest is None else float(max(latest, -latest_of_left))
+
+
+def have_all_left(db: sqlite3.Connection, since: float) -> bool:
+    """Return whether the computer that asked last has left, and no other one has asked since then."""
+    latest, latest_of_left = db.execute(_EXTREMES).fetchone()
+    return latest is not None and latest < min(since, -latest_of_left)
 
 
 def _claimed(

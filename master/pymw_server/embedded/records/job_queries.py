@@ -15,6 +15,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import problems, tallies
+from pymw_server.embedded.records.schema import HAS_LEFT
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +118,8 @@ SELECT host.id, account.name AS account, domain_name, platform, os, client, ncpu
     (SELECT count(*) FROM result WHERE result.host = host.id AND result.state = {State.IN_PROGRESS:d})
     AS in_progress,
     coalesce({problems.LAST_OF_HOST}, '') AS problem
-FROM host JOIN account ON account.id = host.account ORDER BY host.last_rpc DESC LIMIT ?"""
+FROM host JOIN account ON account.id = host.account
+WHERE NOT {HAS_LEFT} ORDER BY host.last_rpc DESC LIMIT ?"""
 
 
 def last_sequence(db: sqlite3.Connection) -> int:

@@ -29,7 +29,8 @@ _NEXT = "SELECT id FROM workunit WHERE batch = ? ORDER BY id LIMIT ?"
 _DAY = 86_400.0
 _PORTION = 200  # computers and accounts in one transaction
 _OLD = "SELECT batch FROM batch_tally WHERE done + failed = tasks AND ended < ?"
-_GONE = f"SELECT id FROM host WHERE last_rpc < ? LIMIT {_PORTION}"
+# A computer that has left has a negative last_rpc (departures.py).
+_GONE = f"SELECT id FROM host WHERE last_rpc < ?1 AND last_rpc > -?1 LIMIT {_PORTION}"
 _UNUSED = f"""
 SELECT id FROM account WHERE created < ? AND credit = 0 AND email NOT IN ('{OWNER}', '{VOLUNTEERS}')
 AND NOT EXISTS (SELECT 1 FROM host WHERE host.account = account.id) LIMIT {_PORTION}"""

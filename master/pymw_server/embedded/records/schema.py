@@ -27,6 +27,7 @@ IN_PROGRESS = f"state = {State.IN_PROGRESS:d}"
 OVER = f"state = {State.OVER:d}"
 SUCCESS = f"outcome = {Outcome.SUCCESS:d}"
 ACTIVE = "stage IN ('', 'computing')"  # earlier releases have left the stage empty
+HAS_LEFT = "last_rpc < 0"  # for rows of `host` (departures.py)
 
 
 def program_of(row: str) -> str:

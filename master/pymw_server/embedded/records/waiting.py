@@ -37,6 +37,7 @@ from pymw_server.embedded.records.schema import SCHEMA
 from pymw_server.embedded.scheduling import pauses, workload
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
+from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.protocol import waiting_causes
 from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation, Stage
@@ -188,7 +189,8 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         stopped,
         versions=_platforms(db),
         computers=app_versions.computers(db, now),
-        last_request=db.execute("SELECT max(last_rpc) FROM host").fetchone()[0],
+        last_request=hosts.last_request(db),
+        have_all_left=hosts.have_all_left(db, active_since(settings, now)),
         silence=pauses.silence(settings.next_rpc_delay),
         next_try=hosts.next_try(db, settings, now - DAY),
         url=settings.url,
@@ -229,6 +231,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         is_untried=not deadlines.is_tried_by_all(db, settings, workunit["id"], now),
         is_per_account=settings.one_result_per_account,
         was_sent=any(row["host"] is not None for row in rows),
+        cut_offs=[row["worked"] for row in rows if row["cause"] == Cause.LEFT.value],
         until=max(unsent, default=None),
         wrong_clocks=_wrong_clocks(rows),
         problem=next(

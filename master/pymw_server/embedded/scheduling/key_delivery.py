@@ -25,10 +25,15 @@ _STRANDED = (
 
 @dataclass(frozen=True, slots=True)
 class Delivery:
-    """The elements for a reply, and whether the client has the project's key once it has read them."""
+    """The elements for a reply, and whether the client has the project's key once it has read them.
+
+    Attributes:
+        is_stranded: Whether no reply can ever give it that key.
+    """
 
     elements: str
     is_current: bool
+    is_stranded: bool = False
 
 
 def deliver(
@@ -45,7 +50,7 @@ def deliver(
     if following is None:
         problems.put_notice(db, NOTICE, _STRANDED.format(host=host), now)
         notice = "The project's key has changed: please remove it and add it again"
-        return Delivery(replies.message(notice, "notice"), is_current=False)
+        return Delivery(replies.message(notice, "notice"), is_current=False, is_stranded=True)
     elements = block("code_sign_key", f"{following.key}\n")
     elements += block("code_sign_key_signature", following.signature)
     # The client checks a file that is still on its way against the new key (client/cs_files.cpp). Repeating

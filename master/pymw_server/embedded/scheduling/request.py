@@ -16,6 +16,7 @@ from pymw_worker.supervisor import live
 from pymw_server.embedded.scheduling import cards
 from pymw_server.embedded.scheduling.cards import Cards
 
+IDENTITY_PREFIX = "pymw-"  # of the cpid of a computer that a script has started (private_client.py)
 STDERR_LENGTH = 65_536  # characters that are kept
 _RESULTS = 10_000  # that are read of one request
 _LEAST_ON = 0.05  # of the time: a new client may report far too little
@@ -69,7 +70,7 @@ class Computer:
     """The client's computer as it describes itself.
 
     Attributes:
-        cpid: the client's own id of it.
+        cpid: the client's own id of it, or the identity that a script has given it.
         ncpus: its processors, of which the volunteer gives `processors`, for `on_fraction` of the time.
         fewest_processors: those that the volunteer gives at least, while the computer is in use or while it
             is not; 0 stands for `processors`. processors.py finds out which of the two holds now.
@@ -302,8 +303,10 @@ def _computer(request: Fields, times: Fields) -> Computer:
     on_fraction = usage
     for name in ("on_frac", "active_frac"):  # of the time, and of the time in which the client runs
         on_fraction *= times.number(name, 1)
+    # A client replaces its host_cpid now and then, but it keeps the id of its user for good.
+    identity = request.text("cross_project_id", 64)
     return Computer(
-        cpid=fields.text("host_cpid", 64),
+        cpid=identity if identity.startswith(IDENTITY_PREFIX) else fields.text("host_cpid", 64),
         domain_name=fields.text("domain_name", 100),
         os=f"{fields.text('os_name', 60)} {fields.text('os_version', 100)}".strip(),
         ncpus=ncpus,

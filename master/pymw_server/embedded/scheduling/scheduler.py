@@ -76,6 +76,7 @@ from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.processors import UsedProcessors
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.scheduling.standings import Standings
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.work_choice import (
     Assignment,
@@ -114,6 +115,7 @@ _BUILDING = (
 _BUILD_FAILED = (
     "The project could not build its application for computers of type {platform}, and tries again"
 )
+_NEW_SCRIPT = "make a new script with `pymw project join-script`"
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
 # Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
 # whose processors are all busy with other projects.
@@ -172,6 +174,7 @@ class Scheduler:
         self._carriers = Carriers(settings, forget)
         self._processors = UsedProcessors()
         self.fetches = Fetches()
+        self.standings = Standings()
         self._versions: Sequence[AppVersion] = ()
         self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -190,10 +193,15 @@ class Scheduler:
         now: float,
     ) -> str:
         """Return the reply to a request, given reports.digests of its reports. Call it in a transaction."""
+        if self.standings.has_left(db, request.computer.cpid):
+            return self.refusal("This computer has left the project", BANNED_SECONDS)
+        standing = self.standings.of(request.computer.cpid)
+        standing.refusal, standing.note, standing.is_building = "", "", False
         account = accounts.authenticate(db, request.authenticator)
         if account is None:
             log.warning("%s sent an unknown account key", address)
             problems.put_notice(db, "account", _UNKNOWN_KEY.format(address=address), now)
+            standing.refusal = f"The project does not know this script's key: {_NEW_SCRIPT}"
             return self.refusal("Invalid or missing account key: please remove this project and add it again")
         most_new = 0 if account.is_replaced else self.settings.daily_new_computers
         try:
@@ -201,11 +209,13 @@ class Scheduler:
         except TooManyHosts:
             if account.is_replaced:
                 log.warning("%s tries to attach a computer with a key that was replaced", address)
+                standing.refusal = f"The volunteers' key has been replaced: {_NEW_SCRIPT}"
                 return self.refusal("This account key has been replaced: attach with the project's new one")
             log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
+            standing.refusal = "Too many computers have joined today: raise the setting daily_new_computers"
             return self.refusal("This account has attached too many computers today: try again tomorrow")
-        if not bans.is_admitted(db, host.id):
-            return self.refusal("The project no longer accepts results from this computer", BANNED_SECONDS)
+        if ban := bans.refusal(db, host.id):
+            return self.refusal(ban, BANNED_SECONDS)
         self._log_arrival(request, host)
         try:
             return self._answer(db, request, account, host, digests, now)
@@ -228,7 +238,7 @@ class Scheduler:
         account = accounts.authenticate(db, request.authenticator)
         if account is None or not hosts.knows_itself(db, request, account.id, address):
             return False
-        if not bans.is_admitted(db, request.hostid):
+        if not bans.is_admitted(db, request.hostid) or self.standings.has_left(db, request.computer.cpid):
             return False
         processor_time.advance(db, request.hostid, request, now)
         reports.take(db, request, request.hostid, digests, now, self.settings)
@@ -322,6 +332,9 @@ class Scheduler:
             parts.append("<message_ack/>\n")
         key = key_delivery.deliver(db, request, host.id, self._key(db), self._urls, now)
         parts.append(key.elements)
+        if key.is_stranded:
+            refusal = f"The project's code signing key has changed: {_NEW_SCRIPT}"
+            self.standings.of(request.computer.cpid).refusal = refusal
         request, about_carriers, staying_cores = self._carriers.note(db, request, host, attended, now)
         parts += [about_carriers, self._aborts(db, request, host), _unused_files(db, host, request.files)]
         if key.is_current:
@@ -370,16 +383,19 @@ class Scheduler:
         """Return what a client is told if it has no application, or must wait for one; otherwise None."""
         python = versions.get("")
         build = self._awaited(db, request.platforms, python.platform if python else "")
+        standing = self.standings.of(request.computer.cpid)
         if build is not None and not build.problem:
-            return message(_BUILDING.format(platform=build.platform))
+            standing.note, standing.is_building = _BUILDING.format(platform=build.platform), True
+            return message(standing.note)
         if versions:
             return None
         if build is not None:  # the cause is for the owner: it names paths and mirrors
-            return message(_BUILD_FAILED.format(platform=build.platform))
+            standing.note = _BUILD_FAILED.format(platform=build.platform)
+            return message(standing.note)
         if not request.wants_work or not self._versions:
             return ""
-        text = f"This project has no application for computers of type {_platform(request)}"
-        return message(text, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
+        standing.refusal = f"This project has no application for computers of type {_platform(request)}"
+        return message(standing.refusal, "notice") + element("request_delay", NO_APPLICATION_SECONDS)
 
     def _file_elements(
         self, db: sqlite3.Connection, host: Host, disk: VolunteerDisk, for_guests: Sequence[jobs.Workunit]

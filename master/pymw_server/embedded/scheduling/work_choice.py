@@ -56,11 +56,10 @@ _STILL_NEEDED = f"""
 SELECT {COLUMNS} FROM result {JOINS}
 WHERE result.id = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0
     AND NOT EXISTS (SELECT 1 FROM program WHERE program.name = result.program AND lease < ?)"""
-_HAD_BY_HOST = (
-    f"SELECT 1 FROM result WHERE workunit = :workunit AND host = :host AND {deadlines.BARS} LIMIT 1"
-)
+_WAS_HERE = deadlines.was_at(":host")
+_HAD_BY_HOST = f"SELECT 1 FROM result WHERE workunit = :workunit AND {_WAS_HERE} AND {deadlines.BARS} LIMIT 1"
 _HAD_BY_ACCOUNT = f"""
-SELECT 1 FROM result WHERE workunit = :workunit AND (host = :host OR account = :account) AND {deadlines.BARS}
+SELECT 1 FROM result WHERE workunit = :workunit AND ({_WAS_HERE} OR account = :account) AND {deadlines.BARS}
 LIMIT 1"""
 _INPUT_BYTES = "SELECT total(nbytes) FROM input_file WHERE name = ?"
 _SEND = f"""

@@ -4,6 +4,8 @@ It also defines which results count as a computer's one attempt at a workunit. A
 back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
 of the server or the computer may be corrected. Neither does one that it was too busy for, or whose files it
 had to download again (causes.py), or one that the project took from it.
+
+A batch job may queue for days, so nothing is given up only because computers have left (departures.py).
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
-from pymw_server.embedded.records import app_versions, bans
+from pymw_server.embedded.records import app_versions, bans, hosts
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.settings import Settings
@@ -38,6 +40,24 @@ COUNT = f"""NOT (
 # Whether it keeps its computer from getting the workunit now:
 BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
 
+
+def was_at(host: str) -> str:
+    """Return the SQL for whether a row of `result` counts as an attempt of the computer with this id.
+
+    Several scripts may run on one node, each as a computer. They must not confirm each other's results.
+    """
+    return f"""(result.host = {host} OR (SELECT min_quorum > 1 FROM workunit WHERE id = result.workunit)
+    AND EXISTS (SELECT 1 FROM host AS had, host AS asking
+        WHERE had.id = result.host AND asking.id = {host} AND had.domain_name = asking.domain_name
+        AND ({hosts.is_scripts("had")} OR {hosts.is_scripts("asking")})))"""
+
+
+def _was_left(workunit: str) -> str:
+    """Return the SQL for whether the workunit with this id waits because its last computer has left."""
+    return f"""coalesce((SELECT cause = '{Cause.LEFT.value}' FROM result AS earlier
+    WHERE earlier.workunit = {workunit} AND sent IS NOT NULL ORDER BY sent DESC, id DESC LIMIT 1), 0)"""
+
+
 _PER_TRANSACTION = 200  # in one transaction
 _DAY = 86_400.0
 _OVERDUE = f"""
@@ -48,7 +68,7 @@ SELECT DISTINCT workunit FROM (
     SELECT result.workunit, result.created + workunit.delay_bound AS until, workunit.delay_bound AS bound
     FROM result JOIN workunit ON workunit.id = result.workunit
     WHERE result.state = {State.UNSENT:d} AND result.retry = 1 LIMIT 10000
-) WHERE until < ? AND bound < ? LIMIT {_PER_TRANSACTION}"""
+) AS waiting WHERE until < ? AND bound < ? AND NOT {_was_left("waiting.workunit")} LIMIT {_PER_TRANSACTION}"""
 # In random order, so that those which others may still take do not hide the rest.
 _RETRIES = f"""
 SELECT workunit FROM (SELECT workunit, created FROM result
@@ -92,8 +112,7 @@ _NOT_TRIED = f"""
 SELECT id, CASE platforms WHEN '' THEN platform ELSE platforms END AS platforms
 FROM host WHERE last_rpc > :now - :recent AND {bans.IS_ADMITTED}
 AND (lent_memory = 0 OR lent_memory > (SELECT too_little_memory FROM workunit WHERE id = :workunit))
-AND id NOT IN (
-    SELECT host FROM result WHERE workunit = :workunit AND host IS NOT NULL AND {COUNT})
+AND NOT EXISTS (SELECT 1 FROM result WHERE workunit = :workunit AND {was_at("host.id")} AND {COUNT})
 AND NOT (:per_account AND account IN (
     SELECT account FROM result WHERE workunit = :workunit AND account IS NOT NULL AND {COUNT}))"""
 _IN_PROGRESS = f"SELECT 1 FROM result WHERE workunit = ? AND state = {State.IN_PROGRESS:d} LIMIT 1"
@@ -102,6 +121,7 @@ _IS_COMPARED = "SELECT 1 FROM result JOIN comparison ON result = id WHERE workun
 _WAS_BUSY = f"""
 SELECT 1 FROM result WHERE workunit = ? AND host IS NOT NULL
 GROUP BY host HAVING min(cause = '{Cause.BUSY.value}') LIMIT 1"""
+_WAS_LEFT = f"SELECT 1 WHERE {_was_left('?')}"
 # The validity of one of its successes: they are inconclusive if there are enough, and too few agree.
 _SUCCEEDED = f"SELECT validity FROM result WHERE workunit = ? AND outcome = {Outcome.SUCCESS:d} LIMIT 1"
 
@@ -124,6 +144,8 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
     overdue = db.execute(_OVERDUE, (now - settings.deadline_grace,)).fetchall()
     for row in overdue:
         transitions.give_up(db, row, Outcome.NO_REPLY, now)
+    if hosts.have_all_left(db, now - active):
+        return len(overdue) == _PER_TRANSACTION
     untaken = db.execute(_UNTAKEN, (now, uptime)).fetchall()
     transitions.fail(db, [row["workunit"] for row in untaken], ErrorMask.COULDNT_SEND)
     if uptime > settings.retry_patience:
@@ -183,7 +205,7 @@ def _give_up(
     recent: float = _DAY,
 ) -> None:
     """Fail a workunit that every recently seen computer has already had."""
-    queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY
+    queries = _IN_PROGRESS, _IS_COMPARED, _WAS_BUSY, _WAS_LEFT
     undecided = (db.execute(query, (workunit,)).fetchone() for query in queries)
     if is_tried_by_all(db, settings, workunit, now, recent) and not any(undecided):
         transitions.fail(db, [workunit], mask)

@@ -20,7 +20,7 @@ from pymw_packager.errors import PackagerError
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import app_versions, functions, gzipped_files, tallies
 from pymw_server.embedded.records.app_versions import AppVersion
-from pymw_server.embedded.records.schema import HOUR
+from pymw_server.embedded.records.schema import HAS_LEFT, HOUR
 from pymw_server.embedded.scheduling import volunteer_disk
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import display, listings, plots
@@ -35,7 +35,7 @@ SELECT platform, count(*) AS n FROM host WHERE last_rpc >= ? GROUP BY platform O
 _BY_CREDIT = f"""
 SELECT host.id, host.platform, host.ncpus, host.credit, account.name
 FROM host JOIN account ON account.id = host.account
-WHERE host.credit > 0 ORDER BY host.credit DESC, host.id LIMIT {_TOP}"""
+WHERE host.credit > 0 AND NOT {HAS_LEFT} ORDER BY host.credit DESC, host.id LIMIT {_TOP}"""
 _LAYER = "SELECT total(nbytes), total(max(nbytes, disk)) FROM input_file WHERE name = ?"
 _RECENT = "SELECT id FROM host ORDER BY last_rpc DESC LIMIT 20"
 # The results of the tasks that have ended last.

@@ -21,6 +21,7 @@ from pymw_worker.formats import log as log_file
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import bans, problems
 from pymw_server.embedded.records.functions import IS_RUNNING
+from pymw_server.embedded.records.schema import HAS_LEFT
 from pymw_server.embedded.web import display
 
 ROWS = 50
@@ -69,7 +70,7 @@ SELECT host.id, host.domain_name, host.platform, host.os, host.client, host.ncpu
     AS in_progress,
     {problems.LAST_OF_HOST} AS problem
 FROM host LEFT JOIN account ON account.id = host.account
-WHERE {{condition}} ORDER BY host.{{column}} DESC, host.id DESC LIMIT ?"""
+WHERE NOT {HAS_LEFT} AND ({{condition}}) ORDER BY host.{{column}} DESC, host.id DESC LIMIT ?"""
 _SEARCHED = "instr(lower(host.id || ' ' || host.domain_name || ' ' || coalesce(account.name, '')), lower(?))"
 _HOST = f"""
 SELECT host.*, account.name AS account_name, account.email,

@@ -1,0 +1,114 @@
+"""The settings of a private BOINC client, which works for one project on a computer of the project's users.
+
+`pymw project serve --compute` (own_client.py) and the script of `pymw project join-script` both run such a
+client. Values are inserted as they are, so that the script can pass its variables.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+
+from pymw.boinc.protocol.markup import block, element
+from pymw_packager import client_process
+from pymw_packager.client_folder import STATE_FILE
+
+from pymw_server.embedded.scheduling.replies import ProjectUrls
+from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
+
+# How long a client waits after an error: seconds here, up to hours otherwise.
+RETRY_DELAYS = (
+    *("--sched_retry_delay_min", "1", "--sched_retry_delay_max", "3"),
+    *("--pers_retry_delay_min", "1", "--pers_retry_delay_max", "3"),
+)
+# Never add --no_gui_rpc: without a socket to wait on, the client starts tasks a minute late or never.
+ARGUMENTS = (*client_process.OPTIONS, *RETRY_DELAYS)
+# If its PATH has one of these, client 8.2 downloads and runs a container at each start, whatever its settings
+# say (BOINC's client/hostinfo_unix.cpp). A link to `false` at the front of PATH hides it.
+HIDDEN_PROGRAMS = ("docker", "podman")
+
+# These keep it from pausing. Its limits on disk space remain BOINC's own.
+_PREFERENCES = {
+    "run_on_batteries": 1,
+    "run_if_user_active": 1,
+    "run_gpu_if_user_active": 1,
+    "suspend_cpu_usage": 0,
+    "niu_suspend_cpu_usage": 0,
+}
+_OPTIONS = {
+    "dont_contact_ref_site": 1,
+    "dont_use_docker": 1,
+    "dont_use_vbox": 1,
+    "dont_use_wsl": 1,
+    # A client looks at its transfers once a second, and by default has two at a time.
+    "max_file_xfers": 32,
+    "max_file_xfers_per_project": 32,
+}
+# It asks every few seconds, for months: its log would grow by megabytes a day.
+_QUIET = "<sched_ops>0</sched_ops><file_xfer>0</file_xfer>"
+
+
+def files(
+    url: str, key: str, processors: int | str, memory_percent: float | str | None = None, options: str = ""
+) -> dict[str, str]:
+    """Return the texts of the client's settings and its account, by their names in its folder.
+
+    Args:
+        url, key: Of the project, and of an account there.
+        processors: How many it uses.
+        memory_percent: Its tasks' part of the computer's memory; None leaves that to BOINC.
+        options: Further elements for the options in cc_config.xml.
+    """
+    preferences: dict[str, object] = dict(_PREFERENCES)
+    if memory_percent is not None:
+        preferences.update(ram_max_used_busy_pct=memory_percent, ram_max_used_idle_pct=memory_percent)
+    return {
+        "cc_config.xml": configuration(processors, _QUIET, options),
+        "global_prefs_override.xml": block("global_preferences", _elements(**preferences)),
+        account_name(url): account(url, key),
+    }
+
+
+def first_state(url: str, signing_key: str, identity: str, version: str = "") -> dict[str, str]:
+    """Return the state file for a new folder, by its name. With it, the client trusts no other signing key.
+
+    Args:
+        signing_key: The text of the project's public code signing key.
+        identity: As the function of that name returns it.
+        version: As `boinc --version` prints it. A client that finds another one first reads the project's
+            front page, and asks for work only five seconds later.
+    """
+    project = block(
+        "project",
+        _elements(master_url=url, scheduler_url=ProjectUrls(url).scheduler, cross_project_id=identity),
+        block("code_sign_key", f"{signing_key.strip()}\n"),
+    )
+    numbers = version.partition(" ")[0].split(".") if version else ()
+    tags = ("core_client_major_version", "core_client_minor_version", "core_client_release")
+    return {STATE_FILE: block("client_state", project, *map(element, tags, numbers))}
+
+
+def identity(secret: str) -> str:
+    """Return the name by which the project knows the computer that has this secret."""
+    return IDENTITY_PREFIX + hashlib.sha256(secret.encode()).hexdigest()[:32]
+
+
+def configuration(processors: int | str, log_flags: str, options: str = "") -> str:
+    """Return the cc_config.xml of a client whose project is nearby, with further elements."""
+    all_options = block("options", _elements(ncpus=processors, **_OPTIONS), options)
+    return block("cc_config", element("log_flags", log_flags), all_options)
+
+
+def account(url: str, key: str) -> str:
+    """Return the text of the file that attaches a client to a project."""
+    return f"<account><master_url>{url}</master_url><authenticator>{key}</authenticator></account>\n"
+
+
+def account_name(url: str) -> str:
+    """Return the name of that file, with the URL escaped as the client does it (client: lib/url.cpp)."""
+    escaped = re.sub(r"[^A-Za-z0-9._-]", "_", url.partition("://")[2].rstrip("/"))
+    return f"account_{escaped}.xml"
+
+
+def _elements(**values: object) -> str:
+    return "".join(element(name, value) for name, value in values.items())

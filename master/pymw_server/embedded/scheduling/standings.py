@@ -1,0 +1,118 @@
+"""What the project tells the script of `pymw project join-script` about its computer.
+
+A script cannot read the replies that its client gets, so the scheduler notes here what they mean. All of it
+is in memory: a client that is refused has no row in the database, and the time in which the server was away
+must not count as idle.
+"""
+
+from __future__ import annotations
+
+import logging
+import sqlite3
+from collections import OrderedDict
+from dataclasses import dataclass
+
+from pymw.terminal import in_a_line
+from pymw_worker.task_process import self_check
+
+from pymw_server.embedded.records import bans, departures
+from pymw_server.embedded.records.departures import JoinedComputer
+from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
+
+_REMEMBERED = 20_000  # computers; the one that has been quiet longest is forgotten
+_LEFT = "state left\n"
+
+log = logging.getLogger("pymw.server")
+
+
+@dataclass(slots=True)
+class Standing:
+    """How one computer stands with the project.
+
+    Attributes:
+        refusal: Why it will get no tasks, as of its last request; "" if it may.
+        note: What it waits for, as of its last request.
+        is_building: Whether that is its application, which it will have soon.
+        has_left: Whether its script has said so, perhaps before its client's first request has arrived.
+        tasks: The day and the number of tasks that it had got then, when its script last asked.
+        busy: The unix time at which it was last seen to have a task, or to wait for its application.
+    """
+
+    refusal: str = ""
+    note: str = ""
+    is_building: bool = False
+    has_left: bool = False
+    tasks: tuple[int, int] | None = None
+    busy: float = 0.0
+
+
+class Standings:
+    """The standings of scripts' computers. Only the scheduler's thread may use it, in a transaction."""
+
+    def __init__(self) -> None:
+        self._by_identity = OrderedDict[str, Standing]()
+
+    def of(self, identity: str) -> Standing:
+        """Return a computer's standing. It is not remembered unless the computer is a script's."""
+        standing = self._by_identity.pop(identity, None) or Standing()
+        if identity.startswith(IDENTITY_PREFIX):
+            self._by_identity[identity] = standing
+        if len(self._by_identity) > _REMEMBERED:
+            self._by_identity.popitem(last=False)
+        return standing
+
+    def has_left(self, db: sqlite3.Connection, identity: str) -> bool:
+        """Return whether a computer has left. A request of its client may still have been on its way."""
+        if not identity.startswith(IDENTITY_PREFIX):
+            return False
+        return self.of(identity).has_left or any(each.has_left for each in departures.find(db, identity))
+
+    def leave(self, db: sqlite3.Connection, identity: str, now: float) -> str:
+        """Let a computer leave; return the answer for its script."""
+        self.of(identity).has_left = True
+        for computer in departures.find(db, identity):
+            if not computer.has_left:
+                tasks = departures.leave(db, computer.id, now)
+                log.info("computer %d has left; tasks that go to others: %d", computer.id, tasks)
+        return _LEFT
+
+    def status(self, db: sqlite3.Connection, identity: str, now: float) -> str:
+        """Return the lines that tell a script how its computer stands (docs/contributors/servers.md)."""
+        if self.has_left(db, identity):
+            return _LEFT
+        standing = self.of(identity)
+        computer = next(iter(departures.find(db, identity)), None)
+        if computer is None:
+            return _lines(state="refused" if standing.refusal else "waiting", reason=standing.refusal)
+        if refusal := bans.refusal(db, computer.id) or standing.refusal:
+            return _lines(state="refused", computer=computer.id, reason=refusal)
+        return _lines(
+            state="joined",
+            computer=computer.id,
+            note=standing.note,
+            idle=_idle_seconds(standing, computer, now),
+            warning=_sandbox_warning(computer.sandbox),
+        )
+
+
+def _idle_seconds(standing: Standing, computer: JoinedComputer, now: float) -> int:
+    """Return for how long a computer has had no task. Its count shows those between two looks."""
+    tasks = (computer.day, computer.sent_that_day)
+    if computer.has_task or standing.is_building or tasks != standing.tasks or now < standing.busy:
+        standing.tasks, standing.busy = tasks, now
+    return int(now - standing.busy)
+
+
+def _sandbox_warning(sandbox: str) -> str:
+    stopped = self_check.from_words(sandbox)
+    if not sandbox or {self_check.READING, self_check.WRITING} <= set(stopped):
+        return ""
+    abilities = self_check.abilities([*stopped, self_check.NETWORK])
+    return (
+        f"Tasks can {abilities} of your account here, because this system's sandbox does not stop that: "
+        "go on only if you trust everyone who submits tasks, and the packages that they use"
+    )
+
+
+def _lines(**facts: object) -> str:
+    return "".join(f"{word} {in_a_line(str(rest))}\n" for word, rest in facts.items() if rest != "")

@@ -1,0 +1,239 @@
+"""Computers that a script has started: what the project tells the script, and their leaving."""
+
+import secrets
+import subprocess
+import time
+from collections.abc import Callable
+from pathlib import Path
+from types import SimpleNamespace
+
+import httpx
+import pytest
+from pymw.boinc.protocol.jobs import Workunit
+from pymw.cli.main import main
+from pymw_packager.client_process import ClientProcess
+from pymw_server.embedded import private_client
+from pymw_server.embedded.http import joined
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_worker.task_process import self_check
+
+from tests.embedded.conftest import Lab
+from tests.embedded.fake_volunteer import FakeVolunteer, Reply
+from tests.embedded.site import OWNER, Site, read
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.moderate
+
+Submit = Callable[..., Workunit]
+
+
+def told(http: httpx.Client, route: str, secret: str) -> dict[str, str]:
+    answer = http.post(f"/pymw/computer/{route}", content=f"{secret}\n")
+    assert answer.status_code == 200, answer.text
+    return dict(line.split(" ", 1) for line in answer.text.splitlines())
+
+
+class Script(FakeVolunteer):
+    """A script, with its client."""
+
+    def __init__(self, http: httpx.Client, key: str, node: str, **options) -> None:
+        super().__init__(http, key, secrets.token_hex(16), **options)
+        self.secret, self.computer = secrets.token_hex(16), node
+
+    def request(self, seconds: float = 1e6, extra: str = "") -> bytes:
+        identity = f"<cross_project_id>{private_client.identity(self.secret)}</cross_project_id>\n"
+        return super().request(seconds, identity + extra)
+
+    def status(self) -> dict[str, str]:
+        return told(self.http, "status", self.secret)
+
+    def leave(self) -> None:
+        assert told(self.http, "leave", self.secret) == {"state": "left"}
+
+
+@pytest.fixture
+def script(project: Project, http: httpx.Client) -> Callable[..., Script]:
+    return lambda node="node1", **options: Script(http, project.volunteer_key(), node, **options)
+
+
+def workunits(reply: Reply) -> list[str]:
+    return sorted(task.workunit for task in reply.tasks())
+
+
+@pytest.mark.usual
+def test_the_tasks_of_a_computer_that_leaves_go_to_others_and_are_no_attempts(
+    project: Project, script, submit: Submit
+) -> None:
+    submit(max_error_results=0, max_total_results=1)
+    for _ in range(4):
+        computer = script()
+        assert computer.status() == {"state": "waiting"}
+        assert workunits(computer.ask()) == ["wu"]
+        assert computer.status() == {"state": "joined", "computer": str(computer.hostid), "idle": "0"}
+        computer.leave()
+        computer.leave()
+        assert computer.status() == {"state": "left"}
+        assert computer.ask().tasks() == [], "a request that was still on its way"
+    assert project.finished_since(0) == [] and project.hosts() == []
+
+
+def test_a_computer_may_leave_before_its_first_request_arrives(project: Project, script, submit) -> None:
+    submit()
+    computer = script()
+    computer.leave()
+    assert computer.ask().tasks() == [] and project.hosts() == []
+
+
+def test_only_its_secret_lets_a_computer_leave(http: httpx.Client, script, new_client, submit) -> None:
+    submit("one")
+    computer = script()
+    computer.ask()
+    submit("two")
+    volunteer = new_client()
+    volunteer.ask()
+    for guess in (computer.cpid, volunteer.cpid, private_client.identity(computer.secret)[-32:]):
+        told(http, "leave", guess)
+    for body in (b"", b"secret", b"\xff" * 32, b"a" * 65):
+        assert http.post("/pymw/computer/leave", content=body).status_code == 400
+    assert computer.status()["state"] == "joined" and script("node2").ask().tasks() == []
+
+
+def test_a_computer_that_gets_a_new_number_can_still_leave(project: Project, script, submit) -> None:
+    """As after a restore of the project. The client then replaces its host_cpid."""
+    computer = script()
+    computer.ask()
+    computer.hostid = 77
+    computer.ask()
+    submit()
+    assert workunits(computer.ask()) == ["wu"]
+    computer.leave()
+    assert project.hosts() == [] and workunits(script().ask()) == ["wu"]
+
+
+def test_computers_that_have_left_are_hidden(project: Project, script, submit, capsys) -> None:
+    submit()
+    gone, staying = script("gone-node"), script("staying-node")
+    gone.ask()
+    gone.finish("wu_0")
+    gone.ask()
+    staying.ask()
+    gone.leave()
+    assert main(["project", "status", str(project.folder)]) == 0
+    site = Site(project)
+    try:
+        site.sign_in()
+        for text in (capsys.readouterr().out, read(site, f"{OWNER}/computers")):
+            assert "staying-node" in text and "gone-node" not in text
+        assert "gone-node" not in read(site, f"{OWNER}/overview")
+        assert "it has left" in read(site, f"{OWNER}/computer/{gone.hostid}"), "its tasks link to it"
+    finally:
+        site.close()
+
+
+def test_a_ban_holds_for_later_starts_on_the_node(project: Project, script, new_client, submit) -> None:
+    first = script()
+    first.ask()
+    assert main(["project", "ban", str(project.folder), "--computer", str(first.hostid)]) == 0
+    assert first.status()["state"] == "refused"
+    first.leave()
+    submit()
+    second = script()
+    assert second.ask().tasks() == []
+    assert second.status()["reason"].endswith(f"banned as computer {first.hostid}")
+    assert workunits(script("node2").ask()) == ["wu"]
+    assert main(["project", "ban", str(project.folder), "--lift", "--computer", str(first.hostid)]) == 0
+    third = script()
+    third.ask()
+    assert third.status()["state"] == "joined"
+
+
+def test_results_that_must_agree_come_from_different_nodes(script, new_client, submit) -> None:
+    submit("checked", min_quorum=2, target_nresults=2)
+    first, second, installed = script(), script(), new_client()
+    installed.computer = "node1"
+    assert workunits(first.ask()) == ["checked"]
+    submit("plain", max_error_results=1)
+    assert workunits(first.ask()) == ["plain"]
+    first.finish("checked_0")
+    first.fail("plain_0", 195)
+    first.ask(0)
+    first.leave()
+    assert workunits(second.ask()) == ["plain"] and second.hostid != first.hostid
+    assert workunits(installed.ask()) == []
+    assert workunits(script("node2").ask()) == ["checked"]
+
+
+def test_a_script_learns_why_its_computer_gets_nothing(script, submit) -> None:
+    submit()
+    wrong_key, foreign, mistrusting = script(), script(platforms=("sparc-sun-solaris",)), script()
+    wrong_key.key, mistrusting.code_sign_key = "0" * 32, "1024\nanother"
+    for computer, reason in (
+        (wrong_key, "does not know this script's key: make a new script"),
+        (foreign, "no application for computers of type sparc-sun-solaris"),
+        (mistrusting, "code signing key has changed: make a new script"),
+    ):
+        computer.ask()
+        status = computer.status()
+        assert status["state"] == "refused" and reason in status["reason"]
+
+
+def test_idle_time_begins_after_the_last_task_however_short(script, submit, monkeypatch) -> None:
+    computer, now = script(), time.time()
+    computer.ask()
+
+    def idle_at(seconds: float) -> int:
+        monkeypatch.setattr(joined, "time", SimpleNamespace(time=lambda: now + seconds))
+        return int(computer.status()["idle"])
+
+    assert [idle_at(0), idle_at(100)] == [0, 100]
+    submit("short")
+    computer.ask()
+    computer.finish("short_0")
+    computer.ask()
+    assert [idle_at(110), idle_at(130)] == [0, 20]
+    submit("long")
+    computer.ask()
+    assert [idle_at(140), idle_at(900)] == [0, 0]
+
+
+@pytest.mark.parametrize(
+    ("stopped", "warning"),
+    [
+        ("nothing", "Tasks can read files and change files of"),
+        ("writing, network", "Tasks can read files of"),
+        ("reading, writing", ""),
+    ],
+)
+def test_a_script_learns_what_tasks_can_do(script, submit, stopped: str, warning: str) -> None:
+    submit()
+    computer = script()
+    computer.ask()
+    assert "warning" not in computer.status()
+    computer.fail("wu_0", 195, self_check.LINE + stopped)
+    computer.ask()
+    said = computer.status().get("warning", "")
+    assert said.startswith(warning) and bool(said) == bool(warning)
+
+
+def test_a_real_client_joins_with_the_script_s_settings_and_leaves(lab: Lab, tmp_path: Path) -> None:
+    url, secret = lab.project.settings.url, secrets.token_hex(16)
+    signing_key = Layout(lab.project.folder).key("code_sign_public").read_text()
+    version = subprocess.check_output(["boinc", "--version"], text=True).strip()
+    texts = {
+        **private_client.files(url, lab.project.volunteer_key(), 3, 12.5),
+        **private_client.first_state(url, signing_key, private_client.identity(secret), version),
+    }
+    (folder := tmp_path / "client").mkdir()
+    for name, text in texts.items():
+        (folder / name).write_text(text)
+    lab.clients.append(client := ClientProcess(folder, private_client.RETRY_DELAYS))
+    client.start()
+    with httpx.Client(base_url=url.removesuffix("/pymw/"), trust_env=False) as http:
+        wait_for(lambda: told(http, "status", secret)["state"] == "joined", "a request", 100, lab.tell)
+        assert [host.ncpus for host in lab.project.hosts()] == [3]
+        assert not list(folder.glob("master_*")), "it has asked without reading the front page first"
+        (request,) = folder.glob("sched_request_*")
+        assert signing_key.strip() in request.read_text()
+        assert "<run_on_batteries>1" in request.read_text() and "idle_pct>12.5" in request.read_text()
+        assert told(http, "leave", secret) == {"state": "left"} and lab.project.hosts() == []

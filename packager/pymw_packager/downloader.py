@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import httpx
 
-from pymw_packager import downloads, hashing, quiet_http
+from pymw_packager import downloads, hashing, proxies, quiet_http
 from pymw_packager.errors import FetchError
 
 SILENCE = 20.0  # seconds without a byte after which a download fails
@@ -32,7 +32,6 @@ class Downloader:
 
     Args:
         mirror: `downloads.FOR_PIP` or `downloads.FOR_CONDA`, for messages.
-        address: of the server, for messages.
         certificates: paths of certificates to trust, besides the system's; what is not a file is skipped.
         verifies: whether the server's certificate is checked.
         uses_netrc: whether to send the logins of the user's `.netrc`. A login in a URL is always sent.
@@ -43,7 +42,6 @@ class Downloader:
     def __init__(
         self,
         mirror: str,
-        address: str,
         *,
         certificates: Iterable[str] = (),
         verifies: bool = True,
@@ -59,10 +57,8 @@ class Downloader:
         with suppress(ValueError):
             silence = max(silence, float(str(timeout)))
         quiet_http.hide_own_requests()
-        try:
-            self._http = httpx.Client(verify=verify, follow_redirects=True, timeout=silence, proxy=proxy)
-        except (ImportError, ValueError, httpx.InvalidURL) as error:  # a proxy that httpx cannot use
-            raise downloads.failed(address, str(error).rstrip("."), mirror) from error
+        transport = proxies.Transport(proxy, verify=verify)
+        self._http = httpx.Client(transport=transport, follow_redirects=True, timeout=silence)
 
     def close(self) -> None:
         """Close the connections."""
@@ -79,6 +75,8 @@ class Downloader:
                     error = downloads.failed(url, reason, self._mirror)
                     raise NotOfferedError(str(error)) if response.status_code in _NOT_OFFERED else error
                 yield response
+        except proxies.UnusableProxy as error:
+            raise FetchError(downloads.without_passwords(f"{url} cannot be downloaded: {error}.")) from error
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise downloads.failed(url, f"{type(error).__name__}: {error}", self._mirror) from error
 

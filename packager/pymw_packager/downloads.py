@@ -34,6 +34,11 @@ _CAUSES = {
         "check the proxy and its login in the variable HTTPS_PROXY",
         can_pass=False,
     ),
+    r"dependencies for SOCKS|determine SOCKS version": _Cause(
+        "pip cannot use the SOCKS proxy",
+        "set https_proxy to an HTTP proxy, add the server to no_proxy",
+        can_pass=False,
+    ),
     r"ProxyError": _Cause("the proxy does not let it through"),
     r"name resolution|service not known|nor servname|getaddrinfo failed|No address associated|dns error"
     r"|Could not resolve (host|')|failure resolving": _Cause("the server's name was not found"),

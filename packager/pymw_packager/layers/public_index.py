@@ -130,7 +130,6 @@ class PublicIndex:
                 trusted_hosts = set(settings.get("PIP_TRUSTED_HOST", "").split())
                 self._downloader = Downloader(
                     downloads.FOR_PIP,
-                    address,
                     certificates=[settings.get("PIP_CERT", "")],
                     verifies=trusted_hosts.isdisjoint([urlsplit(address).netloc, urlsplit(address).hostname]),
                     proxy=settings.get("PIP_PROXY") or None,

@@ -195,13 +195,19 @@ def test_a_file_with_another_hash_is_refused_without_showing_a_password(
     assert not [path for path in (home / "cache").rglob("*") if path.is_file()]
 
 
-@pytest.mark.parametrize(("proxy", "cause"), [("", "the connection was refused"), ("odd", "Unknown scheme")])
+@pytest.mark.parametrize(
+    ("proxy", "cause"),
+    [
+        ("", r"failed: the connection was refused.* CONDA_CHANNEL_ALIAS\.$"),
+        ("odd", r"cannot be downloaded: all_proxy does not name an HTTP proxy: set http_proxy to one"),
+    ],
+)
 def test_a_mirror_that_cannot_be_reached_gets_the_cause(
     proxy: str, cause: str, pin: channel.Pin, closed_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("CONDA_CHANNEL_ALIAS", closed_url)
     monkeypatch.setenv("all_proxy", proxy and closed_url.replace("http", proxy))
-    with pytest.raises(FetchError, match=rf"from {closed_url}/.* failed: {cause}.* CONDA_CHANNEL_ALIAS\.$"):
+    with pytest.raises(FetchError, match=rf"{closed_url}/.* {cause}"):
         channel.fetch([pin], quiet)
 
 

@@ -14,7 +14,7 @@ from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
 import httpx
-from pymw_packager import quiet_http
+from pymw_packager import proxies, quiet_http
 
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote import contents
@@ -87,17 +87,14 @@ class HttpClient:
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
         quiet_http.hide_own_requests()
-        try:
-            self._client = httpx.Client(
-                verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE
-                trust_env=not is_loopback(host),  # for the proxy
-                timeout=_TIMEOUT,
-                limits=httpx.Limits(keepalive_expiry=_FRESH),
-                # A small compressed reply could expand beyond the available memory.
-                headers={"Accept-Encoding": "identity"},
-            )
-        except (ValueError, httpx.InvalidURL) as error:
-            raise ProjectError(f"the proxy in the environment variables cannot be used: {error}") from error
+        connections = httpx.HTTPTransport if is_loopback(host) else proxies.Transport
+        transport = connections(
+            verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE
+            limits=httpx.Limits(keepalive_expiry=_FRESH),
+        )
+        # A small compressed reply could expand beyond the available memory.
+        headers = {"Accept-Encoding": "identity"}
+        self._client = httpx.Client(transport=transport, timeout=_TIMEOUT, headers=headers)
 
     def __enter__(self) -> HttpClient:
         return self
@@ -156,6 +153,8 @@ class HttpClient:
             with self._client.stream(method, self.url + path, content=body, headers=headers) as response:
                 self._check_status(response, path)
                 yield response
+        except proxies.UnusableProxy as error:
+            raise ProjectError(f"{self.url} cannot be reached: {error}") from error
         except httpx.HTTPError as error:
             certificate_error = _certificate_error(error)
             if certificate_error is not None:

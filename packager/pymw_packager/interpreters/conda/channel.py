@@ -88,7 +88,6 @@ class Mirror:
         verify = os.environ.get("CONDA_SSL_VERIFY", settings.get("ssl_verify"))
         self._downloader = Downloader(
             downloads.FOR_CONDA,
-            self.addresses[0],
             certificates=[str(verify)],
             verifies=str(verify).lower() not in ("false", "no", "0", "<false>"),
             uses_netrc=True,

@@ -131,7 +131,9 @@ def _remedy(path: Path, number: int) -> str:
     is_temporary = path == temporary or any(
         parent.parent == temporary and parent.name.startswith("pymw-") for parent in (path, *path.parents)
     )
-    if is_temporary or (path.is_relative_to(cache) and os.name != "nt"):
+    # In a read-only home, the error names the first folder on the way to the cache that cannot be made.
+    is_cache = path.is_relative_to(cache) or (path in cache.parents and not os.access(path, os.F_OK))
+    if is_temporary or (is_cache and os.name != "nt"):
         variable = ("TEMP" if os.name == "nt" else "TMPDIR") if is_temporary else "XDG_CACHE_HOME"
         first = "free some space or " if number in (errno.ENOSPC, errno.EDQUOT) else ""
         return f"; {first}name another directory in the variable {variable}"

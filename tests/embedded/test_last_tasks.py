@@ -12,7 +12,7 @@ from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, functions, submission, waiting
+from pymw_server.embedded.records import database, functions, submission, undelivered, waiting
 from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
@@ -538,3 +538,28 @@ def test_a_stalled_job_is_copied_before_a_queue_that_it_would_outlast(site, wait
     site.submit("later", calls=waiting_calls)
     assert Client(site, 1).ask().tasks()[0].name == first
     assert list(late.tasks) == ["wu_0"] and site.row("result", "wu_0")["role"] == ""
+
+
+@pytest.mark.parametrize("error", ["the upload has broken off", ""], ids=["failed", "begun"])
+@pytest.mark.parametrize("history", ["nothing", "all its progress", "no start"])
+def test_a_finished_task_that_is_not_delivered_gets_one_copy(site, history, error):
+    """Its client keeps asking, and retries the upload only after minutes or hours."""
+    site.submit("wu")
+    late, idle = site.join(), site.join()
+    site.wait(60)
+    result = site.row("result", "wu_0")["id"]
+    if history == "all its progress":
+        site.db.execute("INSERT INTO message VALUES (1, 1, ?, 1.0, x'', x'', x'')", (result,))
+    elif history == "no start":  # it was so short that no request has shown it running
+        site.db.execute("UPDATE result SET stage = 'queued', worked = 0, started = NULL")
+        site.submit("next", seconds=3600)
+        late.ask()
+        site.db.execute("UPDATE result SET started = ? WHERE name = 'next_0'", (site.now,))
+    undelivered.note_upload(site.db, next(iter(late.tasks["wu_0"].outputs)), error, site.now)
+    site.wait(10)
+    assert not idle.tasks
+    site.wait(50 if error else 110)
+    assert list(idle.tasks) == ["wu_1"] and "wu_0" in late.tasks
+    assert not site.join().tasks
+    idle.returns("wu_1")
+    assert site.winner() == "wu_1"

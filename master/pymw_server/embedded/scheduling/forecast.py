@@ -4,7 +4,8 @@ Three things decide that: the computer's speed (paces.py), the tasks before it i
 (records/stages.py), and whether it advances. A task stalls if its computer is suspended or silent, works for
 another project, postpones it, or is still downloading its files. The cause does not matter: the longer a task
 has stalled, at once or in many short pauses, the longer it is expected to stall. Likewise, the longer a task
-has been overdue, the longer it is expected to be, on any computer.
+has been overdue, the longer it is expected to be, on any computer. That includes a finished task whose result
+does not arrive: after a failed upload, a client backs off for up to hours.
 """
 
 from __future__ import annotations
@@ -41,6 +42,8 @@ _COLUMNS = f"""
     workunit.min_quorum, {program_of("workunit")} AS program,
     (SELECT since FROM pause WHERE result = result.id) AS set_aside,
     coalesce({stays.HEARD}, result.sent) AS heard,
+    (SELECT min(since) FROM undelivered WHERE result = result.id) AS finished,
+    (SELECT max(error != '') FROM undelivered WHERE result = result.id) AS has_failed_upload,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT total(state != {State.OVER:d}) FROM result AS other WHERE workunit = workunit.id) AS pending,
     (SELECT total(outcome = {Outcome.SUCCESS:d}) FROM result AS other WHERE workunit = workunit.id)
@@ -183,6 +186,9 @@ class Predictor:
             function = functions[row["id"]]
             computer.longest_run[function] = max(self._worked(row), computer.longest_run.get(function, 0.0))
         for row in sorted(rows, key=lambda row: (_is_in_line(row), row["sent"])):
+            if row["finished"] is not None:
+                yield self._of_delivery(computer, row, functions[row["id"]])
+                continue
             start = heapq.heappop(lanes)[0] if lanes and _is_in_line(row) else None
             projection = self._of_result(computer, row, functions[row["id"]], start)
             if row["set_aside"] is None:  # otherwise it has left its processor to others
@@ -218,10 +224,27 @@ class Predictor:
             is_unstarted=not row["stay"] and not worked and is_idle and start > next_request,
         )
 
+    def _of_delivery(self, computer: Computer, row: sqlite3.Row, function: Function) -> Projection:
+        """Return the projection of a task that is finished, and whose result has not arrived."""
+        overdue = max(0.0, self.time - row["finished"])
+        seconds = max(self.usual_seconds(computer, function, row), self._worked(row))
+        stalled = max(computer.stalled or 0.0, overdue if row["has_failed_upload"] else 0.0)
+        return Projection(
+            row=row,
+            function=function,
+            operations=seconds * self.speed(computer, function),
+            wait=max(_PERSISTENCE * stalled, overdue),
+            pauses=0.0,
+            stalled=stalled,
+            is_unstarted=False,
+        )
+
     def _worked(self, row: sqlite3.Row) -> float:
         """Return the seconds for which a result is known to have run."""
         goes_on = row["stay"] and row["stalled"] is None and row["set_aside"] is None
-        return float(row["worked"] + (max(0.0, self.time - row["heard"]) if goes_on else 0.0))
+        worked = row["worked"] + (max(0.0, self.time - row["heard"]) if goes_on else 0.0)
+        # Both go on counting while a finished task's result is on its way.
+        return float(max(0.0, worked - max(0.0, self.time - (row["finished"] or self.time))))
 
 
 class Forecast(Predictor):

@@ -133,6 +133,8 @@ class Speculation:
         return starts
 
     def _is_cheap_to_move(self, projection: Projection) -> bool:
+        if projection.row["finished"] is not None:  # behind a proxy that refuses it, it would move for ever
+            return False
         has_done_little = projection.row["worked"] < _NEGLIGIBLE * projection.stalled
         return projection.is_unstarted or (self._may_copy and has_done_little)
 

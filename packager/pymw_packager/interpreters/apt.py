@@ -10,12 +10,13 @@ import shutil
 import tempfile
 import time
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_packager import cache, downloads, subprocesses
-from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
-from pymw_packager.files import sha256_of
+from pymw_packager.errors import FetchError, InterpreterError, MissingToolError, NetworkError
+from pymw_packager.files import sha256_of, write_bytes
 from pymw_packager.locks import locked
 
 FRESH = 3600  # seconds for which indexes are considered up to date
@@ -89,23 +90,37 @@ class Apt:
         self.architecture = architecture
         self._state = state
         self._options = private_options(state, architecture)
+        self._gap = state / "gap"  # says why some indexes are missing, until all have been fetched once
 
     def refresh(self) -> None:
         """Update the indexes, unless that was done within the last hour.
 
+        A dead source, such as an old PPA, is an error only when a package is missing.
+
         Raises:
-            FetchError: they cannot be fetched, and never were: without some, packages would seem missing.
+            FetchError: no index can be fetched, and none ever was.
         """
         stamp = self._state / "stamp"
         with locked(self._state):  # apt refuses to run beside another update
-            if stamp.exists() and 0 <= time.time() - stamp.stat().st_mtime < FRESH:
+            if _is_fresh(stamp) or _is_fresh(self._gap):
                 return
             try:
                 download([*self._options, "update"], "apt could not fetch its indexes")
                 stamp.touch()
-            except FetchError:
-                if not stamp.exists():
+                self._gap.unlink(missing_ok=True)
+            except FetchError as error:
+                if stamp.exists():
+                    return
+                if not any((self._state / "lists").glob("*Packages*")):
                     raise
+                write_bytes(self._gap, str(error).encode())
+
+    def _blame_gap(self, lack: str) -> None:
+        """Raise FetchError if something may be lacking only because a source has not answered."""
+        with suppress(FileNotFoundError):
+            problem = self._gap.read_text(encoding="utf-8", errors="replace")
+            os.utime(self._gap, (0, 0))  # the next attempt asks that source again
+            raise NetworkError(f"apt finds no {lack} for {self.architecture}, perhaps because {problem}")
 
     def show(self, names: Sequence[str]) -> list[Package]:
         """Return the newest version of each package.
@@ -122,9 +137,11 @@ class Apt:
 
         Raises:
             InterpreterError: one was not.
+            FetchError: the same while an index is missing.
         """
         missing = sorted(set(names) - {package.name for package in packages})
         if missing:
+            self._blame_gap(", ".join(missing))
             raise InterpreterError(
                 f"this machine's package sources lack {', '.join(missing)} for {self.architecture}; add a "
                 "source that has them (Ubuntu has a separate one for some processors), or name a Python with "
@@ -177,7 +194,17 @@ class Apt:
             } - looked_up
             to_look_up = {name for name in to_look_up if not PYTHON_ITSELF.match(name)}
             candidates = self.available(sorted(to_look_up)) if to_look_up else []
+        if names and self._gap.exists():
+            self._check_dependencies(names)
         return list(chosen.values())
+
+    def _check_dependencies(self, names: Sequence[str]) -> None:
+        """Raise FetchError unless the indexes have all that these need. Only apt knows virtual packages."""
+        command = ["apt-get", *self._options, "--simulate", "--no-install-recommends", "install", *names]
+        try:
+            subprocesses.run(command, InterpreterError, "apt cannot install them")
+        except InterpreterError:
+            self._blame_gap(f"way to install {', '.join(names)}")
 
     def fetch(self, names: Sequence[str]) -> list[Path]:
         """Return the files of these packages, from the cache or verified by apt.
@@ -218,7 +245,7 @@ def for_architecture(architecture: str) -> Apt:
 
     Raises:
         MissingToolError: this machine has neither Debian nor Ubuntu.
-        FetchError: the indexes cannot be fetched, and none are kept from before.
+        FetchError: no index can be fetched, and none are kept from before.
     """
     if not shutil.which("apt-get") or not shutil.which("dpkg-deb"):
         raise MissingToolError(
@@ -229,6 +256,10 @@ def for_architecture(architecture: str) -> Apt:
     apt = Apt(architecture, cache.folder("apt") / architecture)
     apt.refresh()
     return apt
+
+
+def _is_fresh(file: Path) -> bool:
+    return file.exists() and 0 <= time.time() - file.stat().st_mtime < FRESH
 
 
 def _package(stanza: str) -> Package:

@@ -187,6 +187,26 @@ def test_packages_are_fetched_whatever_hash_apt_prints(
     assert source.fetch(["tiny"]) == [fetched], "it was kept"
 
 
+def test_a_dead_source_matters_only_if_a_package_is_missing(source: apt.Apt, tmp_path: Path) -> None:
+    sources, index = tmp_path / "sources.list", tmp_path / "served" / "Packages"
+    sources.write_text(sources.read_text() + sources.read_text().replace(" ./", " old-ppa/"))
+    needy = index.read_text().replace("Package: tiny", "Package: needy\nDepends: libelsewhere1")
+    index.write_text(f"{index.read_text()}\n{needy}")
+    source.refresh()
+    assert [package.name for package in source.closure(["tiny"])] == ["tiny"]
+    for name in ("absent", "needy"):
+        with pytest.raises(FetchError, match=f"{name} for amd64, perhaps because .*could not fetch") as error:
+            source.closure([name])
+        assert error.value.can_pass
+    (tmp_path / "served" / "old-ppa").mkdir()
+    revived = needy.replace("needy\nDepends: libelsewhere1", "libelsewhere1\nSection: libs")
+    (tmp_path / "served" / "old-ppa" / "Packages").write_text(revived)
+    source.refresh()
+    assert [package.name for package in source.closure(["needy"])] == ["needy", "libelsewhere1"]
+    with pytest.raises(InterpreterError, match="sources lack absent"):
+        source.closure(["absent"])
+
+
 def test_a_source_that_lacks_a_package_is_one_sentence_that_names_it() -> None:
     source = apt.for_architecture("i386")
     assert source.has("zlib1g") and not source.has("libnothing0")

@@ -119,6 +119,20 @@ def _install(tool: str, place: Path, say: Say) -> None:
                 {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
             )
         except NoWheelError as error:  # which callers would take for a package that the platform lacks
-            remedy = f"name another mirror {downloads.FOR_PIP}"
-            raise FetchError(f"{str(error).rstrip('.')}; {remedy}.") from error
+            failure = FetchError(_without_wheel(tool, error))
+            failure.can_pass = not error.package  # a wrong hash may come from a broken download
+            raise failure from error
         cache.settle(target, place)
+
+
+def _without_wheel(tool: str, error: NoWheelError) -> str:
+    """Return what to do if the package index answers, but has no suitable wheel of a tool."""
+    if error.package and sysconfig.get_config_var("Py_GIL_DISABLED"):
+        return (
+            f"{tool}, which this build needs, has no wheel for a free-threaded Python; run this command with "
+            "an ordinary Python, which may be in another environment than your programs."
+        )
+    return (
+        f"{str(error).rstrip('.')}; name another mirror {downloads.FOR_PIP}, or, if {tool} has no wheel for "
+        f"this Python on {sysconfig.get_platform()}, use another Python or computer."
+    )

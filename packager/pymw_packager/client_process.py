@@ -3,12 +3,14 @@
 The client and its tasks end when the thread that started them does, even if that is killed.
 """
 
+import math
 import os
 import re
 import shutil
 import signal
 import socket
 import subprocess
+import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
@@ -16,10 +18,11 @@ from functools import cache
 from pathlib import Path
 
 from pymw_packager import subprocesses
+from pymw_packager.client_folder import PASSWORD_FILE
 from pymw_packager.errors import MissingToolError, PackagerError
 
 OPTIONS = ("--allow_multiple_clients", "--no_info_fetch", "--skip_cpu_benchmarks")
-START_SECONDS = 30.0
+_COMMAND_SECONDS = 30.0
 # A client gives its applications 60 s to obey `quit`, kills them, and waits 5 s more.
 STOP_SECONDS = 70.0
 POLL_SECONDS = 0.1
@@ -79,11 +82,26 @@ class ClientProcess:
         return " ".join(match.groups()) if match else "a BOINC client"
 
     def start(self) -> None:
-        """Start the client, also after a `stop` or a crash, and wait until it answers.
+        """Launch the client, and wait until it answers.
+
+        That has no time limit: a client first runs `file` on all of /usr/lib, which can take minutes.
 
         Raises:
-            ClientError: it does not.
+            ClientError: it has ended.
         """
+        self.launch()
+        try:
+            self.wait_for(self.is_answering, math.inf, "answer")
+        except BaseException:
+            self.kill()
+            raise
+
+    def is_answering(self) -> bool:
+        """Return whether the client has finished its start, and takes commands."""
+        return answers(self._port) and self.answer("--get_state") is not None
+
+    def launch(self) -> None:
+        """Start the client's process, also after a `stop` or a crash. Raises OSError."""
         if self._process is not None and self._process.stdin is not None:
             self._process.stdin.close()
         self._port = free_port()
@@ -99,11 +117,6 @@ class ClientProcess:
                 stderr=subprocess.STDOUT,
                 start_new_session=True,  # Ctrl-C must reach only us: we stop the client cleanly
             )
-        try:
-            self.wait_for(lambda: self.answer("--get_state") is not None, START_SECONDS, "answer")
-        except BaseException:
-            self.kill()
-            raise
 
     def stop(self, seconds: float = STOP_SECONDS) -> None:
         """Stop the client as a shutdown of the computer does; kill it after ``seconds``."""
@@ -154,21 +167,28 @@ class ClientProcess:
             (self.folder / _PORT_FILE).unlink()
 
     def answer(self, *request: str) -> str | None:
-        """Return what boinccmd prints; None if the client does not answer or refuses.
-
-        boinccmd finds the password in its current folder.
-        """
-        command = [self._boinccmd, "--host", f"127.0.0.1:{self._port}", *request]
-        with suppress(ClientError):
+        """Return what boinccmd prints; None if the client does not answer or refuses."""
+        with suppress(ClientError, OSError):
+            command = [self._boinccmd, "--host", f"127.0.0.1:{self._port}", *self._password(), *request]
             return subprocesses.run(
                 command,
                 ClientError,
                 "no answer",
                 environment=self._environment,
                 folder=self.folder,
-                seconds=START_SECONDS,
+                seconds=_COMMAND_SECONDS,
             )
         return None
+
+    def _password(self) -> list[str]:
+        """Return the options that give boinccmd the client's password. Raises OSError.
+
+        On Windows and macOS, it would read the installed client's (BOINC's client/boinc_cmd.cpp). Elsewhere
+        it reads the file in its current folder, which is better: all users see a command line.
+        """
+        if sys.platform not in ("win32", "darwin"):
+            return []
+        return ["--passwd", (self.folder / PASSWORD_FILE).read_text(encoding="ascii").strip()]
 
     def wait_for(self, condition: Callable[[], bool], seconds: float, what: str) -> None:
         """Wait until the condition holds, while the client runs.
@@ -213,7 +233,7 @@ def dies_with_us() -> tuple[str, ...]:
         return ()
     command = (setpriv, "--pdeathsig", "KILL")  # since util-linux 2.33
     with suppress(PackagerError):
-        subprocesses.run([*command, "true"], PackagerError, "setpriv failed", seconds=START_SECONDS)
+        subprocesses.run([*command, "true"], PackagerError, "setpriv failed", seconds=_COMMAND_SECONDS)
         return command
     return ()
 

@@ -38,6 +38,11 @@ def is_installed() -> bool:
 
 def require() -> None:
     """Raise MissingToolError if the client is not installed, and cannot be fetched here."""
+    if sys.platform == "darwin":  # its installer has no boinccmd, and its client insists on its own accounts
+        raise MissingToolError(
+            "PyMW cannot run a BOINC client of its own on a Mac: install BOINC from "
+            "https://boinc.berkeley.edu/download.php, and choose Add project in its Manager instead."
+        )
     if not is_installed() and not all(map(shutil.which, _APT)):
         raise MissingToolError(
             f"BOINC's client is missing: {WHERE_TO_GET}, and put boinc and boinccmd on PATH."

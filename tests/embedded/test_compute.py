@@ -1,16 +1,20 @@
 """`pymw project serve --compute` makes this computer a volunteer."""
 
 import os
+import re
+import shutil
 import signal
 import socket
 import subprocess
 from contextlib import contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pymw.cli import doctor, sandbox_check
 from pymw.cli.main import main
 from pymw.interfaces import cores
+from pymw_packager import client_process
 from pymw_packager.client_process import ClientProcess, answers
 from pymw_server.cli import project_serve
 from pymw_server.embedded import own_client
@@ -110,6 +114,8 @@ def test_the_client_is_the_same_computer_after_each_kind_of_end(
     log = (project.folder / "client/client.log").read_text()
     assert "max memory usage when active" in log and "suspend work if non-BOINC" not in log
     assert "don't compute while active" not in log
+    (request,) = project.folder.glob(f"client/sched_request_*{new_port}*")
+    assert "<run_on_batteries>1<" in request.read_text()
 
 
 @pytest.mark.slow
@@ -135,6 +141,67 @@ def test_a_client_that_does_not_reach_the_project_is_reported(
             wait_for(
                 lambda: f"has not reached {url}" in caplog.text, "the warning", SOON, lambda: caplog.text
             )
+
+
+@pytest.fixture
+def stand_ins(boinc_client: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A folder for programs, at the front of PATH. The real boinccmd is in it."""
+    (folder := tmp_path / "bin").mkdir()
+    (folder / "boinccmd").symlink_to(shutil.which("boinccmd"))
+    monkeypatch.setenv("PATH", f"{folder}:{os.environ['PATH']}")
+    return folder
+
+
+def write_program(path: Path, script: str) -> None:
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+
+
+@pytest.mark.slow
+def test_a_client_may_take_long_to_start_and_finds_no_containers(
+    project: Project, stand_ins: Path, monkeypatch, caplog
+) -> None:
+    """Before the real client, this one does what client 8.2 does, and waits."""
+    first = f"docker run; podman run; echo >> {stand_ins}/starts; until [ -e go ]; do sleep 0.1; done"
+    write_program(stand_ins / "boinc", f'{first}; exec {shutil.which("boinc")} "$@"')
+    for name in ("docker", "podman"):
+        write_program(stand_ins / name, f"touch {stand_ins}/container")
+    monkeypatch.setattr(own_client, "_SILENCE_SECONDS", 0)
+    caplog.set_level("INFO")
+    with (
+        reserved_port() as closed,
+        own_client.computing(Layout(project.folder), f"http://127.0.0.1:{closed}/pymw/", 1),
+    ):
+        wait_for(lambda: "still starting" in caplog.text, "the note", SOON, lambda: caplog.text)
+        assert "has not reached" not in caplog.text
+        (project.folder / "client/go").touch()
+        wait_for(lambda: "has not reached" in caplog.text, "its start", SOON, lambda: caplog.text)
+    assert (stand_ins / "starts").read_text() == "\n" and not (stand_ins / "container").exists()
+
+
+@pytest.mark.slow
+def test_on_windows_boinccmd_is_told_the_password(stand_ins: Path, tmp_path: Path, monkeypatch) -> None:
+    """There it first changes to the installed client's folder, which this one imitates."""
+    client = Volunteer(tmp_path / "client", "", "")
+    client.start()
+    try:
+        (stand_ins / "gui_rpc_auth.cfg").write_text("another")
+        real = (stand_ins / "boinccmd").resolve()
+        (stand_ins / "boinccmd").unlink()
+        write_program(stand_ins / "boinccmd", f'cd {stand_ins}; exec {real} "$@"')
+        assert not client.is_answering()
+        monkeypatch.setattr(client_process, "sys", SimpleNamespace(platform="win32"))
+        assert client.is_answering()
+    finally:
+        client.kill()
+
+
+def test_on_a_mac_the_server_says_that_it_cannot_compute(project: Project, monkeypatch, capsys) -> None:
+    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
+    for module in (project_serve, project_serve.client_programs):
+        monkeypatch.setattr(module, "sys", SimpleNamespace(platform="darwin"))
+    assert main(["project", "serve", str(project.folder), "--compute"]) == 2
+    assert re.search("--compute does not work here.* on a Mac: .*Add project", capsys.readouterr().err)
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import platform
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -102,6 +103,8 @@ def _boinc_client() -> Finding:
 
     if client_programs.is_installed():
         return ok("a BOINC client is installed, so that this computer can take part in projects")
+    if sys.platform == "darwin":
+        return ok("`serve --compute` does not work on a Mac, but BOINC's Manager can add your project")
     try:
         client_programs.require()
     except PackagerError as error:

@@ -138,7 +138,8 @@ def _require_boinc() -> None:
     try:
         client_programs.require()
     except PackagerError as error:
-        raise ProjectError(f"--compute needs BOINC. {str(error).rstrip('.')}") from error
+        lack = "does not work here" if sys.platform == "darwin" else "needs BOINC"
+        raise ProjectError(f"--compute {lack}. {str(error).rstrip('.')}") from error
 
 
 def _warn_at_start(project: Administration, options: argparse.Namespace) -> None:

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 import logging
 import math
+import os
 import secrets
+import shutil
 import threading
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from pymw.errors import ProjectError
@@ -29,6 +31,7 @@ _STOP_SECONDS = 10.0  # for its tasks to save their checkpoints
 _LOOK_SECONDS = 1.0  # between checks whether it still runs
 _SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
 _REPLIES = "sched_reply_*.xml"  # where it keeps the last reply of each project
+_HIDING = "hidden_programs"  # the folder in which its PATH finds them first
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
 
 log = logging.getLogger("pymw.server")
@@ -80,15 +83,15 @@ def _run(
     folder = layout.folder / FOLDER
     # On Windows, a client without --dir takes the installed client's folder.
     options = ("--dir", str(folder), *private_client.RETRY_DELAYS)
+    path = f"{folder / _HIDING}{os.pathsep}{environment['PATH']}"
     try:
-        client = ClientProcess(folder, options, gpus=True, environment=environment)
+        client = ClientProcess(folder, options, gpus=True, environment={**environment, "PATH": path})
         client.stop_leftover(_STOP_SECONDS)
         _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
-        client.start()
+        client.launch()
     except (PackagerError, ProjectError, OSError) as error:
         return str(error)
     try:
-        client.answer("--project", url, "update")  # it may remember a long pause from its last run
         _watch(client, layout, url, stopped)
         return "" if stopped.is_set() else f"BOINC's client has ended. {client.last_words()}"
     finally:
@@ -97,19 +100,28 @@ def _run(
 
 def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.Event) -> None:
     """Wait until the client ends or `stopped` is set. Warn once if it gets no reply from the project."""
-    due = time.monotonic() + _SILENCE_SECONDS
-    while client.is_running and not stopped.wait(_LOOK_SECONDS):
-        if time.monotonic() < due:
-            continue
-        due = math.inf
-        if not any(client.folder.glob(_REPLIES)):
-            log.warning(
-                "this computer's client has not reached %s: if that URL does not lead to this server, change "
-                "url in %s and restart. %s may say more",
-                url,
-                layout.settings,
-                client.folder / LOG_FILE,
-            )
+
+    def wait(condition: Callable[[], bool], seconds: float) -> bool:
+        """Return whether the condition holds, or does not matter any more, within `seconds`."""
+        deadline = time.monotonic() + seconds
+        while client.is_running and not condition() and not stopped.wait(_LOOK_SECONDS):
+            if time.monotonic() > deadline:
+                return False
+        return True
+
+    if not wait(client.is_answering, _SILENCE_SECONDS):
+        log.info("this computer's client is still starting, which can take minutes on a slow disk")
+        wait(client.is_answering, math.inf)
+    client.answer("--project", url, "update")  # it may remember a long pause from its last run
+    if not wait(lambda: any(client.folder.glob(_REPLIES)), _SILENCE_SECONDS):
+        log.warning(
+            "this computer's client has not reached %s: if that URL does not lead to this server, change "
+            "url in %s and restart. %s may say more",
+            url,
+            layout.settings,
+            client.folder / LOG_FILE,
+        )
+    wait(lambda: False, math.inf)
 
 
 def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
@@ -129,3 +141,16 @@ def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
             reply.unlink()
         for name, text in contents.items():
             files.write_durably(folder / name, text.encode(), files.PRIVATE)
+        _hide_programs(folder / _HIDING)
+
+
+def _hide_programs(folder: Path) -> None:
+    """Fill a folder with programs that fail, in place of those that the client must not run."""
+    false = shutil.which("false") if os.name == "posix" else None
+    if false is None:
+        return
+    folder.mkdir(exist_ok=True)
+    for name in private_client.HIDDEN_PROGRAMS:
+        (folder / name).unlink(missing_ok=True)
+        with suppress(OSError):  # the disk may have no links
+            (folder / name).symlink_to(false)

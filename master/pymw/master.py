@@ -368,6 +368,7 @@ class Master(concurrent.futures.Executor):
             tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
         calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
         self.add_source(calls)
+        self._dispatcher.width.follow(calls.use_new_room)
         values = calls.start(end, at_once)
         return ValuesWithFiles(calls, values) if self._options.outputs else values
 
@@ -378,7 +379,7 @@ class Master(concurrent.futures.Executor):
         if chunksize is None:
             can_measure = buffersize is None and not at_once
             chunksize = MEASURED if can_measure and self._may_chunk() else 1
-        width = self._interface.chunk_width or self._interface.width
+        width = self._dispatcher.width
         return Chunking(
             chunksize, width, buffersize, eager=self._run is not None, loop=self._latest_loop.of(fn)
         )

@@ -8,7 +8,7 @@ from pymw.maps.map_loop import LatestLoop
 
 def task_sizes(loop, calls, seconds, width=2, value_bytes=10):
     """Return the number of calls in each task of a map, if each task ends before the next one is formed."""
-    chunking = Chunking(MEASURED, width, None, False, loop)
+    chunking = Chunking(MEASURED, lambda: width, None, False, loop)
     sizes = []
     while left := calls - sum(sizes):
         sizes.append(min(left, chunking.size(left, sum(sizes))))

@@ -22,6 +22,7 @@ from pymw.cli import map_arguments, table_file
 from pymw.cli.map_inputs import Inputs
 from pymw.cli.map_output import Printer
 from pymw.cli.retry import add_interface_to, chosen
+from pymw.dispatching.width import Width
 from pymw.errors import ArgumentError
 from pymw.files import parcels
 from pymw.future import PENDING, Future
@@ -181,7 +182,7 @@ class _Tasks:
         self.submitted = self.failed = 0
         self._master = master.for_many_calls()
         self._program, self._options, self._printer = program, options, printer
-        self._width = interface.chunk_width or interface.width
+        self._width = Width(interface)
         self._sends_files = not interface.in_place or bool(options.outputs or options.files)
         self._inputs = inputs if options.run and (options.in_place or not self._sends_files) else None
         self._events: queue.SimpleQueue[Any] = queue.SimpleQueue()
@@ -256,7 +257,7 @@ class _Tasks:
             self._events.put(error)
 
     def _has_room(self) -> bool:
-        if self._width and len(self._open) >= self._width:
+        if 0 < self._width() <= len(self._open):
             # With --halt nothing waits in a queue, from which it would start right after a failure.
             return not self._options.halt and self._bytes < _MAX_BYTES and len(self._open) < _MAX_TASKS
         return len(self._open) < _MAX_TASKS

@@ -41,6 +41,7 @@ from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.dispatching.time_left import TaskSources
+from pymw.dispatching.width import Width
 from pymw.errors import InterfaceError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
@@ -79,6 +80,7 @@ class Dispatcher(Owner):
         counts: Its tasks by outcome.
         function_counts: The same for each function, by its name.
         sources: The maps, which may submit more tasks.
+        width: How many tasks the interface runs at once.
         keeps_running: Whether a task counts as running as soon as the interface has it.
         display: The progress bar, which ends with the dispatcher; None if there is none.
         printed: Shows what jobs have printed; None if that is not wanted.
@@ -97,6 +99,7 @@ class Dispatcher(Owner):
         self.counts = {"submitted": 0, "finished": 0, "failed": 0, "cancelled": 0}
         self.function_counts: defaultdict[str, FunctionCounts] = defaultdict(FunctionCounts)
         self.sources = TaskSources()
+        self.width = Width(interface)
         self._begin()
         self._interface = interface
         self._files = files or OutputFiles(Path(FOLDER))
@@ -500,6 +503,7 @@ class Dispatcher(Owner):
     def _turn(self) -> None:
         """Start the tasks that have room, stop overdue ones, and sleep until there is more to do."""
         wakeups = self._wakeups
+        self.width.check()
         try:
             began = self._start_matched() if self._match else self._start_next()
         except InterfaceError as error:

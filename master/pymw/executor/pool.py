@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import multiprocessing.pool
 import threading
 from collections.abc import Callable, Iterable, Mapping, Sized
@@ -27,7 +26,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_CHUNKS_PER_WORKER = 4  # of a map without a chunksize, as in multiprocessing
 # Programs compare a pool's `_state` with multiprocessing's constants, and its __del__ and __repr__ read it.
 RUN, CLOSE, TERMINATE = "RUN", "CLOSE", "TERMINATE"
 
@@ -49,7 +47,7 @@ class Pool(multiprocessing.pool.Pool):
         1024
 
     Attributes:
-        size: The number of processes. Libraries use it to decide how many calls they make at once.
+        size: The number of processes now. Libraries use it to decide how many calls they make at once.
     """
 
     # The base class is for isinstance. Its threads and queues do not exist, so its __init__ is not called.
@@ -89,12 +87,22 @@ class Pool(multiprocessing.pool.Pool):
         self._executor = PoolExecutor(
             processes, context, initializer, tuple(initargs), max_tasks_per_child=maxtasksperchild, **options
         )
-        self.size = self._processes = self._executor._max_workers
         self._handler = Handler()
         self._closer: threading.Thread | None = None
         if initializer is not None:  # it may be all that the workers do, such as a loop that reads a queue
             self._repopulate_pool()
         self._state = RUN
+
+    @property
+    def size(self) -> int:
+        """The number of processes now. Some libraries tell programs to set it."""
+        return self._executor._max_workers
+
+    @size.setter
+    def size(self, size: int) -> None:
+        self._executor._max_workers = size
+
+    _processes = size
 
     def apply(
         self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Mapping[str, Any] | None = None
@@ -168,9 +176,9 @@ class Pool(multiprocessing.pool.Pool):
         self._check_running()
         items = list(iterable)
         if chunksize is None:
-            chunksize = max(1, math.ceil(len(items) / (_CHUNKS_PER_WORKER * self.size)))
-        # Programs compute len(items) // processes, and multiprocessing then returns a list of None.
-        chunksize = max(1, checks.whole("chunksize", chunksize, None))
+            chunksize = self._executor.usual_chunksize(len(items))
+        else:  # programs compute len(items) // processes, and multiprocessing then returns a list of None
+            chunksize = max(1, checks.whole("chunksize", chunksize, None))
         feeder = self._executor.feeder(func, map(as_arguments, items), len(items), chunksize)
         result = MapResult[T](self, self._handler, callback, error_callback)
         if is_async:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -11,10 +12,12 @@ from pymw.errors import FunctionError
 from pymw.executor.process_pool import Executor
 from pymw.executor.worker_handle import WorkerHandle
 from pymw.interfaces.multicore import MulticoreInterface
+from pymw.maps.chunking import MEASURED
 from pymw.maps.feeder import Feeder
 from pymw.programs.command import Command
 from pymw.system import program_end
 
+_CHUNKS_PER_WORKER = 4  # of a map without a chunksize, as in multiprocessing
 _PAUSE = 0.005  # seconds between looks at processes that are starting
 
 
@@ -33,6 +36,15 @@ class PoolExecutor(Executor):
         """Whether its tasks can continue after the program has ended."""
         return self._dispatcher.can_detach
 
+    def usual_chunksize(self, length: int) -> int:
+        """Return the size of a map's chunks if the program names none.
+
+        Only our own processes have a fixed number, among which all calls can be divided in advance.
+        """
+        if not isinstance(self._interface, MulticoreInterface):
+            return MEASURED
+        return max(1, math.ceil(length / (_CHUNKS_PER_WORKER * self._interface.num_workers)))
+
     def feeder(
         self, fn: Callable[..., Any], calls: Iterable[tuple[Any, ...]], length: int | None, chunksize: int
     ) -> Feeder:
@@ -44,15 +56,15 @@ class PoolExecutor(Executor):
         if not self._may_chunk() or self._needs_task_for_each_call(fn):
             chunksize = 1
         many = self.for_many_calls()
-        tasks = many._task_maker(fn, in_chunks=chunksize > 1, stops=False, returns_errors=True)
+        tasks = many._task_maker(fn, in_chunks=chunksize != 1, stops=False, returns_errors=True)
         # The first call may be submitted much later, by another thread. A function that cannot be sent fails
         # in each call, where programs for multiprocessing look for it.
         if not isinstance(fn, Command):
             with suppress(FunctionError):
                 work = many._functions.get(tasks.chunk or self._as_sent(fn, self._options), self._options)
                 self._interface.prepare(work, ([],) if tasks.chunk else (), {})
-        width = self._interface.chunk_width or self._interface.width
-        feeder = Feeder(tasks, calls, length, chunksize, width, self.can_detach)
+        feeder = Feeder(tasks, calls, length, chunksize, self._dispatcher.width, self.can_detach)
+        self._dispatcher.width.follow(feeder.use_new_room)
         if self.can_detach:  # each task's end looks at all sources, and a program may have thousands of maps
             self.add_source(feeder)
         return feeder

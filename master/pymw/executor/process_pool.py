@@ -115,7 +115,7 @@ class Executor(Master, ProcessPoolExecutor):
             initializer: A function that each process calls before its first task.
             initargs: Its arguments. They may hold locks, queues and shared values of multiprocessing.
             max_tasks_per_child: The number of tasks after which a process is replaced.
-            interface: As Master's. With volunteers, `max_workers` is only the number that libraries see.
+            interface: As Master's. With volunteers or a cluster, `max_workers` is only what libraries see.
             options: As Master's.
 
         Raises:
@@ -129,8 +129,7 @@ class Executor(Master, ProcessPoolExecutor):
         super().__init__(interface, max_workers=max_workers if has_processes else None, **options)
         if self._task_class is Future:
             self._task_class = ExecutorFuture
-        width = self._interface.width or self._interface.chunk_width
-        self._max_workers = int(width or max_workers or cores.usable())
+        self._stated_workers = None if has_processes else max_workers
         self._replaces_processes = max_tasks_per_child is not None
         self._job_initializer: JobInitializer | None = None
         if isinstance(self._interface, MulticoreInterface):
@@ -145,6 +144,15 @@ class Executor(Master, ProcessPoolExecutor):
         self._dispatcher.keeps_running = bool(self._interface.chunk_width)
         if not self._dispatcher.can_detach:
             program_end.wait_for(self._dispatcher, partial(_finish, self._maps, self._dispatcher))
+
+    @property
+    def _max_workers(self) -> int:
+        """The number of workers that libraries see: the program's, or else the interface's present one."""
+        return int(self._stated_workers or self._dispatcher.width() or cores.usable())
+
+    @_max_workers.setter
+    def _max_workers(self, number: int) -> None:
+        self._stated_workers = number
 
     def _describe_pool(self, has_initializer: bool, max_workers: int | None) -> None:
         """Say which of the changes that tasks make are meant to stay in their processes."""
@@ -230,7 +238,7 @@ class Executor(Master, ProcessPoolExecutor):
             return {}
         end = time.monotonic() + _START_TIMEOUT  # a ProcessPoolExecutor has started them when submit returns
         while time.monotonic() < end:
-            if len(interface.processes()) >= min(self._max_workers, len(self._dispatcher.tasks())):
+            if len(interface.processes()) >= min(interface.num_workers, len(self._dispatcher.tasks())):
                 break
             time.sleep(0.001)
         return {process.pid: WorkerHandle(interface, process) for process in interface.processes()}
@@ -270,7 +278,7 @@ class Executor(Master, ProcessPoolExecutor):
             for mapping in list(self._maps):
                 mapping.stop()
             # The first ones belong to free workers, even if these have not taken them yet.
-            begun = self._max_workers if self._dispatcher.keeps_running else 0
+            begun = self._dispatcher.width() if self._dispatcher.keeps_running else 0
             for task in self._dispatcher.tasks()[begun:]:
                 task.cancel()
         super().shutdown(wait)

@@ -274,7 +274,10 @@ class ShowsProgress:
     """Tells how far tasks are, and why they wait."""
 
     width: int = 0
-    """How many tasks run at once; 0 if unknown."""
+    """How many tasks run at once; 0 if unknown.
+
+    It may change at any time, and so may `chunk_width`. Call listener.room_again after a change.
+    """
 
     label: str = ""
     """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""

@@ -18,6 +18,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
+from pymw.future import Attempt
 from pymw.interfaces import cores
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.own_processes import OwnProcesses
@@ -57,22 +58,23 @@ class ExecutorInterface(Interface):
     must_start_early = True
 
     def __init__(self, executor: Executor, width: int | None = None) -> None:
-        """Use an executor that runs `width` tasks at once; None asks it. Raises InterfaceError."""
+        """Use an executor that runs `width` tasks at once; None keeps asking it. Raises InterfaceError."""
         if not callable(getattr(executor, "submit", None)):
             raise InterfaceError(f"{executor!r} is not an executor: it has no submit method")
         if width is not None and checks.whole("width", width, None) < 1:
             raise InterfaceError(f"the width is {width}: it must be 1 or more")
-        self.width = width or _width_of(executor) or 1
-        self.chunk_width = self.width
-        self._is_watched = width is None and _workers_of(executor) is not None
+        self._is_watched = width is None
+        self._workers = width or _workers_of(executor)  # a cluster may have none
+        self.width = self.chunk_width = self._workers or 1  # an adaptive cluster grows only if it has tasks
         self._has_workers = True
         self.in_process = _has_threads(executor)
         self.executor = executor
         self._lock = threading.Lock()
-        self._tasks: dict[Task, EngineFuture | None] = {}  # None while a task is being handed over
+        self._calls: dict[Attempt, EngineFuture | None] = {}  # None until the executor has it
         self._sent: dict[str, int] = {}  # how often each large code bundle was sent, by digest
-        self._held: deque[Task] = deque()  # with a time limit, until the executor has nothing that waits
-        self._lives: dict[Task, TaskFeedback | Files] = {}  # progress and reports of running tasks
+        self._held: deque[Attempt] = deque()  # with a time limit, until the executor has nothing that waits
+        self._unstarted: list[Attempt] = []  # with a time limit, in a cluster that has no workers
+        self._lives: dict[Attempt, TaskFeedback | Files] = {}  # progress and reports of running tasks
         self._number = 0  # of the last task
         self._folder: TemporaryFolder | None = None
         self._busy = 0  # calls that the executor has, wanted or not
@@ -83,29 +85,37 @@ class ExecutorInterface(Interface):
         self._key = here.register(self._run_numbered)
 
     def open(self, listener: Listener) -> None:
-        """Begin to serve, and to watch a cluster."""
+        """Begin to serve, and to watch the number of workers."""
         super().open(listener)
         if self._is_watched:
             threading.Thread(target=self._watch, name="pymw cluster", daemon=True).start()
 
     def _watch(self) -> None:
-        """Follow the cluster's number of workers, and warn when it has none."""
+        """Follow the number of workers, and warn when a cluster has none."""
         last = time.monotonic()  # when there was a worker, or nothing to do
         while not self._stopped.wait(_PAUSE):
             try:
-                workers = _workers_of(self.executor) or 0
+                workers = _workers_of(self.executor)
             except Exception:  # the cluster is closed, or cannot be reached now
                 workers = 0
-            if workers and workers != self.width:
-                self.width = self.chunk_width = workers
-                self.listener.room_again()
-                self._submit_held()
+            if workers != self._workers:
+                self._resize(workers)
             now = time.monotonic()
             last = now if workers or not self._busy else last
             lacks_workers = now - last > _WARNING_DELAY
             if lacks_workers and self._has_workers:
                 log.warning("tasks are waiting: %s", _NO_WORKERS)
             self._has_workers = not lacks_workers
+
+    def _resize(self, workers: int) -> None:
+        with self._lock:
+            self._workers = workers
+            self.width = self.chunk_width = workers or 1
+            unstarted, self._unstarted = self._unstarted, []
+        for attempt in unstarted:
+            self._note_start(attempt)
+        self._submit_held()
+        self.listener.room_again()
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         """Return why tasks wait, if the cluster has no workers."""
@@ -121,22 +131,23 @@ class ExecutorInterface(Interface):
 
     def start(self, tasks: list[Task]) -> None:
         """Submit tasks. One with a time limit waits here until a worker is free."""
+        attempts = [task.attempt for task in tasks]
         with self._lock:
-            for task in tasks:
-                self._tasks[task] = None
-            self._held.extend(task for task in tasks if task.options.timeout is not None)
-        for task in tasks:
-            if task.options.timeout is None:
-                self._submit(task)
+            self._calls.update(dict.fromkeys(attempts))
+            self._held.extend(filter(_has_limit, attempts))
+        for attempt in attempts:
+            if not _has_limit(attempt):
+                self._submit(attempt)
         self._submit_held()
 
     def cancel(self, task: Task) -> None:
         """Cancel a task that waits in the executor; the value of one that runs is dropped."""
+        attempt = task.attempt
         with self._lock:
-            future = self._tasks.pop(task, None)
-            self._lives.pop(task, None)
-            if task in self._held:
-                self._held.remove(task)
+            future = self._calls.pop(attempt, None)
+            self._lives.pop(attempt, None)
+            if attempt in self._held:
+                self._held.remove(attempt)
         if self._own_processes is not None:
             self._own_processes.cancel(task)
         if future is not None:
@@ -147,8 +158,8 @@ class ExecutorInterface(Interface):
         with self._lock:
             self._closed = True
             self._stopped.set()
-            futures = [future for future in self._tasks.values() if future is not None]
-            self._tasks.clear()
+            futures = [future for future in self._calls.values() if future is not None]
+            self._calls.clear()
             self._held.clear()
             folder, self._folder = self._folder, None
         for future in futures:
@@ -163,55 +174,67 @@ class ExecutorInterface(Interface):
         """Return the task's progress, if it runs on this computer."""
         if self._own_processes is not None and _has_files(task):
             return self._own_processes.interface.progress(task)
-        live = self._lives.get(task)
+        live = self._lives.get(task.attempt)
         return live.progress if live is not None else 0.0
 
     def records(self, task: Task) -> bytes:
         """Return what the task has reported, if it runs on this computer."""
         if self._own_processes is not None and _has_files(task):
             return self._own_processes.interface.records(task)
-        live = self._lives.get(task)
+        live = self._lives.get(task.attempt)
         return live.records if live is not None else b""
 
     def get_status(self) -> dict[str, Any]:
         """Return the original's num_total_workers and num_active_workers."""
         with self._lock:
-            return {"num_total_workers": self.width, "num_active_workers": min(self.width, self._busy)}
+            workers = self.width if self._workers else 0
+            return {"num_total_workers": workers, "num_active_workers": min(workers, self._busy)}
 
     def _submit_held(self) -> None:
         while True:
             with self._lock:
                 if not self._held or self._busy >= self.width or self._closed:
                     return
-                task = self._held.popleft()
-            self._submit(task)
+                attempt = self._held.popleft()
+            self._submit(attempt)
 
-    def _submit(self, task: Task, whole: bool = False) -> None:
-        """Submit a task; with `whole` including its code, even if the processes should have that."""
+    def _submit(self, attempt: Attempt, whole: bool = False) -> None:
+        """Submit an attempt; with `whole` including its code, even if the processes should have that."""
         with self._lock:
-            if task not in self._tasks:
+            if attempt not in self._calls:
                 return
             self._busy += 1
         try:
-            future = self._call(task, whole)
+            future = self._call(attempt, whole)
         except Exception as error:
             with self._lock:
                 self._busy -= 1
-            self._report(task, None, _refused(error))
+            self._report(attempt, _refused(error))
             return
         with self._lock:
-            wanted = task in self._tasks
+            wanted = attempt in self._calls
             if wanted:
-                self._tasks[task] = future
+                self._calls[attempt] = future
         if not wanted:
             future.cancel()
         elif not self.in_process:
-            self.listener.started(task)
-        future.add_done_callback(lambda done: self._done(task, done))
+            self._note_start(attempt)
+        future.add_done_callback(lambda done: self._done(attempt, done))
 
-    def _call(self, task: Task, whole: bool) -> EngineFuture:
+    def _note_start(self, attempt: Attempt) -> None:
+        """Report the start of an attempt that the executor has. A time limit begins only with a worker."""
+        with self._lock:
+            if attempt not in self._calls:
+                return
+            if _has_limit(attempt) and not self._workers:
+                self._unstarted.append(attempt)
+                return
+        self.listener.started(attempt.task)
+
+    def _call(self, attempt: Attempt, whole: bool) -> EngineFuture:
+        task = attempt.task
         if self.in_process:
-            return self.executor.submit(self._run_here, task, task.call)
+            return self.executor.submit(self._run_here, attempt, task.call)
         code = task.bundle
         assert code is not None
         data: bytes | None = code.local
@@ -219,7 +242,7 @@ class ExecutorInterface(Interface):
             # Each process caches it. One that lacks it raises Missing, and `_done` submits the task again.
             times = self._sent[code.digest] = self._sent.get(code.digest, 0) + 1
             data = code.local if times <= self.width else None
-        number, files = self._files_of(task)
+        number, files = self._files_of(attempt)
         self._numbered[number] = task
         return self.executor.submit(
             here.run,
@@ -232,14 +255,14 @@ class ExecutorInterface(Interface):
             output_files.wanted_of(task),
         )
 
-    def _files_of(self, task: Task) -> tuple[int, str]:
+    def _files_of(self, attempt: Attempt) -> tuple[int, str]:
         """Return a new number for a call, and the path of the files for its progress and reports."""
         with self._lock:
             if self._folder is None and not self._closed:
                 self._folder = TemporaryFolder()
             number = self._number = self._number + 1
             path = f"{self._folder.path}{os.sep}{number}" if self._folder is not None else ""
-            self._lives[task] = Files(path)
+            self._lives[attempt] = Files(path)
         return number, path
 
     def _run_numbered(self, number: int) -> Ending | None:
@@ -248,29 +271,30 @@ class ExecutorInterface(Interface):
         if task is None or task.call is None:  # it was cancelled
             return None
         if not _has_files(task):
-            return self._run_here(task, pickle.loads(task.call))
+            return self._run_here(task.attempt, pickle.loads(task.call))
         with self._lock:
-            if task not in self._tasks:  # it was cancelled, or this is closed
+            if task.attempt not in self._calls:  # it was cancelled, or this is closed
                 return None
             if self._own_processes is None:
                 self._own_processes = OwnProcesses(self.width, self.hash_seed)
             end = self._own_processes.start(task)
         return end.result()
 
-    def _run_here(self, task: Task, call: tuple[tuple[Any, ...], dict[str, Any]]) -> Ending | None:
-        """Run a task in the calling thread of the pool."""
+    def _run_here(self, attempt: Attempt, call: tuple[tuple[Any, ...], dict[str, Any]]) -> Ending | None:
+        """Run an attempt in the calling thread of the pool."""
+        task = attempt.task
         if not self.listener.started(task, threading.current_thread().name):
             return None
         assert task.work is not None
-        live = self._lives[task] = TaskFeedback()
+        live = self._lives[attempt] = TaskFeedback()
         return pool_call.run_in_thread(task.work.function, *call, live)
 
-    def _done(self, task: Task, future: EngineFuture) -> None:
-        """Report a task that the executor has finished. Called in any thread."""
+    def _done(self, attempt: Attempt, future: EngineFuture) -> None:
+        """Report an attempt that the executor has finished. Called in any thread."""
         with self._lock:
             self._busy -= 1
         if not future.cancelled() and isinstance(future.exception(), Missing):
-            self._submit(task, whole=True)
+            self._submit(attempt, whole=True)
             return
         if future.cancelled():
             end = Ending(ending.LOST, message="the executor cancelled the task")
@@ -279,30 +303,32 @@ class ExecutorInterface(Interface):
         else:
             result = future.result()
             end = pool_call.ending_of(result[1], result[0]) if type(result) is tuple else result
-        self._report(task, future, end)
+        self._report(attempt, end)
         self._submit_held()
 
     def _lose(self, end: Ending) -> None:
         """Fail all tasks that the executor has: it will never report them."""
         with self._lock:
-            lost = [task for task in self._tasks if task not in self._held]
-            for task in lost:
-                del self._tasks[task]
-        self.listener.ended([(task, end) for task in lost])
+            lost = [attempt for attempt in self._calls if attempt not in self._held]
+            for attempt in lost:
+                del self._calls[attempt]
+        self.listener.ended([attempt.report(end) for attempt in lost])
 
-    def _report(self, task: Task, future: EngineFuture | None, end: Ending | None) -> None:
+    def _report(self, attempt: Attempt, end: Ending | None) -> None:
         with self._lock:
-            # A retry is another call: only the one that we know of is reported.
-            known = task in self._tasks and self._tasks[task] is future
-            if known:
-                del self._tasks[task]
-                live = self._lives.pop(task, None)
-                if isinstance(live, Files):
-                    live.clear_records()
-        if known and end is not None:
-            self.listener.ended([(task, end)])
+            is_wanted = attempt in self._calls
+            self._calls.pop(attempt, None)
+            live = self._lives.pop(attempt, None)
+            if isinstance(live, Files):
+                live.clear_records()
+        if is_wanted and end is not None:
+            self.listener.ended([attempt.report(end)])
         else:
             self.listener.room_again()
+
+
+def _has_limit(attempt: Attempt) -> bool:
+    return attempt.task.options.timeout is not None
 
 
 def _has_files(task: Task) -> bool:
@@ -336,19 +362,12 @@ def _has_threads(executor: Executor) -> bool:
     return not isinstance(executor, interpreters)
 
 
-def _width_of(executor: Any) -> int:
-    """Return how many calls the executor runs at once; the number of cores if it doesn't say."""
-    workers = _workers_of(executor)
-    if workers is not None:
-        return workers
+def _workers_of(executor: Any) -> int:
+    """Return how many calls the executor runs at once now; the number of cores if it doesn't say."""
+    if (dask_client := getattr(executor, "_client", None)) is not None:
+        return sum(dask_client.nthreads().values())
     for name in ("num_workers", "_max_workers", "max_workers"):
         number = getattr(executor, name, None)
         if isinstance(number, int) and number > 0:
             return number
     return cores.usable()
-
-
-def _workers_of(executor: Any) -> int | None:
-    """Return how many calls a Dask cluster runs at once now; None for another executor."""
-    client = getattr(executor, "_client", None)
-    return None if client is None else sum(client.nthreads().values())

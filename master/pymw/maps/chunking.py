@@ -152,13 +152,18 @@ class Chunking:
     """
 
     def __init__(
-        self, chunksize: int, width: int, buffersize: int | None, eager: bool, loop: MapLoop | None = None
+        self,
+        chunksize: int,
+        width: Callable[[], int],
+        buffersize: int | None,
+        eager: bool,
+        loop: MapLoop | None = None,
     ) -> None:
         """Start without measurements.
 
         Args:
             chunksize: The calls in a task, or MEASURED.
-            width: How many tasks run at once; 0 if unknown.
+            width: Returns how many tasks run at once now; 0 if unknown.
             buffersize: How many tasks may run ahead; None to choose a good number.
             eager: Whether to submit as many as possible at once.
             loop: The maps of the same function right before this one.
@@ -168,9 +173,10 @@ class Chunking:
         self.buffersize = buffersize
         self.is_free = self.hands_over = False
         self._size = chunksize or 1
-        self._width = max(1, width)
-        self._is_eager = eager or not width
-        self._most = _TASKS if self._is_eager else 2 * self._width
+        self._width = width
+        self._is_eager = eager or not width()
+        self._is_hurried = False
+        self._ended = 0  # tasks
         self._running = 0
         self._unread = 0  # bytes
         self._arguments = 0  # those of them that are the arguments of unfinished tasks
@@ -184,19 +190,29 @@ class Chunking:
         """Whether all submitted tasks have ended."""
         return not self._running
 
+    def _most_running(self, width: int) -> int:
+        """Return how many tasks may be unfinished."""
+        if self._is_hurried:
+            return sys.maxsize
+        if self._is_eager:
+            return _TASKS
+        # Measured chunks are formed as late as possible. Others may run further ahead as tasks end.
+        return 2 * width if self.learns else min(_TASKS, 2 * width + self._ended)
+
     def are_too_many(self, calls: int) -> bool:
         """Return whether this many more calls cannot be submitted before others have ended."""
-        return self._running + math.ceil(calls / self._size) > self._most
+        return self._running + math.ceil(calls / self._size) > self._most_running(self._width() or 1)
 
     def has_room(self, unread: int, has_length: bool) -> bool:
         """Return whether to submit another task while some are unread."""
         if self.buffersize is not None:
             return unread < self.buffersize
-        if self._running >= self._most:
+        width = self._width() or 1
+        if self._running >= self._most_running(width):
             return False
-        if self.is_free or unread < self._width:
+        if self.is_free or unread < width:
             return True
-        if not has_length and unread >= (_FEW_TASKS if self._is_eager else _SPARE * self._width):
+        if not has_length and unread >= (_FEW_TASKS if self._is_eager else _SPARE * width):
             return False
         if self.hands_over:
             return self._arguments < BYTES_AT_ONCE and self._unread - self._arguments < _AHEAD
@@ -206,18 +222,18 @@ class Chunking:
         """Return the number of calls for the next task; `left` is None if the rest is unknown."""
         if not self.learns:
             return self._size
+        width = self._width() or 1
         share = taken // 2 if left is None else left // _ROUNDS
         light = _AHEAD // _ROUNDS // max(1, int(self._pace.size))
-        size = max(1, min(self._size, min(share, light) // self._width))
+        size = max(1, min(self._size, min(share, light) // width))
         if left is None:
             return size
-        one_task_for_each_worker = math.ceil((taken + left) / self._width)
+        one_task_for_each_worker = math.ceil((taken + left) / width)
         return max(size, min(self._least_size, one_task_for_each_worker))
 
     def hurry(self) -> None:
         """Submit everything now, regardless of memory."""
-        self.is_free = True
-        self._most = sys.maxsize
+        self.is_free = self._is_hurried = True
         self._size = _MAX_CHUNK if self.learns else self._size
 
     def begin(self, weight: int) -> None:
@@ -237,8 +253,7 @@ class Chunking:
         """
         self._running -= 1
         self._arguments -= weight
-        if not self.learns and not self._is_eager:
-            self._most = min(_TASKS, self._most + 1)
+        self._ended += 1
         self._pace.note(calls, calls * (seconds or 0.0), size)
         if self.learns and seconds is not None:
             self._size = min(self._pace.calls_in(_ENOUGH), self._pace.most, _MAX_CHUNK)

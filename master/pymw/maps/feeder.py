@@ -15,13 +15,13 @@ multiprocessing.Pool reads an iterable in another thread, and programs rely on t
 from __future__ import annotations
 
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import CancelledError
 from functools import partial
 from itertools import islice
 from typing import Protocol
 
-from pymw.maps.chunking import BYTES_AT_ONCE, Arguments
+from pymw.maps.chunking import BYTES_AT_ONCE, Arguments, Chunking
 from pymw.maps.map_piece import Outcomes, Piece, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.system import interrupts
@@ -52,22 +52,23 @@ class Feeder:
         calls: Iterable[Arguments],
         length: int | None,
         chunksize: int,
-        width: int,
+        width: Callable[[], int],
         can_detach: bool,
     ) -> None:
-        """Prepare tasks of `chunksize` calls for `width` workers (0 if unknown).
+        """Prepare tasks of `chunksize` calls, which may be MEASURED.
 
         Args:
             length: The number of calls; None if it is unknown.
+            width: Returns how many tasks run at once now; 0 if unknown.
             can_detach: Whether the tasks outlive the program, so that as many as possible are submitted.
         """
         self._tasks = tasks
         self._calls = iter(calls)
         self._left = length
-        self._chunksize = chunksize
+        self._taken = 0  # calls
+        self._width = width
+        self._chunking = Chunking(chunksize, width, None, eager=False)
         self._most_bytes = BYTES_AT_ONCE if can_detach else _MAX_BYTES
-        self._least_tasks = 2 * max(1, width)  # so that no worker is idle, however large the arguments
-        self._most_tasks = _TASKS_PER_WORKER * width or _MAX_TASKS
         self._submitted = 0  # pieces
         self._is_over = self._is_withdrawn = False
         self._changed = interrupts.Condition(threading.RLock())
@@ -104,7 +105,7 @@ class Feeder:
         """Return how many tasks will still be submitted; None if that is not known."""
         if self._is_over:
             return 0
-        return None if self._left is None else -(-self._left // self._chunksize)
+        return None if self._left is None else -(-self._left // self._next_size())
 
     def dependence(self) -> Dependence:
         """Return the calls that are not submitted, and why they are not submitted now."""
@@ -125,27 +126,40 @@ class Feeder:
         for piece in reversed(pieces):
             piece.withdraw()
 
+    def use_new_room(self) -> None:
+        """Submit calls for workers that have come."""
+        with self._changed:
+            self._changed.notify_all()
+
+    @property
+    def _most_tasks(self) -> int:
+        return _TASKS_PER_WORKER * self._width() or _MAX_TASKS
+
+    def _next_size(self) -> int:
+        return self._chunking.size(self._left, self._taken)
+
     def _has_room(self) -> bool:
-        if len(self._unfinished) < self._least_tasks:
+        if len(self._unfinished) < 2 * (self._width() or 1):  # no worker is idle, however large the arguments
             return True
+        if self._chunking.learns:
+            return False
         return len(self._unfinished) < self._most_tasks and self._unfinished_bytes < self._most_bytes
 
     def _submit_next(self, receiver: Receiver) -> None:
         """Submit a piece. An exception of the iterable, or a closed master, is the map's last outcome."""
-        number = self._submitted
+        number, first, size = self._submitted, self._taken, self._next_size()
         try:
             if self._is_withdrawn:
                 raise CancelledError
             # Each is packed before the next one is read: a generator may change what it has yielded.
-            calls = [self._packed(call) for call in islice(self._calls, self._chunksize)]
-            self._is_over = len(calls) < self._chunksize
+            calls = [self._packed(call) for call in islice(self._calls, size)]
+            self._is_over = len(calls) < size
+            self._taken += len(calls)
             if self._left is not None:
                 self._left -= len(calls)
             if not calls:
                 return
-            piece = Piece(
-                self._tasks, calls, number * self._chunksize, partial(self._pass_on, receiver, number)
-            )
+            piece = Piece(self._tasks, calls, first, partial(self._pass_on, receiver, number))
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
                 raise
@@ -156,6 +170,7 @@ class Feeder:
         with interrupts.delayed:
             with self._changed:
                 self._unfinished[piece] = None
+                self._chunking.begin(0)
                 self._unfinished_bytes += _bytes_of(piece)
             self._submitted += 1
             piece.listen()
@@ -164,7 +179,9 @@ class Feeder:
         return call if are_atoms(call) else self._tasks.pack(call)
 
     def _pass_on(self, receiver: Receiver, number: int, piece: Piece) -> None:
+        size = piece.result_size() if self._chunking.learns else 0
         with self._changed:
+            self._chunking.end(piece.size, 0, size, piece.seconds)
             del self._unfinished[piece]
             self._unfinished_bytes -= _bytes_of(piece)
             self._changed.notify_all()

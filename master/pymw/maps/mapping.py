@@ -174,6 +174,13 @@ class Map:
             self._chunking.hurry()
             self._feed()
 
+    def use_new_room(self) -> None:
+        """Submit calls for workers that have come, or let the thread that reads the iterables do so."""
+        with self._lock:
+            self._changed.notify_all()
+        if self._source.any_thread:
+            self._feed()
+
     def leave(self) -> None:
         """Submit no more."""
         with self._lock:

@@ -63,4 +63,6 @@ def test_a_signed_task_reads_and_returns_files_with_any_letters(
     assert job.value() == 17
     outputs.unpack(str(job.slot / "pymw_files"), str(tmp_path / "back"), job.outcome().files)
     assert (tmp_path / "back" / "σ" / "ä.txt").read_text() == "sentsentsentlarge"
-    assert job.log().stderr.decode() == f"{file_watch.LINE}{file_watch.ANEW} 0 σ/ä.txt\n"
+    report = [f"{file_watch.ANEW} 0 σ/ä.txt"]
+    report += [f"{file_watch.READ} 0 {name}" for name in ("groß.bin", "maße/λ.txt", "λ.txt")]
+    assert job.log().stderr.decode() == "".join(f"{file_watch.LINE}{line}\n" for line in report)

@@ -46,6 +46,7 @@ from pymw.errors import InterfaceError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
 from pymw.files.returning.output_files import FOLDER, OutputFiles
+from pymw.files.returning.shared_files import SharedFiles
 from pymw.files.task_folder import TaskFolders
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
@@ -106,6 +107,7 @@ class Dispatcher(Owner):
         self._folders = TaskFolders(interface.has_runtimes, interface.on_volunteers)
         workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
         self._differences = Differences(workers, self._files.in_place.has_written)
+        self._shared_files = SharedFiles()
         self._findings = TaskFindings()
         self._repairer: Repairer | None = None
         if interface.has_runtimes:  # elsewhere tasks have the program's own packages
@@ -363,8 +365,12 @@ class Dispatcher(Owner):
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
             self.printed.show(task.work.name, end)
         lacking = self._differences.lacking(task, report) if report else []
+        if report:
+            self._shared_files.before_outputs(task, report)
         if task.options.outputs:
             end = self._files.keep(task, end, report)
+        if report:
+            self._shared_files.after_outputs(task, end, report)
         value, error = results.value_of(end, self._read)
         if report or error is not None:
             self._differences.tell(task, end, error, report, lacking)

@@ -24,7 +24,7 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 3  # a worker that has another one uses the file that comes with the function
+VERSION = 4  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a line of stderr, which the master takes out
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -34,6 +34,8 @@ APPENDED = "appended"  # only appended to; the number is its size before
 UPDATED = "updated"  # written after the task had read it or asked for it, or opened without being emptied
 CHANGED = "changed"  # created or changed by code that cannot be watched; a folder's name ends in a slash
 MORE_ANEW = "more-anew"  # all written files without a line of their own are ANEW
+READ = "read"  # an input whose contents or size the task may have used
+OTHER_INPUTS = "."  # in the place of a path: all inputs that the task has not written may be READ
 REMOVED = "removed"
 UNSENT = "unsent"  # written, but too large to be sent back, or with a name that cannot be sent
 UNWRITTEN = "unwritten"  # not written, because the task lacks its folder
@@ -48,6 +50,7 @@ UNOPENED = "unopened"  # an absolute path of the task's that stays as it is, and
 MAX_MISSED = 20
 MAX_LINES = 2000  # of one kind
 _MAX_ANEW = 200
+_MAX_READ = 100
 _MAX_NOTED = 1000
 
 _NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
@@ -62,6 +65,7 @@ _PLACES = "pymw_worker.places"
 _OF_WORKER = ("pymw_parcels", "pymw_worker.outputs", "pymw_worker.task_process.held_outputs")
 _GLOBBING = ("glob", "rglob", "_select_from")  # functions of pathlib
 _RESOLVING = ("resolve", "realpath")  # they test each part of a path, and tell their caller nothing
+_TESTING = ("exists", "isfile", "isdir", "is_file", "is_dir")  # they call os.stat, but don't tell the size
 _NOT_DATA = re.compile(r"\.pyc?\Z|(\A|/)(__pycache__|site-packages|dist-packages)(/|\Z)|\.(dist|egg)-info")
 _OF_KERNEL = ("/dev", "/proc", "/sys")
 OF_SYSTEM = _OF_KERNEL + (
@@ -145,7 +149,7 @@ class Watch(object):
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
         self._missed, self._incomplete, self._removed = [], set(), set()
-        self._permissions = set()
+        self._permissions, self._read = set(), set()
         self._patterns, self._outside, self._unwritten = set(), set(), set()
 
     def begin(self):
@@ -177,6 +181,8 @@ class Watch(object):
         elif function == "access":
             self._use_access(name, mode, error is None)
         else:
+            if error is None and self._shows_contents(use, function, mode):
+                self._note_reading(name)
             self._use_inside(use, name, error is None)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
             self._incomplete.add(name)  # it can read what it takes for the whole file
@@ -185,10 +191,22 @@ class Watch(object):
         """Return whether a question or a listing is a library's routine, and says nothing about the task."""
         if use == _LIST:  # libraries list the task's folder by its absolute path, because it is in sys.path
             return name == "." and is_absolute(path) and not self._is_from_program()
-        if _is_from_resolving():
+        if _is_from(_RESOLVING):
             return True
         # Libraries search PATH and walk folders with these.
         return function in ("lstat", "access") and not self._is_from_program()
+
+    def _shows_contents(self, use, function, mode):
+        """Return whether the present call lets the task learn more of a file than that it exists."""
+        if function == "stat":
+            return self._is_from_program() and not _is_from(_TESTING)
+        if use == APPENDED:
+            return (mode & os.O_RDWR) == os.O_RDWR if isinstance(mode, int) else "+" in str(mode)
+        return use in (_READ, UPDATED)
+
+    def _note_reading(self, name):
+        if self._written.get(name, (None, 0))[0] != ANEW:  # or it reads only what it has written itself
+            self._read.add(name)
 
     def _use_access(self, name, mode, is_allowed):
         """Note an answer of os.access. For an input it tells the permissions, because the file exists."""
@@ -359,11 +377,20 @@ class Watch(object):
         """
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
         entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions) + more
+        entries += self._readings(changes)
         lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
         if not is_worker:
             reports[:] = ["".join(lines)]
         elif lines:
             self._stderr.write("".join(lines) if text.PYTHON_3 else text.to_bytes("".join(lines)))
+
+    def _readings(self, changes):
+        # Code that cannot be watched has probably read what it has changed.
+        edited = [name for name in changes if changes[name][0] in (UPDATED, CHANGED)]
+        inputs = sorted([name for name in self._read.union(edited) if self._before.get(name)])
+        if len(inputs) > _MAX_READ:
+            inputs = [OTHER_INPUTS] + [name for name in inputs if name in changes]
+        return [(READ, 0, name) for name in inputs]
 
     def _listings(self, aliases):
         if not self._patterns:
@@ -473,12 +500,12 @@ def _is_from_glob():
     return False
 
 
-def _is_from_resolving():
-    """Return whether the present call only serves to follow the links in a path."""
+def _is_from(helpers):
+    """Return whether the present call only serves one of these functions of the standard library."""
     for module, function in _callers():
         if module.split(".")[0] not in _HELPERS:
             return False
-        if function in _RESOLVING:
+        if function in helpers:
             return True
     return False
 

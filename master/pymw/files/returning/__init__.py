@@ -6,6 +6,7 @@
     in_place.py         puts outputs into the program's folder, and never loses a file that is there
     withheld.py         recognizes the outputs that a tool would run
     differences.py      compares the report with this computer, and names each difference
+    shared_files.py     warns if a call has read a file that another call changes meanwhile
     file_hints.py       adds the line to paste to the error of a task that has lacked a file
     wanted_files.py     tells whether the program itself names a file that a task has asked for
     naming.py           says which files a warning is about

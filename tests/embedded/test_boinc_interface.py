@@ -42,10 +42,13 @@ class Point:
 
 
 class Box:
-    """A class that is not a record."""
+    """A class that the program must allow."""
 
     def __init__(self, x: int) -> None:
         self.x = x
+
+    def __del__(self) -> None:
+        """Would run although the program does not call it."""
 
 
 def point(x: int) -> Point:

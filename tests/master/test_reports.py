@@ -32,6 +32,9 @@ def test_the_returned_list_is_a_copy() -> None:
 class Ordinary:
     """A class whose instances are read only if the program allows it."""
 
+    def __del__(self) -> None:
+        """Would run although the program does not call it."""
+
 
 def test_an_unreadable_report_is_skipped_with_a_warning(caplog: pytest.LogCaptureFixture) -> None:
     reported = records((1, Fraction(1, 2)), (2, Ordinary()), (3, 3))

@@ -90,8 +90,8 @@ def read_untrusted(data: bytes, allow: Iterable[type | str] = ()) -> Any:
     """Return the value of a stranger's pickle without unpickling it.
 
     The value can be plain data (None, numbers, text, bytes, containers, dates, Decimal, Fraction, paths,
-    UUID), arrays, tables and data objects of installed libraries, and the program's own dataclasses, named
-    tuples, enumerations and exceptions. None of their code is called.
+    UUID), arrays, tables and data objects of installed libraries, and instances of the program's own
+    classes. None of their code is called.
 
     Args:
         data: The pickle.

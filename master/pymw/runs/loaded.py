@@ -238,7 +238,7 @@ def load_run(
             print(task.args, task.value, task.log["host"])
 
     Values may come from strangers, so they are read like those of volunteers: only plain data, arrays,
-    DataFrames and the program's own dataclasses and named tuples are accepted.
+    DataFrames and instances of the program's own classes are accepted.
 
     Args:
         run: The run's name or directory, as in Master's run=.

@@ -163,6 +163,9 @@ with pymw.Master(GenericInterface(2)) as master:
 class Ordinary:
     """A value that volunteers may not return."""
 
+    def __del__(self) -> None:
+        """Would run although the program does not call it."""
+
 
 def test_a_value_that_volunteers_could_not_return_warns_once(caplog: pytest.LogCaptureFixture) -> None:
     with pymw.Master(GenericInterface(1)) as master:

@@ -17,7 +17,8 @@ pytestmark = pytest.mark.slow
 
 
 class Point:
-    pass
+    def __del__(self):
+        """Would run although the program does not call it."""
 
 
 def make_point(log):
@@ -37,6 +38,7 @@ class Strangers(Threads):
 
 def test_a_refused_value_is_read_again_when_its_class_is_allowed(tmp_path, monkeypatch):
     monkeypatch.delattr(Fickle, "__setstate__")
+    monkeypatch.setattr(Fickle, "__del__", Point.__del__, raising=False)
     calls.clear()
     states = []
     for allow in ((), (), (Fickle,), (Fickle,), ()):

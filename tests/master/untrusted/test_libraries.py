@@ -238,8 +238,11 @@ def test_changed_bytes_are_a_value_or_a_refusal(data, more):
 class Model:
     """A class of the program's own that needs to be allowed."""
 
+    def __del__(self):
+        """Would run although the program does not call it."""
 
-class Other:
+
+class Other(Model):
     """Another one."""
 
 
@@ -275,7 +278,7 @@ class Restored:
         pass
 
 
-class Versioned:
+class Versioned(Model):
     """A worker writes its attributes, although it has a __setstate__."""
 
     def __setstate__(self, state):
@@ -300,7 +303,7 @@ def test_a_class_is_advised_exactly_if_naming_it_helps(value):
 
 def test_a_class_is_advised_under_a_profiler(monkeypatch):
     """There __main__ is the profiler's module, not the program's."""
-    cls = type("Profiled", (), {"__module__": "__main__"})
+    cls = type("Profiled", (Model,), {"__module__": "__main__"})
     data = values.dumps(cls())
     monkeypatch.delattr(sys.modules["__main__"], "Profiled")
     with pytest.raises(UntrustedResult, match=r"allow=\[Profiled\]"):

@@ -110,6 +110,22 @@ class Switch(enum.Flag, metaclass=Registering):
 
 
 class Ordinary:
+    def __new__(cls):
+        ran.append("new")
+
+    def __init__(self):
+        ran.append("init")
+
+    def __setattr__(self, name, value):
+        ran.append("setattr")
+
+
+class Forwarding:
+    def __getattr__(self, name):
+        ran.append("getattr")
+
+
+class Exit(SystemExit):
     pass
 
 
@@ -146,7 +162,32 @@ def test_a_dataclass_is_built_without_running_a_line_of_it():
     assert object.__getattribute__(found, "__dict__") == {"x": 1, "y": 2}
 
 
-@pytest.mark.parametrize("name", ["Deleting", "Proxy", "OfMeta", "Ordinary", "Descriptor", "pytest", "new"])
+def test_a_plain_class_is_built_in_the_same_way():
+    found = read_untrusted(new("Ordinary"))
+    assert (type(found), vars(found)) == (Ordinary, {"x": 1, "y": 2})
+
+
+def test_a_function_s_plain_class_is_found_unless_another_has_its_name():
+    def make():
+        class Local:
+            pass
+
+        return Local
+
+    classes = [make()]
+    data = b"\x80\x04c" + f"{__name__}\n{classes[0].__qualname__}\n".encode() + b")\x81."
+    assert type(read_untrusted(data)) is classes[0]
+    classes.append(make())
+    with pytest.raises(UntrustedResult, match="Local"):
+        read_untrusted(data)
+
+
+def test_python_s_own_classes_are_not_taken_for_those_that_a_call_has_made():
+    with pytest.raises(UntrustedResult, match="DynamicClassAttribute"):
+        read_untrusted(b"\x80\x03ctypes\nDynamicClassAttribute\n)\x81.")
+
+
+@pytest.mark.parametrize("name", ["Deleting", "Proxy", "OfMeta", "Forwarding", "Exit", "pytest", "new"])
 def test_classes_that_would_run_something_are_refused(name):
     with pytest.raises(UntrustedResult):
         read_untrusted(new(name))
@@ -224,7 +265,7 @@ def test_a_module_that_makes_its_names_when_asked_is_not_asked(monkeypatch):
     assert program.find(("lazy", "Thing")) is None
 
 
-names = st.sampled_from(["Watched", "Key", "Pair", "Deleting", "Proxy", "OwnHash", "Finder"])
+names = st.sampled_from(["Watched", "Key", "Pair", "Deleting", "Proxy", "OwnHash", "Finder", "Ordinary"])
 pieces = st.sampled_from(
     [
         b")\x81",

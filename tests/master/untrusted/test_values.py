@@ -44,13 +44,17 @@ def test_instances_of_allowed_classes_come_back_as_they_were(value: Any) -> None
         assert same(read_untrusted(data, ALLOW), value)
 
 
-@pytest.mark.parametrize("value", RECORDS, ids=lambda value: type(value).__name__)
-def test_records_and_exceptions_of_the_program_need_no_allowance(value: Any) -> None:
+@pytest.mark.parametrize("value", INSTANCES + RECORDS, ids=lambda value: type(value).__name__)
+def test_instances_records_and_exceptions_of_the_program_need_no_allowance(value: Any) -> None:
     assert same(read_untrusted(values.dumps(value)), value)
 
 
 @pytest.mark.parametrize("value", INSTANCES, ids=lambda value: type(value).__name__)
-def test_a_refused_value_is_kept_and_names_what_would_read_it(value: Any) -> None:
+def test_a_refused_value_is_kept_and_names_what_would_read_it(
+    value: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cls = Plain if type(value) is list else type(value)
+    monkeypatch.setattr(cls, "__del__", lambda self: None, raising=False)
     with pytest.raises(UntrustedResult, match=r"allow=\[[\w.]+\]") as caught:
         read_untrusted(values.dumps(value))
     assert "tests.master.untrusted.values." in caught.value.asked
@@ -120,7 +124,8 @@ def test_a_class_that_cannot_be_built_cannot_be_allowed() -> None:
             read_untrusted(b"N.", [cls])
 
 
-def test_an_untrusted_result_is_the_error_of_its_task() -> None:
+def test_an_untrusted_result_is_the_error_of_its_task(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Plain, "__del__", lambda self: None, raising=False)
     end = Ending("value", pickle.dumps(Plain(1)))
     value, error = results.value_of(end, results.untrusted_reader())
     assert value is None

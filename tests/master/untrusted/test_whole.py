@@ -313,14 +313,19 @@ def test_a_record_keeps_its_attributes_and_an_array_of_pandas_its_identity(read)
         assert first is second
 
 
-def test_a_refusal_of_several_things_says_why_the_first_is_refused():
+@pytest.fixture
+def refused_gauge(monkeypatch):
+    monkeypatch.setattr(Gauge, "__del__", lambda self: None, raising=False)
+
+
+def test_a_refusal_of_several_things_says_why_the_first_is_refused(refused_gauge):
     polynomial = np.poly1d([1, 2])
     polynomial.domain = (0, 1)
     with pytest.raises(UntrustedResult, match=r"part 'domain'.*, and for \S+Gauge"):
         read_untrusted(values.dumps([polynomial, Gauge()]))
 
 
-def test_a_refusal_is_not_damage_though_a_library_has_replaced_its_module(monkeypatch):
+def test_a_refusal_is_not_damage_though_a_library_has_replaced_its_module(monkeypatch, refused_gauge):
     """pymoo does that."""
     monkeypatch.setitem(sys.modules, "replaced", object())
     kept = type("Thing", (), {"__module__": "replaced"})

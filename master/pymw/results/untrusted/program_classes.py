@@ -1,7 +1,7 @@
 """Finds classes of the running program by name, without running anything.
 
-A stranger's result may hold instances of the program's own records (dataclasses and the like), enumerations
-and exceptions, the same of Python's library, and instances of installed libraries' classes. Only classes are
+A stranger's result may hold instances of the program's own classes and of installed libraries' classes, and
+the records (dataclasses and the like), enumerations and exceptions of Python's library. Only classes are
 taken whose instances are data: they can be made, kept and thrown away without a line of theirs being run.
 """
 
@@ -12,7 +12,7 @@ import re
 import sys
 import typing
 from abc import ABCMeta
-from collections import namedtuple
+from collections import Counter, namedtuple
 from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from importlib.machinery import ModuleSpec
@@ -68,21 +68,29 @@ def find(key: Key) -> type | None:
     if members_of(cls).get("__module__") != module or not is_passive(cls):
         return None
     owner = owner_of(module)
-    if owner is Owner.INSTALLED:
+    if owner in (Owner.USER, Owner.INSTALLED):
         good = is_error(cls) or not issubclass(cls, BaseException)
     elif owner is Owner.PYTHON:
         only_error = all(issubclass(base, BaseException) for base in cls.__mro__[:-1])
         is_data = _is_record(cls) or module in _OF_DATA or key in _RECORDS
         good = only_error if issubclass(cls, BaseException) else is_data
     else:
-        good = owner is Owner.USER and (_is_record(cls) or is_error(cls))
+        good = False
     return cls if good else None
 
 
 def made_by_calls() -> dict[Key, type]:
-    """Return the program's records and exceptions, including those that are not found by their names."""
-    passive = {key: cls for key, cls in all_own().items() if is_passive(cls)}
-    return {key: cls for key, cls in passive.items() if _is_record(cls) or is_error(cls)}
+    """Return the program's classes that are data, including those that are not found by their names."""
+    named = list(_own_with_names())
+    counts = Counter(key for key, _ in named)
+
+    def is_data(key: Key, cls: type) -> bool:
+        if _is_record(cls) or issubclass(cls, BaseException):
+            return _is_record(cls) or is_error(cls)
+        # Only its name identifies a plain class. The module `types` also has some of Python's own.
+        return counts[key] == 1 and key[0] != "types"
+
+    return {key: cls for key, cls in dict(named).items() if is_passive(cls) and is_data(key, cls)}
 
 
 def all_own() -> dict[Key, type]:
@@ -92,7 +100,10 @@ def all_own() -> dict[Key, type]:
     name; and under a profiler __main__ is another module than the program. A task names a class that it has
     made with its fields, so that only one with the same fields takes its place.
     """
-    by_key: dict[Key, type] = {}
+    return dict(_own_with_names())
+
+
+def _own_with_names() -> Iterator[tuple[Key, type]]:
     waiting: list[type] = [object]
     met = {id(object)}
     while waiting:
@@ -104,8 +115,8 @@ def all_own() -> dict[Key, type]:
                 module: Any = members_of(cls).get("__module__")
                 if _is_own(module):
                     name = _qualname_of(cls)
-                    by_key[module, name] = by_key[module, name_with_fields(name, members_of(cls))] = cls
-    return by_key
+                    for spelling in {name, name_with_fields(name, members_of(cls))}:
+                        yield (module, spelling), cls
 
 
 @lru_cache(maxsize=1024)

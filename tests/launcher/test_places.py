@@ -5,7 +5,7 @@ import os
 import pytest
 
 from tests.launcher.application import Application
-from tests.launcher.embedded import VERSION, age, is_whole, leftovers, started_from
+from tests.launcher.embedded import FILES, VERSION, age, is_whole, leftovers, started_from
 from tests.launcher.mounts import mounted, read_only
 from tests.support.require import require
 
@@ -95,3 +95,21 @@ def test_a_runtime_that_another_user_has_planted_is_not_used(embedded: Applicati
     assert done.returncode == 206
     assert f"{planted} belongs to another user" in done.stderr
     assert embedded.started() is None
+
+
+@pytest.mark.parametrize("status", [0, 127], ids=["Python starts without it", "Python needs it"])
+def test_a_library_that_vanishes_during_unpacking_is_blamed_on_a_scanner(
+    embedded: Application, status: int
+) -> None:
+    # The launcher tries the Python when all is unpacked, so that script can play the scanner at this moment.
+    scanning = embedded.root / "scanning"
+    scanner = f"""#!/bin/sh\nif [ -e '{scanning}' ]; then /bin/rm "${{0%/*}}/lib/007"; exit {status}; fi\n"""
+    embedded.add_payload({**FILES, "python": scanner.encode() + FILES["python"]}, VERSION)
+    embedded.configure()
+    scanning.touch()
+    done = embedded.run("--python", VERSION)
+    assert done.returncode == 206
+    assert "another program has removed lib/007; make your virus scanner leave" in done.stderr
+    assert "free some space" not in done.stderr and leftovers(embedded.project) == []
+    scanning.unlink()
+    assert embedded.run("--python", VERSION).returncode == 0 and embedded.started() is not None

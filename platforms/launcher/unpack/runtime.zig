@@ -56,11 +56,13 @@ pub fn prepare(runtime: Runtime) Error![]const u8 {
     var bytes: ?[]const u8 = null;
     var does_start = true;
     var may_pass = false;
+    var advice: []const u8 = "free some space or make a folder writable";
     for (runtime.places) |place| {
         runtime.unpackInto(place, &bytes) catch |err| switch (err) {
             error.OutOfMemory, error.Unusable => |e| return e,
             error.Busy => return error.Temporary,
-            error.NoPlace, error.NoPlaceNow, error.Refused => {
+            error.NoPlace, error.NoPlaceNow, error.Refused, error.Removed => {
+                if (err == error.Removed) advice = "make your virus scanner leave BOINC's data directory alone";
                 if (err == error.NoPlaceNow) may_pass = true;
                 if (err == error.Refused) does_start = false;
                 try failures.append(runtime.arena, messages.reason);
@@ -76,9 +78,10 @@ pub fn prepare(runtime: Runtime) Error![]const u8 {
         runtime.remedy("; install Python "),
     });
     const kind: Error = if (may_pass) error.Temporary else error.Unusable;
-    return messages.because(kind, "failed to unpack {s}: {s}; free some space or make a folder writable", .{
+    return messages.because(kind, "failed to unpack {s}: {s}; {s}", .{
         runtime.payload.file,
         try std.mem.join(runtime.arena, ", and ", failures.items),
+        advice,
     });
 }
 
@@ -117,8 +120,9 @@ pub fn path(runtime: Runtime, place: Place, suffix: []const u8) ![]const u8 {
     ));
 }
 
-/// `NoPlaceNow`: for a reason that may pass. `Refused`: the Python does not start from there.
-const PlaceError = error{ NoPlace, NoPlaceNow, Refused, Busy, Unusable, OutOfMemory };
+/// `NoPlaceNow`: for a reason that may pass. `Refused`: the Python does not start from there. `Removed`: another program
+/// has taken a file away while it was unpacked.
+const PlaceError = error{ NoPlace, NoPlaceNow, Refused, Removed, Busy, Unusable, OutOfMemory };
 
 /// First look, lock, second look, act. In the end the runtime is in use.
 fn unpackInto(runtime: Runtime, place: Place, bytes: *?[]const u8) PlaceError!void {
@@ -213,7 +217,7 @@ fn unpackAnew(runtime: Runtime, place: Place, bytes: *?[]const u8) PlaceError!vo
                 "failed to unpack {s}: {s}; package the application again",
                 .{ runtime.payload.file, unpack.detail },
             ),
-            error.Refused, error.Busy => |e| e,
+            error.Refused, error.Removed, error.Busy => |e| e,
             else => |other| runtime.noPlace(place, other),
         };
         // What can't be removed now is swept by the next holder of the lock.
@@ -302,12 +306,15 @@ fn make(runtime: Runtime, place: Place, work: []const u8, bytes: []const u8) !vo
         return error.Malformed;
     }
     if (try trial.objection(arena, try folder_tree.below(arena, work, runtime.payload.program()), runtime.payload.python != null)) |why| {
+        // That is not remembered: it starts as soon as the scanner leaves it alone.
+        if (try runtime.firstMissing(work, entries)) |name| return removed(place, name);
         try trial.remember(arena, place, try runtime.path(place, refusal_suffix), why);
         return refuse(place, why);
     }
     if (durably) try files.syncTree(arena, work);
     marker.write(arena, try runtime.home(place, work), runtime.payload.sha256, entries) catch |err| switch (err) {
         error.WriteFailed => return error.OutOfMemory,
+        error.NotFound => return removed(place, try runtime.firstMissing(work, entries) orelse return error.NotFound),
         else => |other| return other,
     };
     if (durably) try files.syncFolder(arena, work);
@@ -321,6 +328,19 @@ fn make(runtime: Runtime, place: Place, work: []const u8, bytes: []const u8) !vo
         messages.say("the runtime {s} is damaged; it is unpacked again", .{folder});
         folder_tree.remove(arena, old) catch {};
     }
+}
+
+/// The name of a member that is no longer in the folder into which it was unpacked.
+fn firstMissing(runtime: Runtime, work: []const u8, entries: []const marker.Entry) error{OutOfMemory}!?[]const u8 {
+    for (entries) |entry| {
+        const unpacked = try folder_tree.below(runtime.arena, work, entry.name);
+        if (files.lookAtLink(runtime.arena, unpacked) == null) return entry.name;
+    }
+    return null;
+}
+
+fn removed(place: Place, name: []const u8) error{Removed} {
+    return messages.because(error.Removed, "{s}: another program has removed {s}", .{ place.folder, name });
 }
 
 /// Puts a new runtime in the place of a damaged one, whose new name it returns. Tasks may be running there, and import from

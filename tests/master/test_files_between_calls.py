@@ -16,25 +16,25 @@ WARNING = "has read journal.log, which other calls have changed meanwhile"
 
 def count_and_append(_=None):
     number = len(Path("journal.log").read_text().splitlines())
-    with open("journal.log", "a") as journal:
+    with Path("journal.log").open("a") as journal:
         journal.write(f"{number}\n")
 
 
 def append_and_count(_):
-    with open("journal.log", "a") as journal:
+    with Path("journal.log").open("a") as journal:
         journal.write("begun\n")
     return len(Path("journal.log").read_text().splitlines())
 
 
 def open_for_both(_):
-    with open("journal.log", "a+") as journal:
+    with Path("journal.log").open("a+") as journal:
         journal.seek(0)
         journal.write(f"{len(journal.readlines())}\n")
 
 
 def append_size(_):
     size = Path("journal.log").stat().st_size
-    with open("journal.log", "a") as journal:
+    with Path("journal.log").open("a") as journal:
         journal.write(f"{size}\n")
 
 
@@ -44,7 +44,7 @@ def count_up(_):
 
 def append(number):
     header = "" if Path("journal.log").exists() else "number\n"
-    with open("journal.log", "a") as journal:
+    with Path("journal.log").open("a") as journal:
         journal.write(f"{header}{number}\n")
 
 

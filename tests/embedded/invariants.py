@@ -16,6 +16,17 @@ _BREACHES = {
     "no computer has two attempts at a workunit; one that was moved, or had a damaged file, is none": """
         SELECT workunit, host FROM result WHERE host IS NOT NULL AND role != 'moved' AND cause != 'damaged'
         GROUP BY workunit, host HAVING count(*) > 1""",
+    "a node with a script's computer has only one attempt at a workunit whose results must agree": """
+        SELECT workunit, domain_name FROM result JOIN host ON host.id = result.host
+        WHERE role != 'moved' AND cause != 'damaged' AND instr(cpid, 'pymw-')
+            AND (SELECT min_quorum > 1 FROM workunit WHERE id = result.workunit)
+        GROUP BY workunit, domain_name HAVING count(*) > 1""",
+    "a computer that has left holds nothing": f"""
+        SELECT id FROM host WHERE last_rpc < 0 AND id IN (
+            SELECT host FROM result WHERE {_IN_PROGRESS} UNION SELECT host FROM stay
+            UNION SELECT host FROM last_request UNION SELECT host FROM host_file)""",
+    "a result that was cut off by leaving is no attempt": """
+        SELECT name FROM result WHERE cause = 'left' AND role != 'moved'""",
     "a canonical result is one of a quorum of equal ones": f"""
         SELECT name FROM workunit WHERE canonical IS NOT NULL AND (
             error_mask != 0

@@ -124,6 +124,10 @@ class ServerCore:
             invariants.check_new_guest(self.db, carrier.host, carrier.name)
         return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
 
+    def leave(self, identity: str, now: float) -> None:
+        """Take a script's word that its computer leaves."""
+        self._step(self._scheduler.standings.leave, identity, now)
+
     def look_after_stays(self, now: float) -> None:
         self._step(self._exchange.look_after, now)
 

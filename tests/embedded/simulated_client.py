@@ -46,6 +46,7 @@ class Mode(Enum):
     SUSPENDED = auto()  # it keeps asking
     SILENT = auto()  # it is suspended together with its network
     OFF = auto()
+    LEFT = auto()  # for good, and its script tells the project
 
 
 @dataclass(frozen=True)
@@ -57,6 +58,7 @@ class Model:
         changes: The seconds after the submission from which it is in each mode. It begins by computing.
         availability: The part of the time in which it computes, as its client has measured it.
         memory, disk: The bytes that it lends, if it is a SmallClient; otherwise 0.
+        node, identity: If a script has started it.
     """
 
     speed: float = 1.0
@@ -66,6 +68,8 @@ class Model:
     availability: float = 1.0
     memory: float = 0.0
     disk: float = 0.0
+    node: str = ""
+    identity: str = ""
 
 
 @dataclass
@@ -160,6 +164,8 @@ class Client:
 
     def act(self, server: ServerCore | None) -> None:
         """Send what is due. None stands for a server that is away."""
+        if self._mode is Mode.LEFT and server:
+            server.leave(self.model.identity, self._time)
         for job in self._in_contact():
             if job.due <= self._time and server:
                 self._talk(job, server)
@@ -301,7 +307,7 @@ class Client:
         seconds = max(0.0, model.processors * _BUFFER - held)
         idle = max(0, model.processors - len(self._jobs))
         computer = Computer(
-            *("", "", "", model.processors, model.benchmark * TYPICAL_FPOPS, 8e9),
+            *(model.identity, model.node, "", model.processors, model.benchmark * TYPICAL_FPOPS, 8e9),
             processors=model.processors,
             on_fraction=model.availability,
         )

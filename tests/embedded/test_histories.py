@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Input, Output, Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
+from pymw_server.embedded import private_client
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import database, submission
 from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
@@ -42,6 +43,8 @@ MB = 1_000_000
 # What each computer lends. The first two have no limit.
 MEMORY = [0, 0, 1000 * MB, 900 * MB, 1000 * MB]
 DISK = [0, 0, 1045 * MB, 1005 * MB, 1045 * MB]
+# The host names of the computers that scripts have started; "" for the others.
+NODES = ["", "node1", "node1", "node2", ""]
 DATA = {f"data_{number}": 20 * MB for number in range(6)}
 VALUE = st.sampled_from("aab")
 
@@ -73,6 +76,8 @@ class History(RuleBasedStateMachine):
         self.now, self.names = 1000.0, itertools.count()
         self.hostid = [0] * HOSTS
         self.seqno = [0] * HOSTS
+        self.starts = [0] * HOSTS  # of their scripts
+        self.left: set[str] = set()  # identities
         self.jobs: list[Job] = []
         self.reports: list[list[ReportedResult]] = [[] for _ in range(HOSTS)]
         self.spares: list[list[Ask]] = [[] for _ in range(HOSTS)]
@@ -154,8 +159,8 @@ class History(RuleBasedStateMachine):
         request = SchedulerRequest(
             *(KEY, self.hostid[host], self.seqno[host], "7", ("p",), seconds > 0, seconds, 1, "key"),
             computer=Computer(
-                f"cpid{host}",
-                "",
+                self.cpid(host),
+                NODES[host],
                 "",
                 processors,
                 FPOPS,
@@ -191,6 +196,27 @@ class History(RuleBasedStateMachine):
         ]
         for name in reply.names("result_abort"):
             self.jobs.remove(own[name])
+
+    def cpid(self, host: int) -> str:
+        return private_client.identity(f"{host} {self.starts[host]}") if NODES[host] else f"cpid{host}"
+
+    @rule(host=st.sampled_from([host for host in range(HOSTS) if NODES[host]]))
+    def leave(self, host: int) -> None:
+        """A script leaves, and the next one starts on its node. Its messages may still be on their way."""
+        blame = """
+            SELECT total(errors), total(quota), (SELECT count(*) FROM workunit WHERE error_mask != 0)
+            FROM host"""
+        before = tuple(self.server.db.execute(blame).fetchone())
+        self.server.leave(self.cpid(host), self.now)
+        assert tuple(self.server.db.execute(blame).fetchone()) == before
+        self.left.add(self.cpid(host))
+        self.starts[host] += 1
+        self.reset(host)
+
+    @invariant()
+    def no_computer_comes_back(self) -> None:
+        present = self.names_of("SELECT replace(cpid, 'replaced ', '') FROM host WHERE last_rpc >= 0")
+        assert not present & self.left
 
     def workunit_of(self, result: Given) -> Workunit:
         return self.workunits[result.name.partition("_")[0]]
@@ -338,6 +364,8 @@ class History(RuleBasedStateMachine):
     def restart(self) -> None:
         needed = self.needed_guests()
         self.server.restart()
+        # Only a running server remembers a computer that has left before its first request.
+        self.left &= self.names_of("SELECT replace(cpid, 'replaced ', '') FROM host")
         self.server.look_after_stays(self.now)
         assert self.needed_guests() == needed
 

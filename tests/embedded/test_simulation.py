@@ -8,9 +8,10 @@ import random
 from statistics import mean, stdev
 
 import pytest
+from pymw_server.embedded import private_client
 
 from tests.embedded.simulation import HOUR, Mode, Model, Simulation, optimum, volunteers
-from tests.support.soak import more, rounds
+from tests.support.soak import SOAKING, more, rounds
 
 pytestmark = pytest.mark.slow
 
@@ -141,3 +142,26 @@ def test_a_guest_that_has_begun_again_is_not_taken_for_a_paused_one(tmp_path):
     idle = Model(changes=[(-5, Mode.OFF), (150, Mode.COMPUTING)])
     run = Simulation(tmp_path, [restarted, idle]).run([1] * 6 + [600])
     assert (run.guests, run.roles["copy"]) == (6, 0)
+
+
+def batch_jobs(count, seed):
+    """Return jobs on 50 nodes, in waves of 200. One in twenty is killed, and says nothing."""
+    chance, models = random.Random(seed), []
+    for number in range(count):
+        start = 150 * (number // 200)
+        end = start + chance.choice([40, 70, 70, 100])
+        changes = [(-100, Mode.OFF), (start, Mode.COMPUTING), (end, Mode.LEFT if number % 20 else Mode.OFF)]
+        identity = private_client.identity(str(number))
+        models.append(Model(changes=changes, node=f"node{number % 50}", identity=identity))
+    return models
+
+
+@pytest.mark.parametrize(("quorum", "seed"), [(1, 0), *more((2, 0), (1, 1), (2, 1))])
+def test_200_computers_come_and_go_at_once(tmp_path, quorum, seed):
+    """No task may have a second attempt, and the three waves are more computers than may be new in a day."""
+    models = batch_jobs(600, seed)
+    simulation = Simulation(tmp_path, models, is_checked=SOAKING, daily_new_computers=250)
+    copies = dict.fromkeys(("min_quorum", "target_nresults", "max_total_results"), quorum)
+    run = simulation.run([25] * (800 // quorum), max_error_results=0, **copies)
+    assert 300 < run.seconds < 400, "the third wave ends it"
+    assert run.roles["moved"] > 200

@@ -28,6 +28,8 @@ from pymw.boinc.protocol.layer_list import LayerList, ListedLayer
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.errors import ProjectError
+from pymw.interfaces.boinc.platform_limits import PlatformLimits
+from pymw.tasks.options import Options
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.layers.targets import Target
 from pymw_server.stock import applications, computers, feeder, jobs_table, plan_classes, scheduler, variants
@@ -85,6 +87,8 @@ def test_a_task_gets_the_packages_for_its_computer(
         try:
             with pymw.Master("boinc", project=home.folder, packages=["fitter"]) as master:
                 assert master.submit(version_of_fitter).result(120) == "manylinux2014_x86_64"
+                without_layers = master.options(packages=(), platforms="64-bit linux").submit(abs, -1)
+                assert without_layers.result(120) == 1
         finally:
             assimilator.terminate()
     assert not list(home.download_dir.rglob("pymw_bundle_*"))
@@ -623,3 +627,34 @@ def test_damaged_lists_and_statuses_do_no_harm(value: object, chance: random.Ran
     assert all(
         job_names.is_name(name) for each in layers for name in (each.file, each.logical_name, *each.pieces)
     )
+
+
+def test_a_task_without_layers_goes_only_to_the_platforms_that_it_allows_or_that_address_its_memory(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    for platform in HOSTS:
+        attach(project, platform)
+    limits = PlatformLimits(backend)
+    assert limits.of(Options(), 2 * 10**9) == ()
+    assert limits.of(Options(), 4 * 10**9) == (LINUX,)
+    demand = Demand(platforms=limits.of(Options(platforms="windows"), 10**8))
+    job = Job("", backend.stage(b"code", "pymw_a"), b"x", "", demand)
+    backend.submit([replace(job, name=f"pymw_a_{number}") for number in range(9)], "pymw_a")
+    look_after(project)
+    assert bound(project) == [(f"pymw_on_{WINDOWS}", [])] * 2
+    assert set(backend.attended_platforms()) == set(HOSTS)
+    with pytest.raises(pymw.InterfaceError, match="allows only macos, and the project has no app version"):
+        limits.of(Options(platforms="macos"), 10**8)
+
+
+def test_a_project_without_applications_for_platforms_says_that_it_cannot_choose(
+    project: StockProject, caplog: pytest.LogCaptureFixture
+) -> None:
+    Facts("pymw", (), 1, targets=tuple(map(Target, HOSTS))).write(project.home.facts)
+    with closing(ServerBackend(project.home)) as backend:
+        limits = PlatformLimits(backend)
+        with pytest.raises(pymw.InterfaceError, match=r"cannot keep tasks to platforms=: run `pymw_setup"):
+            limits.of(Options(platforms="linux"), 10**8)
+        assert limits.of(Options(platforms=["linux", "windows"]), 10**8) == ()
+        assert limits.of(Options(), 4 * 10**9) == ()
+    assert "cannot address, but the project may send it to one" in caplog.text

@@ -186,6 +186,13 @@ class SendsFiles(OffersOptions):
     def renew(self, tasks: list[Task]) -> None:
         """Note that these tasks have got more packages, for those that it has but no worker has begun."""
 
+    def attended_platforms(self, options: Options) -> Collection[str]:
+        """Return the values of the option `platforms` with which such a task would find a computer now.
+
+        Raises PyMWError.
+        """
+        return ()
+
 
 class DistrustsValues:
     """Gets values from computers that may be hostile."""

@@ -29,6 +29,7 @@ from pymw.interfaces.base import Task
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin, shipped_modules
+from pymw.tasks import platform_names
 from pymw.tasks.options import HERE, Options
 
 if TYPE_CHECKING:
@@ -42,6 +43,10 @@ _PREPARING = "preparing packages"
 
 class NotReadyError(InterfaceError):
     """A task's packages cannot be prepared now. The task must wait, and the message says why."""
+
+
+class _UnattendedError(NotReadyError):
+    """The project has no computer yet that may run a task, so it is unknown which layers the task needs."""
 
 
 @dataclass
@@ -62,6 +67,18 @@ class _Plans:
     finished: dict[Request, Plan] = field(default_factory=dict)
     failures: dict[Request, _Failure] = field(default_factory=dict)
 
+    def targets_of(self, request: Request) -> Sequence[Target]:
+        """Return the targets on which a task may run. Raises NotReadyError if there are only others."""
+        if not (request.platforms and self.targets):
+            return self.targets
+        allowed = [target for target in self.targets if target.platform in request.platforms]
+        if not allowed:
+            wanted = platform_names.in_words(request.platforms)
+            raise _UnattendedError(
+                f"platforms= and memory= allow only {wanted} computers, and the project has none yet"
+            )
+        return allowed
+
 
 class Environments:
     """The environments of one program's tasks. Any thread may call `check`; the others need a lock.
@@ -71,6 +88,7 @@ class Environments:
         remedy: returns the command that builds new ones.
         preparation: shows the long steps.
         is_rehearsal: whether tasks run on this computer.
+        limits: returns the only platforms that may run a task; none if all may. Raises InterfaceError.
     """
 
     def __init__(
@@ -79,12 +97,14 @@ class Environments:
         remedy: Callable[[], str],
         preparation: Preparation,
         is_rehearsal: bool = False,
+        limits: Callable[[Options], tuple[str, ...]] = lambda options: (),
     ) -> None:
         self.warnings = WarnOnce()
         self._targets = targets
         self._remedy = remedy
         self._preparation = preparation
         self._is_rehearsal = is_rehearsal
+        self._limits = limits
         self._looking = threading.Lock()
         self._plans: _Plans | None = None
         self._next_look = 0.0
@@ -103,7 +123,7 @@ class Environments:
             return
         if request not in plans.finished and request not in plans.drafts:
             with suppress(NotReadyError), self._attempt(plans, request):
-                plans.drafts[request] = self._planner.draft(request, plans.targets)
+                plans.drafts[request] = self._planner.draft(request, plans.targets_of(request))
 
     def plan(self, code: CodeBundle, options: Options) -> Plan:
         """Return what each platform gets for a task; the first time, make it.
@@ -119,7 +139,9 @@ class Environments:
         if request not in plans.finished:
             try:
                 with self._attempt(plans, request):
-                    draft = plans.drafts.get(request) or self._planner.draft(request, plans.targets)
+                    draft = plans.drafts.get(request) or self._planner.draft(
+                        request, plans.targets_of(request)
+                    )
                     plans.finished[request] = self._planner.pack(draft)
             finally:
                 plans.drafts.pop(request, None)
@@ -179,6 +201,7 @@ class Environments:
             options.environment,
             reported,
             package_files,
+            self._limits(options),
         )
 
     def _current(self, request: Request) -> _Plans:
@@ -234,6 +257,8 @@ class Environments:
             return set()
         try:
             return set(self.plan(task.bundle, task.options).platforms)
+        except _UnattendedError:  # its computers have left: the job stays, and other tasks are not held up
+            return set()
         except NotReadyError:
             raise
         except InterfaceError:  # its file of packages has been removed: the job stays as it is

@@ -157,6 +157,13 @@ def _gpu(name: str, value: Any) -> str:
     return value.lower()
 
 
+def _platforms(name: str, value: Any) -> tuple[str, ...]:
+    from pymw.tasks import platform_names  # noqa: PLC0415  most programs never read the platforms' files
+
+    entries = () if value is None else _several(name, value, 'strings, such as "64-bit" or "linux"', str)
+    return platform_names.checked(name, entries)
+
+
 def _card_memory(name: str, value: Any) -> int:
     """Return the least memory of a graphics card. Raises TypeError, ValueError."""
     if checks.nbytes(name, value) < 10**6:  # meant as GB or MB, it would admit every card
@@ -238,7 +245,8 @@ class Options:
             set_boinc_args, or else "bitwise" (docs/scientists/agreement.md).
         seconds: For boinc, your estimate of the task's run time on a typical computer. This option and the
             next five take their defaults from set_boinc_args.
-        memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it.
+        memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it, nor
+            do those that cannot address it.
         disk: For boinc, the bytes that the task may write besides its result. A task that writes more fails
             only if the computer's disk runs out.
         deadline: For boinc, the seconds that a computer may keep the task before another computer gets it.
@@ -252,6 +260,8 @@ class Options:
         gpu: For boinc, multicore and generic, give the task a GPU to itself, for "opencl", "webgpu" or "cuda"
             (docs/scientists/gpu.md).
         gpu_memory: The bytes of memory that this GPU must have.
+        platforms: For boinc, the only computers that get the task: "64-bit", "linux", "windows", "macos",
+            two words such as "64-bit linux", one of BOINC's names of platforms, or a list of these.
 
     Raises:
         TypeError, ValueError: An option has a wrong type or value.
@@ -332,6 +342,7 @@ class Options:
         None, _card_memory, Changes.HANDLING, Sharing.EQUAL, Interfaces.BUILT_IN_PROCESSES
     )
     keep_process: bool | None = _of_computer(None, _optional_flag, Interfaces.WITH_WORKER)
+    platforms: tuple[str, ...] = _of_computer((), _platforms, Interfaces.BOINC)
 
     def __post_init__(self) -> None:
         for name, declaration in DECLARATIONS.items():
@@ -506,6 +517,7 @@ class TaskOptions(TypedDict, total=False):
     gpu: str | None
     gpu_memory: float | None
     keep_process: bool | None
+    platforms: str | Iterable[str] | None
 
 
 DECLARATIONS: dict[str, Declaration] = {

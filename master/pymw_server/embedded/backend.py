@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Comparison, Computer, Overview
+from pymw.boinc.protocol.abilities import Comparison, Computer, Overview, PlatformOffer
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -71,6 +71,12 @@ class EmbeddedBackend(Backend):
 
     def targets(self) -> Sequence[Target]:
         return self._project.targets()
+
+    def platform_offer(self, has_card: bool) -> PlatformOffer:
+        return PlatformOffer.of_embedded_project()
+
+    def attended_platforms(self) -> tuple[str, ...]:
+        return self._project.attended_platforms()
 
     def packaging_command(self) -> str:
         return self._project.replacing_command()

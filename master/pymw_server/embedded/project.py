@@ -281,6 +281,11 @@ class Project:
         with self._reading() as db:
             return app_versions.targets(db, self._layout)
 
+    def attended_platforms(self) -> tuple[str, ...]:
+        """Return the platforms of the app versions that the computers of the last day get."""
+        with self._reading() as db:
+            return app_versions.attended(db, time.time())
+
     def gpus(self) -> tuple[str, ...]:
         """Return the values of the option gpu that its app versions support."""
         with self._reading() as db:

@@ -34,6 +34,7 @@ class Request:
         packages, environment: its options.
         reported: the packages that PyMW has added to these.
         package_files: the real paths of those files in its option `files` that are inside a package.
+        platforms: the only ones that may run it; empty: all may.
     """
 
     pythons: str
@@ -43,6 +44,7 @@ class Request:
     environment: str | bool | None = None
     reported: tuple[str, ...] = ()
     package_files: frozenset[str] = frozenset()
+    platforms: tuple[str, ...] = ()
 
     @property
     def has_packages(self) -> bool:

@@ -6,7 +6,7 @@ ability, override the members of that class.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -17,6 +17,7 @@ from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import NEW, Reason
 from pymw.errors import PyMWError
+from pymw.tasks import platform_names
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.counts import FunctionCounts
 
@@ -69,6 +70,24 @@ class Overview:
     obstacle: str = ""
 
 
+@dataclass(frozen=True)
+class PlatformOffer:
+    """What a project can do about the platforms of a job.
+
+    Attributes:
+        served: those whose computers may get its jobs; empty if it does not say.
+        selectable: those to which it can restrict a job.
+    """
+
+    served: Collection[str] = ()
+    selectable: Collection[str] = ()
+
+    @classmethod
+    def of_embedded_project(cls) -> PlatformOffer:
+        """Return all platforms: the server builds an app version when the first computer needs it."""
+        return cls(platform_names.known(), platform_names.known())
+
+
 class StatesOffers:
     """Says what its app versions and computers offer, so that a task is refused early or fits them."""
 
@@ -98,6 +117,14 @@ class StatesOffers:
 
     def targets(self) -> Sequence[Target]:
         """Return the app versions that the project's computers get; empty if it does not report them."""
+        return ()
+
+    def platform_offer(self, has_card: bool) -> PlatformOffer:
+        """Return the platforms for jobs with or without a graphics card. Cheap, never blocks."""
+        return PlatformOffer()
+
+    def attended_platforms(self) -> Collection[str]:
+        """Return the platforms of the app versions that its computers of the last day get."""
         return ()
 
     def packaging_command(self) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from pathlib import Path
@@ -15,6 +15,7 @@ from pymw_packager.progress import Progress
 from pymw_worker import names
 
 from pymw.boinc.protocol import abilities, layer_list
+from pymw.boinc.protocol.abilities import PlatformOffer
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.boinc.protocol.jobs import (
@@ -83,7 +84,7 @@ class Job:
         own_data: those of them that volunteers delete after this job.
         lifetimes: of those of them that `stage_blobs` has named, as in Input; 0 is like `own_data`.
         blobs_size: the bytes in these.
-        layers, platforms: more inputs, and the platforms that can run it, as in Workunit.
+        layers, platforms: more inputs, and the platforms for which these were chosen.
         layers_disk: bytes that its layers take on a computer.
         function, calls, network, priority, is_transient: as in Workunit.
     """
@@ -105,6 +106,11 @@ class Job:
     own_data: frozenset[str] = frozenset()
     lifetimes: Mapping[str, int] = field(default_factory=dict)
     blobs_size: int = 0
+
+    @property
+    def runs_on(self) -> tuple[str, ...]:
+        """The only platforms that may run it; empty if all may."""
+        return self.platforms or self.demand.platforms
 
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
@@ -146,7 +152,7 @@ class Job:
             runtime=demand.runtime,
             gpu=demand.gpu,
             gpu_memory=demand.gpu_memory,
-            platforms=self.platforms,
+            platforms=self.runs_on,
             function=self.function,
             calls=self.calls,
             network=self.network,
@@ -375,6 +381,20 @@ class DescribedBackend(Backend):
         wanted = [each for each in able if each in attended or each in lacking]
         return as_attended(wanted, platforms)
 
+    def platform_offer(self, has_card: bool) -> PlatformOffer:
+        """A stock server restricts a job by the applications through which it sends layers."""
+        facts = self._facts
+        if self.is_embedded:
+            # A server of PyMW 1.0 ignores a job's platforms. It names its Pythons, but describes no targets.
+            is_too_old = facts.pythons and not facts.targets
+            return PlatformOffer() if is_too_old else PlatformOffer.of_embedded_project()
+        served = [target.platform for target in facts.targets]
+        app = CARD_APP if has_card else APP
+        return PlatformOffer(served, [name for name in served if platform_app(app, name) in facts.layer_apps])
+
+    def attended_platforms(self) -> Collection[str]:
+        return self._status().confirmed
+
     def demand(self) -> Demand:
         """Require the number of equal results that was passed to pymw_setup."""
         quorum, cores = self._facts.min_quorum, max(1, self._facts.cores)
@@ -395,7 +415,7 @@ class DescribedBackend(Backend):
 
     @abstractmethod
     def _status(self) -> Status:
-        """Return what a stock project's assimilator has published last."""
+        """Return what an embedded project, or a stock project's assimilator, has published last."""
 
     def _explained(self, reasons: Mapping[str, Reason]) -> dict[str, Reason]:
         """Add what a stock project knows about its feeder and its scheduler."""
@@ -408,7 +428,7 @@ class DescribedBackend(Backend):
         for job in jobs:
             if self.is_embedded:
                 app = APP
-            elif job.platforms:
+            elif job.runs_on:
                 app = LAYERS_APP
             else:
                 app = _app_of(job)
@@ -425,22 +445,23 @@ class DescribedBackend(Backend):
         lists: dict[object, Input] = {}
         changed = []
         for job in jobs:
-            key = _app_of(job), job.platforms, job.layers
+            key = _app_of(job), job.runs_on, job.layers
             if key not in lists:
                 name = self.stage(self._layer_list(job, pieces).data(), batch)
                 lists[key] = Input(name, layer_list.LOGICAL_NAME, sticky=True)
-            changed.append(replace(job, layers=(lists[key],), platforms=()))
+            demand = replace(job.demand, platforms=())
+            changed.append(replace(job, layers=(lists[key],), platforms=(), demand=demand))
         return changed
 
     def _layer_list(self, job: Job, pieces: Mapping[str, tuple[str, ...]]) -> LayerList:
         app = _app_of(job)
-        if not any(platform_app(app, name) in self._facts.layer_apps for name in job.platforms):
+        if not any(platform_app(app, name) in self._facts.layer_apps for name in job.runs_on):
             raise ProjectError(
-                f"the task needs layers, but the project has no application for them on {job.platforms[0]}: "
+                f"the task needs layers, but the project has no application for them on {job.runs_on[0]}: "
                 f"`{self.packaging_command()} --restart` on its server adds it, or says how to make room"
             )
         platforms = {}
-        for name in job.platforms:
+        for name in job.runs_on:
             layers = [layer for layer in job.layers if name in layer.platforms]
             if len(layers) > layer_list.MOST_LAYERS:
                 raise ProjectError(

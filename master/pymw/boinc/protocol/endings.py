@@ -100,7 +100,7 @@ class Attempt:
         exit_status: as the client reported it; None if it did not report.
         stderr: the output of the task and the client. It is untrusted.
         host: the computer's number.
-        platform: the computer's platform, in BOINC's words.
+        platform: that of its app version, in BOINC's words. A 64-bit computer may have run a 32-bit one.
         cpu, elapsed: seconds.
         sent, received: unix times.
         result: the returned file; None if there is none, or if it is not needed.

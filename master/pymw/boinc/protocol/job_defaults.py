@@ -36,6 +36,7 @@ class Demand:
         sends_files: whether the task has output files, whose bytes count as `disk`.
         runtime: where it runs, as in Workunit.
         gpu, gpu_memory: its graphics card, as in Workunit.
+        platforms: the only ones that may run it; empty: all may. Its layers may allow fewer (Job.platforms).
     """
 
     target_nresults: int = 1
@@ -54,6 +55,7 @@ class Demand:
     runtime: str = ""
     gpu: str = ""
     gpu_memory: int = 0
+    platforms: tuple[str, ...] = ()
 
     def changed(self, **changes: Any) -> Demand:
         """Return the demand with some values changed; None leaves a value unchanged.

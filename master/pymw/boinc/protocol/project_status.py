@@ -1,6 +1,7 @@
 """The present state of a stock project, which pymw_assimilator publishes beside pymw.json.
 
-BOINC's web RPCs tell a program neither which computers a project has, nor why its jobs are not sent.
+BOINC's web RPCs tell a program neither which computers a project has, nor why its jobs are not sent. An
+embedded project has other calls for these reasons, and publishes only its platforms here.
 """
 
 from __future__ import annotations
@@ -35,6 +36,7 @@ class Status:
         note: a fault of the project that harms other applications, in a sentence; "" if there is none.
         idle: how many computers have asked lately, and have no job.
         processors: of all computers that have asked in the last day; 0 if unknown.
+        confirmed: the platforms that a computer of the last day is sure to run; `platforms` has guesses, too.
     """
 
     time: float = 0.0
@@ -44,6 +46,7 @@ class Status:
     note: str = ""
     idle: int = 0
     processors: int = 0
+    confirmed: tuple[str, ...] = ()
 
     def is_stale(self) -> bool:
         """Return whether the assimilator has stopped renewing it."""
@@ -101,6 +104,7 @@ def parse(data: bytes) -> Status:
             _line(content["note"]),
             int(content.get("idle", 0)),  # release 1.2.0 does not write these two
             int(content.get("processors", 0)),
+            tuple(map(_line, content.get("confirmed", ()))),  # since release 1.6.0
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

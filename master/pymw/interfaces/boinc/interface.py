@@ -240,6 +240,9 @@ class BOINCInterface(Interface):
         """Replace the waiting jobs of these tasks soon."""
         self._table.add_outdated(tasks)
 
+    def attended_platforms(self, options: Options) -> Collection[str]:
+        return self._jobs.attended_platforms(options)
+
     def job_limits(self, options: Options) -> tuple[float, int]:
         """Return the limits from the options and set_boinc_args."""
         deadline = options.deadline or self._jobs.demand.delay_bound

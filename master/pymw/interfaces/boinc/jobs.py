@@ -32,6 +32,7 @@ from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
+from pymw.interfaces.boinc.platform_limits import PlatformLimits
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -240,7 +241,10 @@ class JobMaker:
         self._backend = backend
         self._arguments = arguments
         self._refusals = Refusals(backend)
-        self.environments = environments.Environments(self._targets, backend.packaging_command, preparation)
+        self._limits = PlatformLimits(backend)
+        self.environments = environments.Environments(
+            self._targets, backend.packaging_command, preparation, limits=self._platforms_of
+        )
         backend.progress = Uploads(preparation)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
@@ -260,6 +264,7 @@ class JobMaker:
         if no_card := self._refusals.of_card(options):
             return no_card
         try:
+            self._platforms_of(options)  # a task without layers is refused here, too
             plan = self.environments.plan(bundle, options)
         except environments.NotReadyError as error:
             # Waiting is pointless if the task is refused anyway.
@@ -342,6 +347,7 @@ class JobMaker:
                 runtime=task.options.runtime,
                 gpu=task.options.gpu,
                 gpu_memory=task.options.gpu_memory or 0,
+                platforms=self._platforms_of(task.options),
             ),
         )
 
@@ -355,6 +361,14 @@ class JobMaker:
     def limit(self, options: Options) -> int:
         """Return the maximum size of a task's result file in bytes."""
         return (options.max_result or self.demand.max_nbytes) + _OVERHEAD
+
+    def attended_platforms(self, options: Options) -> set[str]:
+        """Return the platforms with computers to which such a task can be restricted. Raises PyMWError."""
+        selectable = self._backend.platform_offer(bool(options.gpu)).selectable
+        return set(self._backend.attended_platforms()).intersection(selectable)
+
+    def _platforms_of(self, options: Options) -> tuple[str, ...]:
+        return self._limits.of(options, options.memory or self.demand.memory)
 
     def _may_keep_process(self, task: Task, demand: Demand) -> bool:
         """Return whether a job may share a process with other jobs.

@@ -157,6 +157,9 @@ class Packer(Interface):
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         return self._interface.plan(bundle, options)
 
+    def attended_platforms(self, options: Options) -> Collection[str]:
+        return self._interface.attended_platforms(options)
+
     def renew(self, tasks: list[Task]) -> None:
         """Give jobs the new options of their calls. Later jobs take them by themselves."""
         with self._lock:

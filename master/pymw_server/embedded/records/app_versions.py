@@ -21,6 +21,7 @@ from pymw_platforms import PlatformError, this_host
 from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records.schema import DAY
 from pymw_server.protocol import code_signing
 from pymw_server.protocol.code_signing import PrivateKey, PublicKey
 
@@ -218,9 +219,16 @@ def pythons(layout: Layout, versions: Sequence[AppVersion]) -> list[Pythons]:
     return sorted(available)
 
 
-def computers(db: sqlite3.Connection, now: float) -> list[list[str]]:
-    """Return the platforms for which each kind of the project's computers asks, its own first."""
-    return [row["names"].split() for row in db.execute(_PLATFORMS, (now - KNOWN_SECONDS,))]
+def computers(db: sqlite3.Connection, now: float, seconds: float = KNOWN_SECONDS) -> list[list[str]]:
+    """Return the platforms for which each kind of computer has asked in the last `seconds`, its own first."""
+    return [row["names"].split() for row in db.execute(_PLATFORMS, (now - seconds,))]
+
+
+def attended(db: sqlite3.Connection, now: float) -> tuple[str, ...]:
+    """Return the platforms of the app versions with a Python that the computers of the last day get."""
+    versions = [version for version in all_versions(db) if not version.runtime]
+    chosen = [choose(versions, names) for names in computers(db, now, DAY)]
+    return tuple(sorted({version.platform for each in chosen for version in each.values()}))
 
 
 def targets(db: sqlite3.Connection, layout: Layout) -> tuple[described.Target, ...]:

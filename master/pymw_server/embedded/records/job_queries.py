@@ -12,6 +12,7 @@ from pathlib import Path
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
+from pymw_packager.names import platform_of
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import problems, tallies
@@ -104,7 +105,9 @@ class HostSummary:
 
 # A moved result is not an attempt, unless its computer has finished it even so.
 _ATTEMPTS = f"""
-SELECT result.*, host.platform, host.ncpus, host.fpops FROM result LEFT JOIN host ON host.id = result.host
+SELECT result.*, coalesce(app_version.platform, host.platform) AS platform, host.ncpus, host.fpops
+FROM result LEFT JOIN host ON host.id = result.host
+    LEFT JOIN app_version ON app_version.id = result.app_version
 WHERE result.workunit = ? AND result.sent IS NOT NULL
     AND NOT (result.role = 'moved' AND result.outcome = {Outcome.DIDNT_NEED:d})
 ORDER BY result.id"""
@@ -227,7 +230,7 @@ def _attempt(row: sqlite3.Row) -> Attempt:
         exit_status=row["exit_status"],
         stderr=row["stderr"],
         host=row["host"],
-        platform=row["platform"] or "",
+        platform=platform_of(row["platform"] or ""),
         cpu=row["cpu"],
         elapsed=row["elapsed"],
         sent=row["sent"],

@@ -13,6 +13,7 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE
 from pymw.boinc.protocol.job_names import label_of
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import Census, Reason, Share
+from pymw.tasks import platform_names
 from pymw_packager import names
 from pymw_worker.stay.messages import SILENCE
 
@@ -287,7 +288,9 @@ def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
         if not any(
             app_versions.for_workunit(app_versions.choose(versions, each), workunit) for each in computers
         ):
-            return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
+            if any(file.platforms for file in workunit.inputs):
+                return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
+            return f"a {platform_names.in_words(workunit.platforms)} computer"
     return workload.unmet(db, workunit, now - app_versions.KNOWN_SECONDS)
 
 

@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from urllib.parse import parse_qs
 
-from pymw.boinc.protocol import jobs, markup
+from pymw.boinc.protocol import jobs, markup, project_status
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts
 from pymw.boinc.protocol.statuses import State
@@ -99,6 +99,7 @@ class RemoteHandler:
             Route(f"{path}get_output.php", self._output, methods=["GET"]),
             Route(f"{path}server_status.php", self._status, methods=["GET"]),
             Route(f"{path}pymw.json", self._facts, methods=["GET"]),
+            Route(f"{path}{project_status.FILE}", self._platforms, methods=["GET"]),
         ]
 
     async def tidy(self, now: float) -> None:
@@ -225,6 +226,12 @@ class RemoteHandler:
 
     async def _facts(self, http: Request) -> Response:
         return Response(await self._read(self._facts_text), media_type="application/json")
+
+    async def _platforms(self, http: Request) -> Response:
+        now = time.time()
+        platforms = await self._read(lambda db: app_versions.attended(db, now))
+        status = project_status.Status(now, platforms, confirmed=platforms)
+        return Response(status.data(), media_type="application/json")
 
     def _facts_text(self, db: sqlite3.Connection) -> str:
         public = self._layout.task_key.with_suffix(".pub")

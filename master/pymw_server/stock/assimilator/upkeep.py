@@ -159,6 +159,7 @@ class Upkeep:
             note=feeder.describe(lost),
             idle=feeder.idle_computers(self._database),
             processors=feeder.processors(self._database),
+            confirmed=self._binding.confirmed_platforms(),
         )
         path = self._home.facts.with_name(project_status.FILE)
         with files.error_context(path, "written"):

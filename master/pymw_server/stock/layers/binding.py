@@ -72,6 +72,10 @@ class Binding:
         }
         self.platforms = tuple(sorted({name for each in active for name in each.platforms}))
 
+    def confirmed_platforms(self) -> tuple[str, ...]:
+        """Return those of `platforms` that a computer runs even if it is narrower than it seems."""
+        return tuple(sorted({each.platforms[-1] for each in self._active if each.platforms}))
+
     def sweep(self) -> None:
         """Find the next jobs that an earlier assimilator has held."""
         if backlog := self._open_backlog():

@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -205,8 +205,10 @@ def _worker_without_sandbox() -> bytes:
 
 
 @contextmanager
-def volunteers(url: str, key: str, count: int, folder: Path, can_stay: bool = True) -> Iterator[list[Client]]:
-    """Let volunteers work for the project at a URL during this block."""
+def volunteers(
+    url: str, key: str, count: int, folder: Path, can_stay: bool = True, platforms: Sequence[str] = ()
+) -> Iterator[list[Client]]:
+    """Let volunteers work for the project at a URL during this block. The first ones claim `platforms`."""
     stopping = threading.Event()
     problems: list[BaseException] = []
 
@@ -224,6 +226,8 @@ def volunteers(url: str, key: str, count: int, folder: Path, can_stay: bool = Tr
 
     about = {"base_url": url.removesuffix("/pymw/"), "timeout": 30, "trust_env": False}
     clients = [Client(httpx.Client(**about), key, number, folder, can_stay) for number in range(count)]
+    for client, platform in zip(clients, platforms, strict=False):
+        client.platforms = (platform,)
     threads = [threading.Thread(target=live, args=(client,)) for client in clients]
     for thread in threads:
         thread.start()

@@ -57,6 +57,7 @@ from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
 
 if TYPE_CHECKING:
+    from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
     from pymw.dispatching.printed_output import PrintedOutput
     from pymw.dispatching.repairs.repairer import Repairer
     from pymw.dispatching.waiting_display import Stoppable
@@ -110,9 +111,13 @@ class Dispatcher(Owner):
         self._shared_files = SharedFiles()
         self._findings = TaskFindings()
         self._repairer: Repairer | None = None
-        if interface.has_runtimes:  # elsewhere tasks have the program's own packages
+        self._repetitions: Repetitions | None = None
+        self._integers: NumpyIntegers | None = None
+        if interface.has_runtimes:  # elsewhere tasks have the program's own packages and platform
             repairer = interrupts.import_module("pymw.dispatching.repairs.repairer")
             self._repairer = repairer.Repairer(interface, self.tasks, self._take_ends)
+            narrow = interrupts.import_module("pymw.dispatching.narrow_computers")
+            self._repetitions, self._integers = narrow.Repetitions(interface), narrow.NumpyIntegers()
         self._match = match
         self._limits = Limits()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
@@ -339,6 +344,10 @@ class Dispatcher(Owner):
         settled: list[Settled] = []
         refused: list[Any] = []
         for task, end in reported:
+            if self._repetitions and self._repetitions.widen(task, end):
+                self._files.drop(task)  # or lines that it has appended would arrive twice
+                if self._try_again(task, end, None):
+                    continue
             value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
@@ -360,6 +369,8 @@ class Dispatcher(Owner):
             task.started = end.started
         if end.stderr:
             self._findings.take(task.work.name, task.work.function, end)
+        if self._integers:
+            self._integers.check(task, end)
         report = file_report.take(end)
         # An Executor shows the output itself, and a command's output is its value.
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
@@ -473,7 +484,7 @@ class Dispatcher(Owner):
         self.settle(settled)
 
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
-        """Queue a failed task again, if it has attempts left, or has got a package that it lacked."""
+        """Queue a failed task again, if it has attempts left, or has got what it lacked."""
         has_retry = task.attempts - task.repairs <= task.options.retries and end.status not in _HOPELESS
         if self._closing or not (has_retry or end.is_repaired):
             return False

@@ -51,7 +51,7 @@ class Ending:
         records: the task's reports (pymw_worker/task_api/reports.py).
         files: paths of the output files by their names in the task's folder.
         advice: the note for its exception, if this computer has a module or program that it lacked.
-        is_repaired: whether the next attempt gets a package that this one lacked.
+        is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
     """
 

@@ -48,10 +48,11 @@ EXAMPLES: dict[str, dict[str, Any]] = {
     "in_place": {"in_place": True},
     "gpu": {"gpu": "opencl"},
     "gpu_memory": {"gpu": "opencl", "gpu_memory": 1e9},
+    "platforms": {"platforms": "64-bit"},
 }
 
-# Options that need a graphics card, a runtime, an index of packages or a worker that stays, and the folder
-# whose tests have these.
+# Options that need a graphics card, a runtime, an index of packages, a worker that stays or unlike computers,
+# and the folder whose tests have these.
 SHOWN_ELSEWHERE = {
     "gpu": "gpu",
     "gpu_memory": "gpu",
@@ -59,6 +60,7 @@ SHOWN_ELSEWHERE = {
     "packages": "layers",
     "environment": "layers",
     "keep_process": "stay",
+    "platforms": "remote",
 }
 
 

@@ -1,0 +1,181 @@
+"""Notices when the width of a volunteer's computer may have changed what a task returns.
+
+    master.submit(bytes, 3_000_000_000)                              # OverflowError on 32 bits
+    master.submit(lambda: int((numpy.arange(10_000) ** 2).sum()))    # -1724114088 there, without any error
+
+The first is repeated on 64 bits. The second cannot be detected, so the program gets a warning.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import re
+import sys
+import time
+from collections.abc import Collection
+from functools import cached_property
+from typing import TYPE_CHECKING, Any
+
+from pymw_packager.warn_once import WarnOnce
+
+from pymw import results
+from pymw.errors import PyMWError
+from pymw.interfaces import task_imports
+from pymw.interfaces.base import Interface, Task
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.tasks import ending, platform_names
+from pymw.tasks.ending import Ending
+from pymw.tasks.options import Options
+from pymw.tasks.platform_names import NARROW, WIDE
+
+if TYPE_CHECKING:
+    from pymw_packager.layers.reported import Catalogue
+
+log = logging.getLogger("pymw")
+
+_PLATFORM = "boinc-platform"  # the fact; it comes from the project, and not from the volunteer's log
+_NUMPY = re.compile(r"(?:^| )numpy==(\d{1,3})\.")  # in the fact `packages`
+_LOOK_SECONDS = 10.0  # between two questions to the project: all calls of a map may overflow
+_TOPIC = "default integer"  # one warning for all functions and platforms
+_MAX_CHECKED = 1000  # code bundles that are remembered not to use numpy
+
+
+class Repetitions:
+    """Decides which attempts of one master are repeated on 64 bits. Any thread may use it."""
+
+    def __init__(self, interface: Interface) -> None:
+        self._interface = interface
+        self._attended: dict[str, tuple[float, Collection[str]]] = {}  # with their expiry, by the option gpu
+
+    def widen(self, task: Task, end: Ending) -> bool:
+        """Restrict a task to 64 bits if it has hit the limits of 32; return whether it must run again."""
+        options, platform = task.options, end.facts.get(_PLATFORM)
+        # The runtime has 32 bits on every computer.
+        if task.done() or platform is None or options.runtime or platform not in platform_names.named(NARROW):
+            return False
+        if not self._has_hit_limit(task, end):
+            return False
+        wide = platform_names.named(WIDE).intersection(options.platforms or platform_names.known())
+        is_repetition = wide == set(options.platforms)
+        # A task with the network may have had effects.
+        if options.network or is_repetition or wide.isdisjoint(self._attended_platforms(options)):
+            end.advice = end.advice or (
+                f"The task has run on a {NARROW} computer ({platform}), whose limits may be the cause: "
+                f'platforms="{WIDE}" keeps tasks from such computers.'
+            )
+            return False
+        task.options = options.changed(platforms=wide)
+        end.is_repaired = True
+        return True
+
+    def _has_hit_limit(self, task: Task, end: Ending) -> bool:
+        if end.status == ending.MEMORY:
+            return True
+        has_several_calls = isinstance(getattr(task.work, "function", None), SeveralCalls)
+        if end.status != ending.EXCEPTION and not (has_several_calls and end.traceback):
+            return False
+        value, error = results.value_of(end, self._interface.read)
+        return isinstance(error, OverflowError | MemoryError) or _has_overflowed_in_a_call(value)
+
+    def _attended_platforms(self, options: Options) -> Collection[str]:
+        expires, platforms = self._attended.get(options.gpu, (-math.inf, ()))
+        if time.monotonic() >= expires:
+            try:
+                platforms = self._interface.attended_platforms(options)
+            except PyMWError as error:  # the last answer is better than none
+                log.info("the project does not tell its platforms: %s", error)
+            self._attended[options.gpu] = time.monotonic() + _LOOK_SECONDS, platforms
+        return platforms
+
+
+def _has_overflowed_in_a_call(value: Any) -> bool:
+    """Examine the untrusted value of pymw_worker.wrappers.calls.Calls. A MemoryError ends its whole task."""
+    match value:
+        case (_, dict(failures), *_):
+            kinds = [failure[0] for failure in failures.values() if type(failure) is tuple and failure]
+            return any(type(kind) is str and kind == OverflowError.__name__ for kind in kinds)
+    return False
+
+
+class NumpyIntegers:
+    """Warns once if numpy's default integer was narrower in a task than it is in the program."""
+
+    def __init__(self) -> None:
+        self._warnings = WarnOnce()
+        self._without_numpy: set[tuple[str, tuple[str, ...]]] = set()  # digests of bundles, and packages
+
+    def check(self, task: Task, end: Ending) -> None:
+        """Look at an attempt that has ended."""
+        if end.status not in (ending.VALUE, ending.EXCEPTION) or self._warnings.has_warned(_TOPIC):
+            return
+        name = end.facts.get(_PLATFORM)
+        platform = platform_names.known().get(name) if name else None
+        if task.options.runtime:
+            bits, is_windows = 32, False
+        elif platform is not None:
+            bits, is_windows = platform.bits, platform.system == "windows"
+        else:
+            return
+        if (bits == 64 and not is_windows) or not self._uses_numpy(task):
+            return
+        # A task without layers does not name its packages. They are usually the program's.
+        named = _NUMPY.search(end.facts.get("packages", ""))
+        major = int(named[1]) if named else self._own_major or 2
+        own_bits = 64 if sys.maxsize > 2**32 else 32
+        here = _default_bits(own_bits, sys.platform == "win32", self._own_major or major)
+        if _default_bits(bits, is_windows, major) < here:
+            where = "in the wasi runtime" if task.options.runtime else f"on {name}"
+            self._warnings.warn(_warning(task, where, major), _TOPIC)
+
+    def _uses_numpy(self, task: Task) -> bool:
+        """Return whether a task's code or arguments need numpy, or a library that needs it."""
+        bundle, packages = task.bundle, task.options.packages
+        if bundle is None or (bundle.unbound_digest, packages) in self._without_numpy:
+            return False
+        try:
+            imports = task_imports.of(bundle)
+            modules = imports.certain | imports.optional
+            if "numpy" in bundle.speaks_of or "numpy" in modules:
+                return True
+            if (modules or packages) and "numpy" in self._catalogue.sent_with(modules, packages):
+                return True
+        except Exception:  # the program's own finders may raise anything, and the task must still end
+            log.debug("the packages of a task cannot be looked up", exc_info=True)
+        if len(self._without_numpy) >= _MAX_CHECKED:
+            self._without_numpy.clear()
+        self._without_numpy.add((bundle.unbound_digest, packages))
+        return False
+
+    @cached_property
+    def _catalogue(self) -> Catalogue:
+        from pymw_packager.layers.reported import Catalogue  # noqa: PLC0415  slow to import
+
+        return Catalogue()
+
+    @cached_property
+    def _own_major(self) -> int | None:
+        """The major version of the program's numpy, which it need not have imported; None without one."""
+        from importlib import metadata  # noqa: PLC0415  slow to import
+
+        try:
+            return int(metadata.version("numpy").partition(".")[0])
+        except (metadata.PackageNotFoundError, ValueError):
+            return None
+
+
+def _default_bits(pointer_bits: int, is_windows: bool, numpy_major: int) -> int:
+    """Return the size of numpy's default integer. Before numpy 2 it was C's long, and not a pointer."""
+    return 32 if is_windows and numpy_major < 2 else pointer_bits
+
+
+def _warning(task: Task, where: str, numpy_major: int) -> str:
+    remedy = "give integer arrays dtype=numpy.int64"
+    if not task.options.runtime:
+        wide = f'"{WIDE}"' if numpy_major >= 2 else f'["{WIDE} linux", "{WIDE} macos"]'
+        remedy += f", or keep tasks from such computers with platforms={wide}"
+    stored = "" if task.options.runtime else ". That option changes no saved value: start a new run for those"
+    return (
+        f"{task.work.name} uses numpy, and has run {where}, where numpy's default integer has 32 bits and "
+        f"not 64 as here, so integers beyond 2**31 overflow without an error: {remedy}{stored}"
+    )

@@ -1,0 +1,218 @@
+"""The option platforms=, and a computer's width as one of its limits, on an embedded project.
+
+Both computers run this machine's Python, and only claim their platforms: tests/embedded/test_32_bit_client.py
+has a real one.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw import errors
+from pymw.boinc.protocol.project_facts import Pythons
+from pymw.boinc.remote.account_key import VARIABLE
+from pymw.tasks.options import HERE, Options
+from pymw_packager import worker_archive
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
+
+from tests.layers.index import as_only_index
+from tests.master.interfaces.tasks import SOON
+from tests.remote.conftest import Site, opened, quick
+from tests.remote.volunteers import volunteers
+from tests.support.packages import Packages
+from tests.support.soak import more
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+WIDE, NARROW = "x86_64-pc-linux-gnu", "i686-pc-linux-gnu"
+
+
+@pytest.fixture(scope="module")
+def unlike(tmp_path_factory: pytest.TempPathFactory, packages: Packages) -> Iterator[Site]:
+    """A project whose first computer has 32 bits, and whose second has 64."""
+    folder = tmp_path_factory.mktemp("unlike")
+    with quick(), pytest.MonkeyPatch.context() as patch, opened(folder, packages, 0) as site:
+        site.project.add_version(packages.get(NARROW, "none"))
+        patch.setenv(VARIABLE, site.key)
+        _, with_network = worker_archive.build(HERE, network=True)
+        patch.setattr(worker_archive, "build_for_this_computer", lambda: with_network)
+        with (
+            serve.only_server(Layout(site.project.folder)),  # or the reason of all waits is its absence
+            volunteers(site.url, site.key, 2, folder, platforms=(NARROW, WIDE)) as clients,
+        ):
+            wait_for(lambda: len(site.project.hosts()) == 2, "both computers to join")
+            yield replace(site, clients=clients)
+
+
+def platform_here(_: object = None) -> str:
+    return NARROW if "client0" in os.environ["PYMW_SLOT"] else WIDE
+
+
+def overflows_on_32_bits(number: int) -> str:
+    with Path("journal.log").open("a", encoding="utf-8") as journal:
+        journal.write(f"{number}\n")
+    if platform_here() == NARROW and number == 1:
+        raise OverflowError("cannot fit 'int' into an index-sized integer")
+    return platform_here()
+
+
+def always_overflows() -> float:
+    return 2.0**10_000
+
+
+def sum_of_squares() -> int:
+    import numpy
+
+    return int((numpy.arange(10_000) ** 2).sum())
+
+
+def version_of_fitter() -> tuple[str, str]:
+    import importlib
+
+    return importlib.import_module("fitter").VERSION, platform_here()
+
+
+def first_on_32_bits(site: Site, submit):
+    """Submit while the 64-bit computer is away, until the other one has ended a job."""
+
+    def ended() -> int:
+        with site.project._reading() as db:
+            return db.execute("SELECT total(seq) FROM sqlite_sequence WHERE name = 'finished'").fetchone()[0]
+
+    wide = site.clients[1]
+    wide.tell("<quit/>")  # a worker that stays would ask for tasks by itself
+    wait_for(lambda: not wide.tasks, "its stay to end", SOON)
+    with wide.lock:
+        before = ended()
+        submitted = submit()
+        wait_for(lambda: ended() > before, "a result", SOON)
+    return submitted
+
+
+@pytest.mark.parametrize(
+    ("given", "names"),
+    [
+        ("64-bit Linux", ("aarch64-unknown-linux-gnu", WIDE)),
+        ([NARROW, "32-bit windows"], (NARROW, "windows_intelx86")),
+        (None, ()),
+    ],
+)
+def test_the_option_takes_words_and_names_and_changes_no_key(given, names) -> None:
+    options = Options(platforms=given)
+    assert options.platforms == names == Options.from_kept(options.to_keep()).platforms
+    assert options.code == options.value_key == ()
+
+
+def test_a_wrong_platform_is_refused_at_once() -> None:
+    with pytest.raises(ValueError, match='did you mean "64-bit"'):
+        Options(platforms="64bit")
+    with pytest.raises(ValueError, match="use a list for several"):
+        Options(platforms="linux macos")
+    with pytest.raises(TypeError, match="takes strings"):
+        Options(platforms=64)
+
+
+@pytest.mark.parametrize("by_url", [False, True])
+def test_tasks_and_maps_go_only_to_their_platforms(unlike: Site, by_url: bool) -> None:
+    with pymw.Master("boinc", project=unlike.url if by_url else unlike.project.folder) as master:
+        narrow = master.options(platforms="32-bit").map(platform_here, range(4), timeout=SOON)
+        wide = master.options(platforms="64-bit").map(platform_here, range(4), timeout=SOON)
+        large = [master.options(memory=4e9).submit(platform_here) for _ in range(3)]
+        assert (set(narrow), set(wide)) == ({NARROW}, {WIDE})
+        assert {future.result(SOON) for future in large} == {WIDE}
+
+
+def test_an_executor_a_pool_and_a_run_take_the_option(unlike: Site, tmp_path: Path) -> None:
+    where = {"interface": "boinc", "project": unlike.project.folder}
+    with pymw.Executor(**where, platforms=NARROW) as executor:
+        assert set(executor.map(platform_here, range(4), timeout=SOON)) == {NARROW}
+    with pymw.Pool(**where, platforms=WIDE) as pool:
+        assert set(pool.map(platform_here, range(4), chunksize=2)) == {WIDE}
+    for platform in (NARROW, WIDE):  # the second program gets the saved values
+        with pymw.Master(**where, run=tmp_path / "run", platforms=platform) as master:
+            assert set(master.map(platform_here, range(4), timeout=SOON)) == {NARROW}
+
+
+def test_layers_are_made_only_for_the_allowed_platforms(
+    unlike: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    index = as_only_index(tmp_path, monkeypatch)
+    index.add("fitter", files={"fitter/__init__.py": "VERSION = 'wide'"}, tag="py3-none-manylinux2014_x86_64")
+    with pymw.Master("boinc", project=unlike.url, packages="fitter", platforms="64-bit") as master:
+        assert master.submit(version_of_fitter).result(SOON) == ("wide", WIDE)
+    assert NARROW not in caplog.text, "it has no wheel, which matters only if it may get the task"
+
+
+@pytest.mark.parametrize("environment", [None, False])
+def test_a_task_waits_loudly_for_a_platform_without_computers(unlike: Site, environment) -> None:
+    with pymw.Master("boinc", project=unlike.project.folder, environment=environment) as master:
+        future = master.options(platforms="windows").submit(platform_here)
+        try:
+            wait_for(lambda: "windows computer" in master.why(), "the reason")
+            assert master.submit(abs, -1).result(SOON) == 1
+            assert not future.running()
+        finally:
+            future.cancel()
+
+
+def test_options_that_no_computer_can_meet_are_refused(unlike: Site) -> None:
+    with pymw.Master("boinc", project=unlike.project.folder, platforms="32-bit", memory=4e9) as master:
+        with pytest.raises(errors.InterfaceError) as raised:
+            master.submit(platform_here).result(SOON)
+        assert "4 GB of memory, which a 32-bit computer cannot address" in str(raised.value)
+
+
+def test_a_server_that_would_ignore_the_option_refuses_it(unlike: Site, monkeypatch) -> None:
+    """PyMW 1.0 names its Pythons, and no targets."""
+    monkeypatch.setattr("pymw_server.embedded.records.app_versions.targets", lambda *_: ())
+    monkeypatch.setattr("pymw_server.embedded.records.app_versions.pythons", lambda *_: [Pythons("", "2.5-")])
+    with pymw.Master("boinc", project=unlike.url) as master:
+        assert master.options(memory=4e9).submit(abs, -1).result(SOON) == 1
+        with pytest.raises(errors.InterfaceError, match="serve it with a newer PyMW"):
+            master.options(platforms="64-bit").submit(platform_here).result(SOON)
+
+
+@pytest.mark.parametrize(("by_url", "chunksize"), [(True, 3), *more((False, None), (False, 1))])
+def test_a_call_that_overflows_on_32_bits_is_repeated_on_64_and_its_files_count_once(
+    unlike: Site, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by_url: bool, chunksize: int | None
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    with pymw.Master("boinc", project=unlike.url if by_url else unlike.project.folder, files=True) as master:
+        values = first_on_32_bits(
+            unlike, lambda: master.map(overflows_on_32_bits, [1, 2, 3], chunksize=chunksize, timeout=SOON)
+        )
+        assert next(values) == WIDE and len(list(values)) == 2
+    assert sorted(Path("journal.log").read_text(encoding="utf-8").split()) == ["1", "2", "3"]
+
+
+@pytest.mark.parametrize(
+    ("options", "attempts"), [({}, 2), ({"network": True}, 1), *more(({"platforms": "32-bit"}, 1))]
+)
+def test_it_is_repeated_once_and_never_with_the_network(unlike: Site, options, attempts: int) -> None:
+    with pymw.Master("boinc", project=unlike.project.folder, **options) as master:
+        future = first_on_32_bits(unlike, lambda: master.submit(always_overflows))
+        assert type(future.exception(SOON)) is OverflowError
+        assert (future.attempts, future.log["boinc-platform"]) == (attempts, [NARROW, WIDE][attempts - 1])
+
+
+def test_a_narrower_integer_of_numpy_is_told_once(unlike: Site, caplog: pytest.LogCaptureFixture) -> None:
+    def told() -> list[str]:
+        return [each.message for each in caplog.records if "default integer" in each.message]
+
+    with caplog.at_level(logging.WARNING), pymw.Master("boinc", project=unlike.project.folder) as master:
+        master.options(platforms=WIDE).submit(sum_of_squares).result(SOON)
+        master.options(platforms=NARROW).submit(platform_here).result(SOON)
+        assert not told()
+        for _ in range(2):
+            master.options(platforms=NARROW).submit(sum_of_squares).result(SOON)
+    (warning,) = told()
+    assert f"sum_of_squares uses numpy, and has run on {NARROW}" in warning
+    assert all(remedy in warning for remedy in ("dtype=numpy.int64", 'platforms="64-bit"', "a new run"))

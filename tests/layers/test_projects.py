@@ -19,14 +19,16 @@ from pymw.boinc.remote.backend import RemoteBackend
 from pymw.cli.main import main
 from pymw.interfaces import boinc, environments, held_tasks, preparation
 from pymw.programs import code_bundle
-from pymw.tasks.options import Options
+from pymw.tasks.options import HERE, Options
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
-from pymw_packager.layers import xz
+from pymw_packager.layers import store, xz
+from pymw_packager.layers.targets import Target
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import input_files
+from pymw_server.protocol import waiting_causes
 
 from tests.embedded.conftest import Lab, http, new_client, opened, project  # noqa: F401
 from tests.embedded.fake_volunteer import FakeVolunteer
@@ -324,6 +326,22 @@ def test_a_task_without_packages_waits_for_a_build_since_it_may_need_another_pyt
     with pytest.raises(environments.NotReadyError, match="the server is building"):
         made.plan(code_bundle.pickled(abs), Options())
     assert not made.plan(code_bundle.pickled(abs), Options(environment=False)).platforms
+
+
+def test_packages_are_packed_while_the_app_version_is_built(
+    index: Index, site: Path, installed_in_site: None, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(site, index.add("fitter"))
+    project_has = [waiting_causes._of_builds([waiting_causes.Build(LINUX)])]
+    monkeypatch.setattr(environments, "_FIRST_DELAY", 0)
+    made = environments.Environments(lambda: project_has[-1], str, preparation.Preparation())
+    code = code_bundle.pickled(needs_fitter)
+    with pytest.raises(environments.NotReadyError, match="the server is building"):
+        made.plan(code, Options())
+    packed = set(store.folder().rglob("*"))
+    project_has.append([Target(LINUX, f"{HERE}.99", takes_layers=True)])
+    layers = made.plan(code, Options()).platforms[LINUX].all_layers
+    assert layers and {layer.path for layer in layers} <= packed
 
 
 def test_submit_raises_if_an_imported_package_is_withheld(

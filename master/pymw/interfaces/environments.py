@@ -20,6 +20,7 @@ from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Reported, Request
 from pymw_packager.warn_once import WarnOnce
+from pymw_platforms import this_host
 from pymw_worker.formats import bundle
 
 from pymw.boinc.protocol.waiting_reasons import BUILDING, Reason
@@ -110,6 +111,7 @@ class Environments:
         self._next_look = 0.0
         self._why_no_versions: Reason | None = None
         self._without_versions_until = 0.0
+        self._packed_ahead: set[Request] = set()
         self._imports: dict[str, task_imports.TaskImports] = {}  # by the digest of a bundle
 
     def check(self, code: CodeBundle, options: Options) -> None:
@@ -135,7 +137,11 @@ class Environments:
         request = self._request(code, options)
         if request is None:
             return Plan()
-        plans = self._current(request)
+        try:
+            plans = self._current(request)
+        except NotReadyError:
+            self._pack_ahead(request)
+            raise
         if request not in plans.finished:
             try:
                 with self._attempt(plans, request):
@@ -219,6 +225,17 @@ class Environments:
             plans = self._plans = _Plans(targets)
             self._next_look = time.monotonic() + _LOOK_SECONDS
         return plans
+
+    def _pack_ahead(self, request: Request) -> None:
+        """Use the time in which the server builds the app version for computers like this one."""
+        why, host = self._why_no_versions, this_host()
+        if why is None or why.kind != BUILDING or host is None or host.name not in why.text:
+            return
+        if not request.has_packages or request in self._packed_ahead:
+            return
+        self._packed_ahead.add(request)
+        with self._preparation.stage(_PREPARING):
+            self._planner.pack_ahead(request, host.name)
 
     def _look(self) -> Sequence[Target] | Reason:
         """Ask the project for its targets; while it has none, at most once in a second for all tasks."""

@@ -12,6 +12,7 @@ obstacle can pass (PostponedError), and is refused at once if it cannot (Incompl
 from __future__ import annotations
 
 import errno
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, field, replace
@@ -88,6 +89,11 @@ class Draft:
                 f"{reasons}. If volunteers have the packages in their app version or their own Python, "
                 "set environment=False."
             )
+
+
+class _NoWarnings(WarnOnce):
+    def warn(self, *_: object, **__: object) -> None:
+        """Show nothing."""
 
 
 class Planner:
@@ -177,6 +183,18 @@ class Planner:
         if not (draft.lacking or draft.hindered or any(each.is_made for each in platforms.values())):
             return Plan()
         return Plan(dict(sorted(platforms.items())), is_provisional=bool(draft.hindered))
+
+    def pack_ahead(self, request: Request, platform: str) -> None:
+        """Fill the cache with the layers that a task will probably need, while its app version is built.
+
+        That is only a guess, so the real plan has all warnings and errors.
+        """
+        planner = Planner(self._here, self._remedy, _NoWarnings(), self._progress)
+        python = ".".join(map(str, sys.version_info[:3]))  # a server builds the version that runs it
+        with suppress(PackagerError):
+            draft = planner.draft(request, [Target(platform, python, takes_layers=True)])
+            for recipe in draft.recipes.values():
+                recipe.environment(self._progress)
 
     def _tell_downloads(self, platforms: dict[str, Environment], app_bytes: dict[str, int]) -> None:
         """Say what a new computer downloads, unless a program has said so of the same layers already."""

@@ -1,5 +1,6 @@
 """Computers that a script has started: what the project tells the script, and their leaving."""
 
+import re
 import secrets
 import subprocess
 import time
@@ -16,11 +17,14 @@ from pymw_server.embedded import private_client
 from pymw_server.embedded.http import joined
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
+from pymw_worker.stay import messages
 from pymw_worker.task_process import self_check
 
 from tests.embedded.conftest import Lab
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
+from tests.embedded.fake_worker import start_workers
 from tests.embedded.site import OWNER, Site, read
+from tests.embedded.situations import change, tidy, why
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -76,6 +80,48 @@ def test_the_tasks_of_a_computer_that_leaves_go_to_others_and_are_no_attempts(
         assert computer.status() == {"state": "left"}
         assert computer.ask().tasks() == [], "a request that was still on its way"
     assert project.finished_since(0) == [] and project.hosts() == []
+
+
+@pytest.mark.parametrize("is_signalled", [False, True], ids=["ssh", "slurm"])
+def test_a_call_that_is_cut_off_again_and_again_is_pointed_out(
+    project: Project, running, script, submit: Submit, is_signalled: bool
+) -> None:
+    """It is a guest. A batch system's signal makes its worker give it back before the script has called."""
+    computers = [script() for _ in range(3)]
+    workers = []
+    for number, computer in enumerate(computers):
+        submit(f"carrier{number}")
+        workers += start_workers(computer)
+    submit()
+    for number, (computer, worker) in enumerate(zip(computers, workers, strict=True)):
+        assert worker.finish().job.name == f"wu_{number}"
+        assert "cut off" not in why(project) or number == 2
+        worker.ask(messages.RUNNING)
+        change(project, "UPDATE result SET worked = 7000 WHERE name = ?", worker.job)
+        if is_signalled:
+            worker.ask(messages.DROPPED, left=0)
+        computer.leave()
+        assert worker.post(job="").status_code == 403
+    reason = project.reasons(["wu"])["wu"]
+    assert reason.is_fixable and reason.kind == "cut-off"
+    assert re.match("all computers have left: .* cut off 3 times .* at most 1.* time limit", reason.text)
+
+
+def test_tasks_wait_for_batch_jobs_that_queue_for_days(project: Project, script, submit: Submit) -> None:
+    submit("checked", min_quorum=2, target_nresults=2, delay_bound=100)
+    first = script()
+    first.ask()
+    submit("cut", delay_bound=100)
+    first.finish("checked_0")
+    first.ask()
+    first.leave()
+    tidy(project, later=5 * 86_400)
+    assert project.finished_since(0) == []
+    second = script("node2", ncpus=2)
+    second.ask(0)
+    change(project, "UPDATE result SET created = created - 1000 WHERE name = 'cut_1'")
+    tidy(project)
+    assert workunits(second.ask()) == ["checked", "cut"]
 
 
 def test_a_computer_may_leave_before_its_first_request_arrives(project: Project, script, submit) -> None:
@@ -234,6 +280,6 @@ def test_a_real_client_joins_with_the_script_s_settings_and_leaves(lab: Lab, tmp
         assert [host.ncpus for host in lab.project.hosts()] == [3]
         assert not list(folder.glob("master_*")), "it has asked without reading the front page first"
         (request,) = folder.glob("sched_request_*")
-        assert signing_key.strip() in request.read_text()
+        assert signing_key.strip() in request.read_text() and "<client_brand>PyMW<" in request.read_text()
         assert "<run_on_batteries>1" in request.read_text() and "idle_pct>12.5" in request.read_text()
         assert told(http, "leave", secret) == {"state": "left"} and lab.project.hosts() == []

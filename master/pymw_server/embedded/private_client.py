@@ -14,7 +14,7 @@ from pymw_packager import client_process
 from pymw_packager.client_folder import STATE_FILE
 
 from pymw_server.embedded.scheduling.replies import ProjectUrls
-from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
+from pymw_server.embedded.scheduling.request import BRAND, IDENTITY_PREFIX
 
 # How long a client waits after an error: seconds here, up to hours otherwise.
 RETRY_DELAYS = (
@@ -37,7 +37,6 @@ _PREFERENCES = {
 }
 _OPTIONS = {
     "dont_contact_ref_site": 1,
-    "dont_use_docker": 1,
     "dont_use_vbox": 1,
     "dont_use_wsl": 1,
     # A client looks at its transfers once a second, and by default has two at a time.
@@ -65,6 +64,7 @@ def files(
     return {
         "cc_config.xml": configuration(processors, _QUIET, options),
         "global_prefs_override.xml": block("global_preferences", _elements(**preferences)),
+        "client_brand.txt": f"{BRAND}\n",
         account_name(url): account(url, key),
     }
 

@@ -24,6 +24,7 @@ from pymw_server.embedded import signing_key
 from pymw_server.embedded.bell import ServerBell
 from pymw_server.embedded.http import joined, request_limits
 from pymw_server.embedded.http.file_server import FileServer
+from pymw_server.embedded.http.idle_clients import IdleClients
 from pymw_server.embedded.http.new_versions import NewVersions
 from pymw_server.embedded.http.news import News
 from pymw_server.embedded.http.request_limits import Rate, RateLimiter, address_of, busy
@@ -92,6 +93,7 @@ class Application:
         self._bell = ServerBell(layout, self._look_for_news)
         news = News(self._bell.ring)
         self._writer = Writer(database.connect(layout.database), self._scheduler.start_again, news)
+        self.idle_clients = IdleClients(self._files.reader, news, settings)
         self._pages = Pages(layout, settings, self._writer, browsers)
         self._remote = RemoteHandler(
             layout, settings, self._writer, self._uploads, disk, self._pages.read, news
@@ -246,8 +248,11 @@ class Application:
         address = address_of(http)
         try:
             # Parsing takes memory, and a thread: large requests take turns, so they can't starve small ones.
-            async with self._large_request if len(body) > _LARGE_REQUEST else contextlib.nullcontext():
+            is_large = len(body) > _LARGE_REQUEST
+            async with self._large_request if is_large else contextlib.nullcontext():
                 parsed, digests = await asyncio.to_thread(self._prepare, body, is_complete)
+                if not is_large and await self.idle_clients.hold(parsed) and await http.is_disconnected():
+                    return busy()  # it must not get tasks
                 return _xml(await self._reply(address, parsed, digests))
         except BadRequest as error:
             log.info("%s sent a request that cannot be read: %s", address, error)

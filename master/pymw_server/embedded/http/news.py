@@ -29,6 +29,7 @@ class News:
 
     Attributes:
         results_made: Set when there are new results; the one who waits for it clears it.
+        on_results: Is called when there are new results.
         sequence: Of the workunit that ended last.
     """
 
@@ -36,6 +37,7 @@ class News:
         """Call `ring` whenever a workunit has ended."""
         self._ring = ring
         self.results_made = asyncio.Event()
+        self.on_results: Callable[[], None] = lambda: None
         self.sequence = 0
         self._result = 0
         self._workunit_ended = asyncio.Event()
@@ -45,6 +47,7 @@ class News:
         if found.result != self._result:
             self._result = found.result
             self.results_made.set()
+            self.on_results()
         if found.sequence != self.sequence:
             self.sequence = found.sequence
             self._ring()

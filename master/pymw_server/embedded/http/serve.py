@@ -81,6 +81,7 @@ class Server(uvicorn.Server):
     certificate: Certificate | None = None
     admission: Admission
     note: Callable[[str, str], Awaitable[None]] | None = None  # see Application.note
+    stop_holding: Callable[[], None] | None = None  # see IdleClients.stop
     beside: contextlib.ExitStack  # what must end while the server still answers
 
     async def serve(self, sockets: list[socket.socket] | None = None) -> None:
@@ -117,6 +118,8 @@ class Server(uvicorn.Server):
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting connections, and let running requests end."""
         await asyncio.to_thread(self.beside.close)
+        if self.stop_holding is not None:
+            self.stop_holding()
         await super().shutdown(sockets)
 
     def _hang_up(self, had_terminal: bool) -> None:
@@ -211,7 +214,7 @@ def make(
     """Return the server of a project, which does not run yet. Raises ProjectError."""
     application = Application(layout, settings, browsers, awaited)
     server = _server(application.asgi(), settings, listening)
-    server.note = application.note
+    server.note, server.stop_holding = application.note, application.idle_clients.stop
     return server
 
 

@@ -16,6 +16,7 @@ from pymw_worker.supervisor import live
 from pymw_server.embedded.scheduling import cards
 from pymw_server.embedded.scheduling.cards import Cards
 
+BRAND = "PyMW"  # by which a private client is known (private_client.py)
 IDENTITY_PREFIX = "pymw-"  # of the cpid of a computer that a script has started (private_client.py)
 STDERR_LENGTH = 65_536  # characters that are kept
 _RESULTS = 10_000  # that are read of one request
@@ -140,6 +141,7 @@ class SchedulerRequest:
         remaining: the client's estimates of its tasks' remaining seconds, by name; None unless it was asked.
         finished: the names of the tasks in its job log, if it was asked for that.
         client_time: the unix time by its own clock; 0 if it does not say.
+        is_private: whether it works only for this project, under `serve --compute` or a script.
     """
 
     authenticator: str
@@ -168,6 +170,7 @@ class SchedulerRequest:
     remaining: dict[str, float] | None = None
     finished: frozenset[str] = frozenset()
     client_time: float = 0.0
+    is_private: bool = False
 
 
 def read(body: bytes) -> SchedulerRequest:
@@ -288,6 +291,7 @@ def _read(text: str) -> SchedulerRequest:
         remaining=elements.remaining,
         finished=frozenset(_LOGGED_JOB.findall(fields.get("job_log", ""))),
         client_time=times.number("now", high=1e10),
+        is_private=fields.text("client_brand") == BRAND,
     )
 
 

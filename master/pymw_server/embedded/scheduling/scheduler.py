@@ -353,6 +353,8 @@ class Scheduler:
         tally = tallies.tally(db)
         if tally.unsent or tally.in_progress or not 0 < self._last_work <= now:
             self._last_work = now
+        if request.is_private:  # no other project needs a turn
+            return pauses.Pause(self.settings.next_rpc_delay)
         idle_seconds, is_backup_due = now - self._last_work, pauses.is_backup_due(request)
         return pauses.pause(
             self.settings.next_rpc_delay, request.has_other_projects, idle_seconds, is_backup_due

@@ -36,6 +36,8 @@ TOOLS = (
     "joblib",
     "loky",
     "pyyaml",
+    "pyte",
+    "tqdm",
 )
 QUICK = ["--quick", *sorted(map(str, ROOT.glob("tests/master/test_*.py")))]
 

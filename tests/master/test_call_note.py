@@ -1,10 +1,12 @@
 """The exception of a map's call tells which call it was."""
 
+import concurrent.futures
 import sys
 import traceback
 
 import pymw
 import pytest
+from pymw import results
 from pymw.maps import call_note
 
 pytestmark = pytest.mark.moderate
@@ -56,6 +58,12 @@ def test_a_pool_names_the_call_too():
     assert "index 11: fit(41)" in printed(raised.value)
 
 
+def test_a_call_in_a_thread_is_named_too():
+    with concurrent.futures.ThreadPoolExecutor(1) as threads, pymw.Master(threads) as master:
+        (error,) = master.map(fit, [41], errors="return")
+    assert "index 0: fit(41)" in printed(error)
+
+
 class Odd:
     def __init__(self, text):
         self.text = text
@@ -69,9 +77,10 @@ def test_any_repr_gives_one_harmless_line():
     assert note == "In the map's call at index 0: fit(a b\\x1b[2J, <Odd>, 'two  spaces')"
 
 
-def test_python_without_notes_prints_it_as_a_cause(monkeypatch):
-    error = ValueError("no fit")
+@pytest.mark.parametrize("trace", ["", "in the worker"])
+def test_python_without_notes_prints_it_as_a_cause(monkeypatch, trace):
+    error = results.with_traceback(ValueError("no fit"), trace)
     with monkeypatch.context() as patch:
         patch.setattr(sys, "version_info", (3, 10, 0))
         call_note.add(error, "the note")
-    assert "the note" in printed(error) and not hasattr(error, "__notes__")
+    assert f"{trace}\nthe note" in printed(error) and not hasattr(error, "__notes__")

@@ -10,6 +10,7 @@ from typing import Any
 from pymw_worker.wrappers.calls import load
 
 from pymw import results, terminal
+from pymw.errors import RemoteTraceback
 from pymw.programs.user_function import PackedCall
 
 _MAX_ARGUMENT = 80  # characters
@@ -44,7 +45,10 @@ def add(error: BaseException, note: str) -> None:
     with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
         if sys.version_info >= (3, 11):
             BaseException.add_note(error, note)
-        else:  # Python 3.10 prints no notes, but it does print causes
+        # Python 3.10 prints no notes, but it does print causes.
+        elif isinstance(trace := error.__cause__, RemoteTraceback):
+            error.__cause__ = RemoteTraceback(f"{trace.text.rstrip()}\n{note}\n")
+        else:
             results.with_traceback(error, note)
 
 

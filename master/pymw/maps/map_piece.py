@@ -262,7 +262,8 @@ class Piece:
                     failed += [each for each in range(self.size) if each in failures]
                 continue
             # An interface that refuses tasks gives the same exception to all of them.
-            is_shared = isinstance(future, Future) and future.end.error is not None
+            end = future.end if isinstance(future, Future) else None
+            is_shared = end is not None and end.error is not None and end.status != ending.EXCEPTION
             if not is_shared and (self.size == 1 or not self._is_chunk):
                 failed.append(number)
         return failed if self._tasks.returns_errors else failed[:1]

@@ -91,8 +91,8 @@ class Master(concurrent.futures.Executor):
                 may return: allow=[Model, "lifelines"].
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
-            progress: In a terminal or a notebook, "boinc" and "generic" show a progress bar and what calls
-                have printed, on stderr. True shows the progress everywhere, and False shows neither.
+            progress: In a terminal or a notebook, a master shows a progress bar and what calls have
+                printed, on stderr. True shows the progress everywhere, and False shows neither.
             files_to: The directory for the files that the option `outputs` brings back. The default is
                 `files` in the run's directory, or without a run `pymw_files` in the current directory.
             options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
@@ -121,7 +121,7 @@ class Master(concurrent.futures.Executor):
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
-        displays.start(self._dispatcher, self._interface.kind, progress)
+        displays.start(self._dispatcher, progress)
 
     def _describe_workers(self) -> Workers:
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)

@@ -11,7 +11,7 @@ import shlex
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from typing import IO, Any, TextIO
+from typing import IO, Any
 
 # Control characters except tabs and line ends, marks that change the direction of writing, and surrogates,
 # which cannot be sent to a terminal at all.
@@ -67,27 +67,28 @@ def guarded(value: Any) -> Any:
     return Raw(value) if type(value) is str and _OBEYED.search(value) else value
 
 
-def is_terminal(stream: TextIO | None) -> bool:
+def is_terminal(stream: IO[str] | None) -> bool:
     """Return whether one of the program's standard streams, which may be anything, goes to a terminal."""
     with suppress(AttributeError, OSError, ValueError):
-        return stream is not None and stream.isatty() is True
+        return stream is not None and unwrapped(stream).isatty() is True
     return False
+
+
+def unwrapped(stream: IO[str]) -> IO[str]:
+    """Return the stream that rich has replaced while it shows a bar, or else the stream itself."""
+    return getattr(stream, "rich_proxied_file", stream)
 
 
 def notebook_display() -> Callable[..., Any] | None:
     """Return IPython's `display` if the program runs in a notebook."""
-    if not hasattr(_ipython_shell(), "kernel"):  # IPython in a terminal has none
+    if not hasattr(ipython_shell(), "kernel"):  # IPython in a terminal has none
         return None
     display: Callable[..., Any] = importlib.import_module("IPython.display").display
     return display
 
 
-def notebook_cell() -> int:
-    """Return a number that changes when a notebook runs another cell."""
-    return getattr(_ipython_shell(), "execution_count", 0)
-
-
-def _ipython_shell() -> object:
+def ipython_shell() -> Any:
+    """Return IPython's shell; None if the program does not run in one."""
     get_shell = getattr(sys.modules.get("IPython"), "get_ipython", None)
     return get_shell and get_shell()
 

@@ -1,7 +1,7 @@
 """Without being asked, a master shows its progress and its calls' output, where somebody reads them."""
 
+import contextvars
 import io
-import logging
 import os
 import random
 import re
@@ -13,14 +13,17 @@ import types
 
 import pymw
 import pytest
-from pymw.dispatching import footer, printed_output, waiting_display
+from pymw.dispatching import notebook, printed_lines, printed_output, waiting_display
 from pymw.dispatching.printed_output import PrintedOutput
+from pymw.dispatching.screen import screen
 from pymw.tasks import ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
+from tqdm import tqdm
 
 from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON
+from tests.support.pseudo_terminal import Emulator
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.usual
@@ -107,17 +110,15 @@ def test_a_pipe_gets_nothing(hasty, capsys):
     assert capsys.readouterr() == ("", "")
 
 
-@pytest.mark.parametrize(
-    ("kind", "options"), [(Interfaces.BOINC, {"progress": False}), (Interfaces.MULTICORE, {})]
-)
-def test_a_terminal_gets_nothing_with_false_or_on_other_interfaces(hasty, monkeypatch, kind, options):
+def test_a_terminal_gets_nothing_with_false(hasty, monkeypatch):
     monkeypatch.setattr(sys, "stderr", Screen())
-    monkeypatch.setattr(WithWorker, "kind", kind)
-    assert one_call(WithWorker(hold=True), **options) is None
+    assert one_call(WithWorker(hold=True), progress=False) is None
     assert sys.stderr.getvalue() == ""
 
 
-def test_a_short_wait_shows_only_the_output(monkeypatch):
+@pytest.mark.parametrize("kind", list(Interfaces))
+def test_a_short_wait_shows_only_the_output_on_every_interface(monkeypatch, kind):
+    monkeypatch.setattr(WithWorker, "kind", kind)
     monkeypatch.setattr(waiting_display, "_QUIET_SECONDS", 1e9)
     monkeypatch.setattr(sys, "stderr", Screen())
     one_call(WithWorker(hold=True))
@@ -126,13 +127,21 @@ def test_a_short_wait_shows_only_the_output(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("pool", [pymw.Executor, pymw.Pool])
-def test_a_pool_shows_the_output_once(monkeypatch, pool):
-    screen = Screen()
-    monkeypatch.setattr(sys, "stderr", screen)
-    monkeypatch.setattr(sys, "stdout", screen)
-    with pool(1, interface="generic") as opened:
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
+def test_a_pool_shows_the_output_once(monkeypatch, pool, interface):
+    terminal = Screen()
+    monkeypatch.setattr(sys, "stderr", terminal)
+    monkeypatch.setattr(sys, "stdout", terminal)
+    with pool(1, interface=interface) as opened:
         list(opened.map(print, ["hello"]))
-    assert screen.getvalue().count("hello") == 1 and "[print]" not in screen.getvalue()
+    assert terminal.getvalue().count("hello") == 1 and "[print]" not in terminal.getvalue()
+
+
+def test_a_program_that_captures_its_stderr_gets_nothing_of_ours(monkeypatch):
+    terminal, captured = Screen(), io.StringIO()
+    monkeypatch.setattr(sys, "stderr", terminal)
+    one_call(WithWorker(hold=True), lambda: monkeypatch.setattr(sys, "stderr", captured))
+    assert "[str] hello\n" in terminal.getvalue() and captured.getvalue() == ""
 
 
 @pytest.mark.slow
@@ -143,70 +152,58 @@ def test_the_output_of_a_command_is_only_its_value(monkeypatch):
     assert "hello" not in sys.stderr.getvalue()
 
 
-def test_a_notebook_has_the_bar_in_the_cell_that_waits_and_only_meanwhile(hasty, monkeypatch, capsys):
-    shell, cells = types.SimpleNamespace(kernel=None, execution_count=1), {}
+class Kernel:
+    """Keeps the cell in a context variable, and gives other threads the first one, as ipykernel 6 does."""
 
-    def display(data, raw, display_id):
-        cell = shell.execution_count
-        cells[cell] = data["text/plain"]
-        return types.SimpleNamespace(update=lambda data, raw: cells.update({cell: data["text/plain"]}))
+    kernel = None
+
+    def __init__(self):
+        self.cell = contextvars.ContextVar("cell", default=1)
+        self.events = types.SimpleNamespace(register=lambda name, call: self.handlers.update({name: call}))
+        self.handlers, self.bars, self.printed, self.first_displays = {}, {}, [], []
+
+    def run_cell(self, number):
+        self.handlers["post_run_cell"](None)
+        self.cell.set(number)
+        self.handlers["pre_run_cell"](None)
+
+    def display(self, data, raw, display_id):
+        cell = self.cell.get()
+        self.bars[cell] = data["text/plain"]
+        self.first_displays.append(data["text/plain"])
+        return types.SimpleNamespace(update=lambda data, raw: self.bars.update({cell: data["text/plain"]}))
+
+    def write(self, text):
+        self.printed.append((self.cell.get(), text))
+
+    def flush(self):
+        pass
+
+
+@pytest.mark.parametrize(("progress", "at_end"), [(None, ""), (True, "1 of 1 tasks")])
+def test_a_notebook_has_the_bar_and_the_output_in_the_cell_that_waits(hasty, monkeypatch, progress, at_end):
+    kernel = Kernel()
 
     def run_two_cells():
-        wait_for(lambda: cells.get(1, "").startswith("0 of 1 tasks"))
-        shell.execution_count = 2
-        wait_for(lambda: cells.get(2, "").startswith("0 of 1 tasks"))
-        assert cells[1] == ""
+        wait_for(lambda: kernel.bars.get(1, "").startswith("0 of 1 tasks"))
+        kernel.run_cell(2)
+        wait_for(lambda: kernel.bars.get(2, "").startswith("0 of 1 tasks"))
+        assert kernel.bars[1] == ""
 
     monkeypatch.setattr("pymw.dispatching.progress_display._NOTEBOOK_PERIOD", 0.01)
-    monkeypatch.setitem(sys.modules, "IPython", types.SimpleNamespace(get_ipython=lambda: shell))
-    monkeypatch.setitem(sys.modules, "IPython.display", types.SimpleNamespace(display=display))
-    one_call(WithWorker(hold=True), run_two_cells)
-    assert cells == {1: "", 2: ""} and capsys.readouterr().err == "[str] hello\n"
+    monkeypatch.setattr(notebook._Cells, "running", None)
+    monkeypatch.setattr(sys, "stderr", kernel)
+    monkeypatch.setitem(sys.modules, "IPython", types.SimpleNamespace(get_ipython=lambda: kernel))
+    monkeypatch.setitem(sys.modules, "IPython.display", types.SimpleNamespace(display=kernel.display))
+    one_call(WithWorker(hold=True), run_two_cells, progress=progress)
+    assert {cell: bar.partition(",")[0] for cell, bar in kernel.bars.items()} == {1: "", 2: at_end}
+    assert kernel.printed == [(2, "[str] hello\n")]
+    assert all(kernel.first_displays), "some consoles show only the first state"
 
 
-def test_the_footer_gives_way_to_the_programs_output_and_leaves_no_trace(monkeypatch):
-    screen = Screen()
-    monkeypatch.setattr(sys, "stderr", screen)
-    handler = logging.StreamHandler()  # it keeps the stream that it has found
-    try:
-        footer.footer.show("first", ["one"], screen, 24)
-        footer.footer.show("second", ["two", "no room"], screen, 4)
-        assert screen.getvalue().endswith("\x1b7\r\n\x1b[Kone\r\n\x1b[Ktwo\x1b8")
-        handler.emit(logging.makeLogRecord({"msg": "[bold]logged"}))
-        assert screen.getvalue().endswith("\x1b8\x1b[J[bold]logged\n")
-    finally:
-        footer.footer.remove("first")
-        footer.footer.remove("second")
-    assert sys.stderr is screen and "write" not in vars(screen)
-
-
-@pytest.mark.parametrize("end", ["\r", "\b"])
-def test_the_footer_keeps_a_line_that_the_program_will_overwrite(end):
-    screen = Screen()
-    try:
-        footer.footer.show("bar", ["one"], screen, 24)
-        print("step 7", end=end, file=screen)
-        for lines in (["one"], ["two"], ["two", "three"]):
-            footer.footer.show("bar", lines, screen, 24)
-    finally:
-        footer.footer.remove("bar")
-    later = screen.getvalue().partition("step 7")[2]
-    in_the_cursors_row = re.sub("\x1b7\r\n.*?\x1b8", "", later, flags=re.DOTALL)
-    assert "\x1b[J" not in in_the_cursors_row and "\x1b[K" not in in_the_cursors_row
-    assert "three" in later and later.endswith("\x1b7\r\n\x1b[J\x1b8")
-
-
-@pytest.mark.skipif(sys.platform != "linux", reason="needs a pseudo-terminal")
-def test_the_footer_leaves_a_line_editor_alone():
-    import tty
-
-    user, program = os.openpty()
-    with os.fdopen(user, "rb", 0) as reader, os.fdopen(program, "w", encoding="utf-8") as screen:
-        tty.setcbreak(program)
-        footer.footer.show("bar", ["one"], screen, 24)
-        footer.footer.remove("bar")
-        print(">>> ", end="", file=screen, flush=True)
-        assert reader.read(100) == b">>> "
+def written(capsys):
+    screen.catch_up()
+    return capsys.readouterr().err
 
 
 def test_much_output_is_cut_off_for_each_job_and_for_all(capsys, monkeypatch):
@@ -216,7 +213,7 @@ def test_much_output_is_cut_off_for_each_job_and_for_all(capsys, monkeypatch):
     )
     printed.show("f", failed)
     printed.show("f", failed)  # for another call of the same job
-    lines = capsys.readouterr().err.splitlines()
+    lines = written(capsys).splitlines()
     assert lines[:2] == ["[f] ... (960 earlier lines are left out)", "[f] 960"]
     assert lines[-3:] == ["[f] 999", "[f] 100%", f"[f] {'x' * 500}..."] and len(lines) == 43
     now = time.monotonic()
@@ -224,11 +221,11 @@ def test_much_output_is_cut_off_for_each_job_and_for_all(capsys, monkeypatch):
     printed = PrintedOutput()
     for _ in range(5000):
         printed.show("f", Ending(ending.VALUE, stdout="line\n"))
-    *lines, note = capsys.readouterr().err.splitlines()
+    *lines, note = written(capsys).splitlines()
     assert lines == ["[f] line"] * 400 and "future.stdout" in note
     now += 60
     printed.show("f", Ending(ending.VALUE, stdout="later"))
-    assert capsys.readouterr().err == "[f] later\n"
+    assert written(capsys) == "[f] later\n"
 
 
 def test_no_output_can_control_the_terminal_or_pass_for_a_line_of_pymw(capsys):
@@ -236,4 +233,45 @@ def test_no_output_can_control_the_terminal_or_pass_for_a_line_of_pymw(capsys):
     for _ in range(300):
         text = "".join(chance.choices("a \n\r\x1b\x08\x0b\x85\x9b\u2028\u202e\ud800", k=30))
         PrintedOutput().show("f", Ending(ending.VALUE, stdout=text))
-        assert re.fullmatch(r"(\[f\] [ -~]*\n)+", capsys.readouterr().err)
+        assert re.fullmatch(r"(\[f\] [ -~]*\n)+", written(capsys))
+
+
+def test_nested_bars_leave_their_last_state_and_the_tasks_warning(capsys):
+    stream = io.StringIO()
+    options = {
+        "file": stream,
+        "mininterval": 0,
+        "ascii": True,
+        "colour": "green",
+        "bar_format": "{desc} {n}|{bar:4}",
+    }
+    for step in tqdm(range(3), "outer", **options):
+        for _ in tqdm(range(50), "inner", leave=False, **options):
+            pass
+        if step == 0:
+            tqdm.write("the fit has not converged", file=stream)
+    PrintedOutput().show("f", Ending(ending.VALUE, stderr=stream.getvalue()))
+    assert written(capsys) == "[f] the fit has not converged\n[f] outer 3|####\n"
+
+
+def test_a_pool_interprets_codes_for_a_terminal_and_spells_them_out_for_a_file():
+    terminal, file = Screen(), io.StringIO()
+    for stream in (terminal, file):
+        printed_output.show_whole(stream, "1%\n\x1b[A\x1b[1m100%\n")
+    assert (terminal.getvalue(), file.getvalue()) == ("100%\n", "1%\n\\x1b[A\\x1b[1m100%\n")
+
+
+def test_the_lines_are_those_of_a_real_terminal():
+    chance = random.Random(2)
+    codes = ["A", "2A", "3C", "2D", "F", "5G", "K", "1K", "2K", "J", "1;31m", "?25l"]
+    pieces = ["ab", "c", "def ", "\n", "\n", "\n", "\r", "\b", *(f"\x1b[{code}" for code in codes)]
+    for _ in range(200):
+        text = "".join(chance.choices(pieces, k=20))
+        emulator = Emulator(columns=90, rows=21)
+        emulator.feed(text.replace("\n", "\r\n").encode())
+        assert printed_lines.of(text, 90) == emulator.lines(), repr(text)
+
+
+def test_hostile_codes_make_no_long_lines_and_no_new_ones():
+    text = "\x1b[999999999C\x1b[999999999Bx" * 1000 + "y" * 10**6 + "\rz" * 1000 + "\x1b]0;" * 1000
+    assert [len(line) for line in printed_lines.of(text, 500)] == [500]

@@ -34,7 +34,12 @@ def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:
 
     state = dict(STATE)
     shares = [Share(Reason("stopped", "<no> server"), 2), Share(Reason("up", "uploading", fraction=0.25), 3)]
-    bar = progress_display.NotebookBar(lambda: state, lambda *_, **__: Handle(), lambda: shares)
+
+    def display(data: dict[str, str], **options: bool) -> Handle:
+        shown.append(data)
+        return Handle()
+
+    bar = progress_display.NotebookBar(lambda: state, display, lambda: shares)
     wait_for(lambda: shown)
     assert 'max="10" value="5"' in shown[0]["text/html"] and "&lt;no&gt; server" in shown[0]["text/html"]
     assert 'value="25" style="width: 20em"></progress> 3 tasks: uploading' in shown[0]["text/html"]

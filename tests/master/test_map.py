@@ -231,7 +231,7 @@ def test_ten_times_the_chunks_cost_ten_times_as_much():
 def test_progress_counts_the_tasks_that_a_map_has_not_submitted_yet(monkeypatch):
     sources = []
     stopped = types.SimpleNamespace(stop=lambda: None)
-    monkeypatch.setattr(progress_display, "start", lambda *given: sources.extend(given) or stopped)
+    monkeypatch.setattr(progress_display, "start", lambda *given, **_: sources.extend(given) or stopped)
     interface = Inline(room=1, hold=True)
     interface.width = 1
     with pymw.Master(interface, progress=True) as master:

@@ -74,7 +74,8 @@ def test_a_map_over_a_generator_has_no_total_until_its_end(buffersize):
 
 def test_a_notebook_shows_no_total_that_is_unknown():
     shown = []
-    handle = SimpleNamespace(update=lambda data, raw: shown.append(data))
     state = {"submitted": 10, "finished": 4, "failed": 0, "cancelled": 0}
-    progress_display.NotebookBar(lambda: state, lambda *_, **__: handle, list, lambda: None).stop()
+    progress_display.NotebookBar(
+        lambda: state, lambda data, **_: shown.append(data), list, lambda: None
+    ).stop()
     assert shown[-1]["text/plain"].startswith("4 tasks, ") and "<progress" not in shown[-1]["text/html"]

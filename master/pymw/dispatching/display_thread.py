@@ -6,6 +6,10 @@ import threading
 from collections.abc import Callable
 from contextlib import suppress
 
+from pymw.dispatching.screen import screen
+
+_PATIENCE = 5.0  # seconds; it may be inside a notebook's `display`
+
 
 class DisplayThread:
     """Runs a function that draws until `stopping` is set.
@@ -24,7 +28,8 @@ class DisplayThread:
             self._thread.start()
 
     def stop(self) -> None:
-        """Ask the function to return, and wait until it has."""
+        """Ask the function to return, and wait a little until it has, and its last output is written."""
         self.stopping.set()
         if self._thread.is_alive():
-            self._thread.join()
+            self._thread.join(_PATIENCE)
+            screen.catch_up()

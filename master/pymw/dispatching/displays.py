@@ -4,34 +4,45 @@ from __future__ import annotations
 
 import sys
 from functools import partial
+from typing import IO
 
 from pymw import terminal
+from pymw.dispatching import notebook, thread_warnings
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.dispatching.printed_output import PrintedOutput
+from pymw.dispatching.screen import screen
 from pymw.dispatching.waiting_display import Stoppable, WaitingDisplay
 from pymw.system import interrupts
-from pymw.tasks.declarations import Interfaces
 
 
-def start(dispatcher: Dispatcher, kind: Interfaces, progress: bool | None) -> None:
-    """Give a dispatcher its displays, which end with it. `kind` is that of its interface."""
+def start(dispatcher: Dispatcher, progress: bool | None) -> None:
+    """Give a dispatcher its displays, which end with it."""
+    is_terminal = terminal.is_terminal(sys.stderr)
+    stream = terminal.unwrapped(sys.stderr) if is_terminal else None  # the program may redirect it later
+    is_notebook = terminal.notebook_display() is not None
+    if is_terminal:
+        thread_warnings.relay()
+    if is_notebook:
+        notebook.follow_cells(_end_cell)
     if progress is False:
         return
-    has_reader = terminal.is_terminal(sys.stderr) or terminal.notebook_display() is not None
-    # The other interfaces start tasks at once, so their users don't wonder what happens.
-    is_talkative = has_reader and kind in Interfaces.WITH_WORKER
-    if is_talkative:
-        dispatcher.printed = PrintedOutput()
+    if is_terminal or is_notebook:
+        dispatcher.printed = PrintedOutput(stream)
     if progress:
-        dispatcher.display = _start_bar(dispatcher, is_transient=False)
-    elif is_talkative:
-        start_bar = partial(_start_bar, dispatcher, is_transient=True)
+        dispatcher.display = _start_bar(dispatcher, stream, is_transient=False)
+    elif is_terminal or is_notebook:
+        start_bar = partial(_start_bar, dispatcher, stream, is_transient=True)
         dispatcher.display = WaitingDisplay(dispatcher.state, start_bar)
 
 
-def _start_bar(dispatcher: Dispatcher, is_transient: bool) -> Stoppable:
+def _end_cell(result: object) -> None:
+    """Let a cell's output arrive before its end: tools that run whole notebooks drop later output."""
+    screen.catch_up()
+
+
+def _start_bar(dispatcher: Dispatcher, stream: IO[str] | None, is_transient: bool) -> Stoppable:
     progress_display = interrupts.import_module("pymw.dispatching.progress_display")  # rich is slow to import
     bar: Stoppable = progress_display.start(
-        dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come, is_transient
+        dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come, is_transient, stream=stream
     )
     return bar

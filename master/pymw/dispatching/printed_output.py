@@ -1,12 +1,14 @@
-"""Shows the user what calls have printed on other computers, which may be hostile or print without end."""
+"""Shows the user what calls have printed. They may print without end, or run on a hostile computer."""
 
 from __future__ import annotations
 
-import sys
 import threading
 import time
+from typing import IO
 
 from pymw import terminal
+from pymw.dispatching import printed_lines
+from pymw.dispatching.screen import screen
 from pymw.tasks.ending import Ending
 
 _LINES_OF_STREAM = 40  # of one job; the last ones, as they tell how it ended
@@ -20,9 +22,10 @@ _TOO_MUCH = (
 
 
 class PrintedOutput:
-    """Writes the output of one master's jobs to stderr. Any thread may use it."""
+    """Writes the output of one master's jobs to a terminal, or else to stderr. Any thread may use it."""
 
-    def __init__(self) -> None:
+    def __init__(self, stream: IO[str] | None = None) -> None:
+        self._stream = stream
         self._lock = threading.Lock()
         self._room = 0  # lines, until the period ends
         self._period_end = 0.0
@@ -47,12 +50,21 @@ class PrintedOutput:
             else:
                 text = "" if self._has_left_out else _TOO_MUCH
                 self._has_left_out = True
-        terminal.show(sys.stderr, text)
+        if text:
+            screen.say(text, self._stream)
+
+
+def show_whole(stream: IO[str] | None, printed: str) -> None:
+    """Write a task's output as the program's own, as a pool does. A file gets its codes spelled out."""
+    text = terminal.visible(printed)
+    if text != printed and (terminal.is_terminal(stream) or terminal.notebook_display()):
+        text = "".join(f"{_safe(line)}\n" for line in printed_lines.of(printed, _LONGEST_LINE + 1))
+    terminal.show(stream, text)
 
 
 def _last_lines(printed: str) -> list[str]:
     """Return the end of a stream's output, in lines that are safe for a terminal."""
-    lines = printed.removesuffix("\n").split("\n") if printed else []
+    lines = printed_lines.of(printed, _LONGEST_LINE + 1)
     shown = [_safe(line) for line in lines[-_LINES_OF_STREAM:]]
     if left_out := len(lines) - len(shown):
         shown.insert(0, f"... ({left_out:,} earlier lines are left out)")
@@ -60,7 +72,5 @@ def _last_lines(printed: str) -> list[str]:
 
 
 def _safe(line: str) -> str:
-    # Progress bars return to the start of their line, and a terminal would show only their last state.
-    line = line.rstrip("\r").rpartition("\r")[2]
     cut = "..." if len(line) > _LONGEST_LINE else ""
     return terminal.visible(line[:_LONGEST_LINE]) + cut

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import html
+import io
 import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Any
+from typing import IO, Any
 
 from rich.console import Console, Group, RenderableType
 from rich.progress import (
@@ -24,13 +25,13 @@ from rich.table import Table
 from rich.text import Text
 
 from pymw.boinc.protocol.waiting_reasons import Share
-from pymw.dispatching import account
+from pymw.dispatching import account, notebook
 from pymw.dispatching.display_thread import DisplayThread
-from pymw.dispatching.footer import footer
+from pymw.dispatching.screen import screen
 from pymw.dispatching.time_left import TimeLeft
 from pymw.durations import duration
 from pymw.errors import PyMWError
-from pymw.terminal import in_a_line, notebook_cell, notebook_display, show
+from pymw.terminal import in_a_line, notebook_display
 
 _PERIOD = 0.2  # seconds
 _NOTEBOOK_PERIOD = 0.5
@@ -38,7 +39,7 @@ _LINE_PERIOD = 5.0
 _SHARES_PERIOD = 0.5  # counting by reason looks at every task
 _MOST_WAITS = 4  # lines below the bar
 _BAR_WIDTH = 30  # characters, of a step's bar
-NOTHING_IN_NOTEBOOK = {"text/html": "", "text/plain": ""}
+_NOTHING_IN_NOTEBOOK = {"text/html": "", "text/plain": ""}
 
 State = Callable[[], dict[str, int]]
 Shares = Callable[[], Sequence[Share]]
@@ -93,21 +94,71 @@ class _Snapshot:
         """The tasks that have ended, and of how many, in words."""
         return str(self.ended) if self.total is None else f"{self.ended} of {self.total}"
 
+    @property
+    def line(self) -> str:
+        """The counts and the reasons in one plain line."""
+        counts = ", ".join([f"tasks: {self.count} have ended", *self.others])
+        return "; ".join([counts, *(wait.text for wait in self.waits)])
 
-def draw_footer(display: object, console: Console, content: RenderableType) -> None:
-    """Show something below the program's output, until `footer.remove(display)`."""
-    footer.show(display, _rendered(console, content).splitlines(), console.file, console.height)
+
+def draw_footer(display: object, console: Console, content: RenderableType, line: str) -> None:
+    """Show something below the program's output, or else its plain line, until `screen.remove(display)`."""
+    screen.show(display, _rendered(console, content).splitlines(), line, console.file)
 
 
 def _rendered(console: Console, content: RenderableType) -> str:
-    with console.capture() as capture:
-        console.print(content)
+    """Return what a console would print. Its own `capture` ends with a flush, which may block."""
+    unseen = Console(
+        file=io.TextIOWrapper(io.BytesIO(), console.encoding),  # rich chooses its characters by the encoding
+        force_terminal=True,
+        force_jupyter=False,
+        legacy_windows=False,
+        color_system=console.color_system,  # type: ignore[arg-type]
+        width=console.width,
+    )
+    with unseen.capture() as capture:
+        unseen.print(content)
     return capture.get()
 
 
 def can_draw(console: Console) -> bool:
     """Return whether a console is a terminal that can move its cursor."""
     return console.is_terminal and not (console.is_dumb_terminal or console.legacy_windows)
+
+
+def updating_display() -> Callable[..., Any] | None:
+    """Return IPython's `display` in a notebook that can update what it shows. Spyder's console cannot."""
+    return None if "spyder_kernels" in sys.modules else notebook_display()
+
+
+class CellOutput:
+    """An output of a notebook that can be updated, and moved below another cell.
+
+    Attributes:
+        cell: The cell that it is below, once it is shown.
+    """
+
+    def __init__(self, display: Callable[..., Any]) -> None:
+        self.cell: object = None
+        self._display = display
+        self._handle: Any = None
+        self._shown = _NOTHING_IN_NOTEBOOK
+
+    def show(self, as_html: str, as_text: str) -> None:
+        """Update the output, or create it below the running cell."""
+        shown, cell = {"text/html": as_html, "text/plain": as_text}, notebook.running_cell()
+        if self._handle is None:
+            self.cell = cell
+            self._handle = notebook.in_cell(cell, self._display, shown, raw=True, display_id=True)
+        elif shown != self._shown:
+            notebook.in_cell(cell, self._handle.update, shown, raw=True)
+        self._shown = shown
+
+    def remove(self) -> None:
+        """Empty the output. The next `show` creates a new one."""
+        if self._handle is not None:
+            self.show("", "")
+            self._handle = None
 
 
 class _Follower:
@@ -129,11 +180,17 @@ class _Follower:
         self._thread.stop()
 
     def _follow(self) -> None:
-        while not self._thread.stopping.wait(self._period):
-            self._draw()
+        try:
+            while not self._thread.stopping.wait(self._period):
+                self._draw()
+        finally:
+            self._end()
 
     def _draw(self) -> None:
         raise NotImplementedError
+
+    def _end(self) -> None:
+        """Leave the last state, unless the display is transient."""
 
     def _snapshot(self) -> _Snapshot:
         if time.monotonic() >= self._next_shares:
@@ -186,18 +243,16 @@ class Display(_Follower):
         self._bar = self._bars.add_task("tasks", total=None, more="", time_left="")
         super().__init__(state, shares, to_come, _PERIOD)
 
-    def stop(self) -> None:
-        """Leave the last state on the screen, unless the bar is transient."""
-        super().stop()
-        footer.remove(self)
+    def _end(self) -> None:
+        screen.remove(self)
         if not self._is_transient:
-            show(self._console.file, _rendered(self._console, self._content()))
+            screen.say(_rendered(self._console, self._content(self._snapshot())), self._console.file)
 
     def _draw(self) -> None:
-        draw_footer(self, self._console, self._content())
-
-    def _content(self) -> RenderableType:
         now = self._snapshot()
+        draw_footer(self, self._console, self._content(now), now.line)
+
+    def _content(self, now: _Snapshot) -> RenderableType:
         if now.total is None:
             self._bars.tasks[0].total = None  # `update` cannot make it unknown again
         words: dict[str, Any] = {"more": ", ".join(now.others), "time_left": now.time_left}
@@ -218,17 +273,12 @@ class NotebookBar(_Follower):
     ) -> None:
         self._began = time.monotonic()
         self._is_transient = is_transient
-        self._display = display
-        self._cell = notebook_cell()
-        self._last = NOTHING_IN_NOTEBOOK
-        self._handle = display(self._last, raw=True, display_id=True)
+        self._output = CellOutput(display)
         super().__init__(state, shares, to_come, _NOTEBOOK_PERIOD)
 
-    def stop(self) -> None:
-        """Leave the last state below the cell, unless the bar is transient."""
-        super().stop()
+    def _end(self) -> None:
         if self._is_transient:
-            self._handle.update(NOTHING_IN_NOTEBOOK, raw=True)
+            self._output.remove()
         else:
             self._draw()
 
@@ -239,42 +289,41 @@ class NotebookBar(_Follower):
         bar = "" if now.total is None else f"{_html_bar(now.ended, now.total or 1)} "
         lines = [bar + words, *map(Line.for_notebook, now.waits)]
         plain = [words, *(line.text for line in now.waits)]
-        shown = {"text/html": "<br>".join(lines), "text/plain": "\n".join(plain)}
-        if self._is_transient and now.ended != now.total and self._cell != notebook_cell():
-            self._cell = notebook_cell()  # the user waits there now
-            self._handle.update(NOTHING_IN_NOTEBOOK, raw=True)
-            self._handle = self._display(shown, raw=True, display_id=True)
-        elif shown != self._last:
-            self._handle.update(shown, raw=True)
-        self._last = shown
+        if now.ended != now.total and self._output.cell is not notebook.running_cell():
+            self._output.remove()  # the user waits in another cell now
+        self._output.show("<br>".join(lines), "\n".join(plain))
 
 
 class Lines(_Follower):
     """A line of progress every few seconds, for logs and pipes. Short programs print none."""
 
-    def __init__(self, state: State, shares: Shares = list, to_come: ToCome = int) -> None:
+    def __init__(self, state: State, stream: IO[str] | None, shares: Shares, to_come: ToCome) -> None:
+        self._stream = stream
         self._last = ""
         super().__init__(state, shares, to_come, _LINE_PERIOD)
 
     def _draw(self) -> None:
-        now = self._snapshot()
-        counts = ", ".join([f"tasks: {now.count} have ended", *now.others])
-        line = "; ".join([counts, *(wait.text for wait in now.waits)])
+        line = self._snapshot().line
         if line != self._last:
-            show(sys.stderr, f"{line}\n")
+            screen.say(f"{line}\n", self._stream)
         self._last = line
 
 
 def start(
-    state: State, shares: Shares = list, to_come: ToCome = int, is_transient: bool = False
+    state: State,
+    shares: Shares = list,
+    to_come: ToCome = int,
+    is_transient: bool = False,
+    *,
+    stream: IO[str] | None = None,
 ) -> Display | NotebookBar | Lines:
-    """Start showing a master's progress: as a bar in a notebook or terminal, else as lines on stderr.
+    """Start showing a master's progress: as a bar in a notebook or terminal, else as lines.
 
-    A transient bar disappears when it is stopped.
+    A transient bar disappears when it is stopped. The stream is by default sys.stderr.
     """
-    if display := notebook_display():
+    if display := updating_display():
         return NotebookBar(state, display, shares, to_come, is_transient)
-    console = Console(file=sys.stderr)
+    console = Console(file=stream or sys.stderr)
     if can_draw(console):
         return Display(state, console, shares, to_come, is_transient)
-    return Lines(state, shares, to_come)
+    return Lines(state, stream, shares, to_come)

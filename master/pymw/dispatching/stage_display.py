@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.dispatching.display_thread import DisplayThread
-from pymw.dispatching.footer import footer
-from pymw.terminal import in_a_line, notebook_display, show
+from pymw.dispatching.screen import screen
+from pymw.terminal import in_a_line
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -46,33 +46,33 @@ class StageDisplay:
             return
         from rich.console import Console
 
-        from pymw.dispatching.progress_display import can_draw
+        from pymw.dispatching.progress_display import can_draw, updating_display
 
         console = Console(file=sys.stderr)
-        if display := notebook_display():
+        if display := updating_display():
             self._in_notebook(display)
         elif can_draw(console):
             self._in_terminal(console)
         else:
             for line in self._changes(_LINE_PERIOD):
-                show(sys.stderr, f"{line.text}\n")
+                screen.say(f"{line.text}\n")
 
     def _in_terminal(self, console: Console) -> None:
         from pymw.dispatching.progress_display import draw_footer
 
         try:
             for line in self._lines(_BAR_PERIOD):
-                draw_footer(self, console, line.for_terminal())
+                draw_footer(self, console, line.for_terminal(), line.text)
         finally:
-            footer.remove(self)
+            screen.remove(self)
 
     def _in_notebook(self, display: Callable[..., Any]) -> None:
-        from pymw.dispatching.progress_display import NOTHING_IN_NOTEBOOK
+        from pymw.dispatching.progress_display import CellOutput
 
-        handle = display(NOTHING_IN_NOTEBOOK, raw=True, display_id=True)
+        output = CellOutput(display)
         for line in self._changes(_BAR_PERIOD):
-            handle.update({"text/html": line.for_notebook(), "text/plain": line.text}, raw=True)
-        handle.update(NOTHING_IN_NOTEBOOK, raw=True)
+            output.show(line.for_notebook(), line.text)
+        output.remove()
 
     def _changes(self, period: float) -> Iterator[Line]:
         """Yield the stage whenever it has changed, until it ends."""

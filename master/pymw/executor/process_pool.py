@@ -11,7 +11,7 @@ from functools import partial
 from types import CodeType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
-from pymw import terminal
+from pymw.dispatching import printed_output
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.errors import FunctionError, InterfaceError, TaskError
 from pymw.executor import broken_pool
@@ -58,8 +58,8 @@ class ExecutorFuture(Future[T]):
         if isinstance(error, TaskError | InterfaceError | FunctionError):
             error = broken_pool.matching(error)
         if self.owner.shows_output:
-            terminal.show(sys.stdout, terminal.visible(end.stdout))
-            terminal.show(sys.stderr, terminal.visible(end.printed_stderr))
+            printed_output.show_whole(sys.stdout, end.stdout)
+            printed_output.show_whole(sys.stderr, end.printed_stderr)
         if not super().settle(value, error, end):
             return False
         # What the function holds, such as a model, may be large, and the program may keep this future.
@@ -130,6 +130,7 @@ class Executor(Master, ProcessPoolExecutor):
         if self._task_class is Future:
             self._task_class = ExecutorFuture
         self._stated_workers = None if has_processes else max_workers
+        self._dispatcher.printed = None  # a pool shows its tasks' output as the program's own
         self._replaces_processes = max_tasks_per_child is not None
         self._job_initializer: JobInitializer | None = None
         if isinstance(self._interface, MulticoreInterface):

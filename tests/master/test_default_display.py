@@ -125,6 +125,18 @@ def test_a_short_wait_shows_only_the_output_on_every_interface(monkeypatch, kind
     assert sys.stderr.getvalue() == "[str] hello\n"
 
 
+def test_a_tasks_lines_come_before_its_value(monkeypatch):
+    class Slow(Screen):
+        def write(self, text):
+            time.sleep(0.02)
+            return super().write(text)
+
+    monkeypatch.setattr(printed_output, "_PATIENCE", SOON)
+    monkeypatch.setattr(sys, "stderr", Slow())
+    PrintedOutput().show("f", Ending(ending.VALUE, stdout="hello"))
+    assert sys.stderr.getvalue() == "[f] hello\n"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("pool", [pymw.Executor, pymw.Pool])
 @pytest.mark.parametrize("interface", ["generic", "multicore"])

@@ -8,6 +8,7 @@ import threading
 import time
 
 import pytest
+from pymw.dispatching import program_output
 from pymw.dispatching import screen as screen_module
 from pymw.dispatching.screen import screen
 
@@ -81,6 +82,21 @@ def test_a_row_that_the_program_will_overwrite_stays_and_the_bar_steps_back(term
     show_until(terminal, ["plain first", "step 7"], first=["two", "three"])
 
 
+def test_a_line_waits_while_the_program_has_moved_to_an_inner_bar(terminal, as_standard, monkeypatch):
+    as_standard()
+    show_until(terminal, ["", "one"], first=["one"])
+    print("\router", end="", flush=True)
+    show_until(terminal, ["plain first", "outer"], first=["one"])
+    monkeypatch.setattr(program_output, "_LONGEST_WAIT", 60)
+    with monkeypatch.context() as patch:
+        patch.setattr(program_output, "_GAP_SECONDS", 60)  # however slow this computer is
+        print("\n\rinner", end="", flush=True)
+        screen.say("ours\n", terminal.stream)
+        screen.catch_up(0.05)
+        print("\x1b[A\rOUTER", end="", flush=True)
+    terminal.until(lambda: terminal.lines() == ["plain first", "ours", "OUTER", "inner"])
+
+
 def test_the_footer_leaves_a_line_editor_alone(terminal, as_standard):
     import tty
 
@@ -125,11 +141,10 @@ def test_nobody_waits_twice_for_a_stream_that_is_stuck(monkeypatch):
         screen.say("one\n", stream)
         assert entered.wait(60)
         with monkeypatch.context() as patch:
-            patch.setattr(screen_module, "_PATIENCE", 0.05)
-            screen.catch_up()
+            screen.catch_up(0.05)
             patch.setattr(screen_module, "_POLL", None)  # another wait would fail
             screen.say("two\n", stream)
-            screen.catch_up()
+            screen.catch_up(0.05)
         assert written == []
     finally:
         released.set()

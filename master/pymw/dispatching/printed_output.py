@@ -15,6 +15,8 @@ _LINES_OF_STREAM = 40  # of one job; the last ones, as they tell how it ended
 _LONGEST_LINE = 500  # characters
 _LINES_PER_PERIOD = 400  # of all jobs
 _PERIOD = 60.0  # seconds
+_PATIENCE = 0.1  # seconds for which a job's value waits for its lines
+_SHARE_OF_WAITING = 0.05  # of the time, at most
 _TOO_MUCH = (
     "pymw: calls print a lot, so some of their output is left out here; future.stdout and future.stderr have "
     "it, and progress=False shows none\n"
@@ -29,6 +31,7 @@ class PrintedOutput:
         self._lock = threading.Lock()
         self._room = 0  # lines, until the period ends
         self._period_end = 0.0
+        self._next_wait = 0.0
         self._has_left_out = False
         self._last: Ending | None = None
 
@@ -52,6 +55,14 @@ class PrintedOutput:
                 self._has_left_out = True
         if text:
             screen.say(text, self._stream)
+            self._let_lines_go_first()
+
+    def _let_lines_go_first(self) -> None:
+        """Wait a moment, so that the lines come before whatever the program prints about the value."""
+        began = time.monotonic()
+        if began >= self._next_wait:
+            screen.catch_up(_PATIENCE)
+            self._next_wait = began + (time.monotonic() - began) / _SHARE_OF_WAITING
 
 
 def show_whole(stream: IO[str] | None, printed: str) -> None:

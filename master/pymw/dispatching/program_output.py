@@ -23,6 +23,8 @@ from typing import IO, Any
 _MOVE_BACK = re.compile(rb"\r(?!\r*\n)|\x08|\x1b\[[0-9;]*[ADFGH]")
 _QUIET_SECONDS = 0.1  # `input` flushes the streams, and then writes its prompt past them
 _DRAWING_SECONDS = 5.0  # after the cursor has moved back
+_GAP_SECONDS, _LONGEST_WAIT = 0.02, 0.5  # for a gap in the program's drawing
+_POLL = 0.005
 _METHODS = ("write", "flush")
 
 
@@ -39,8 +41,6 @@ class ProgramOutput:
     def watch(self, screen: IO[str]) -> bool:
         """Watch the streams that go to a terminal; return False if output may reach it in another way."""
         streams = (screen, sys.stdout, sys.stderr, sys.__stdout__, sys.__stderr__)
-        if any(map(_is_pipe, streams)):  # to a program such as tee
-            return False
         for stream in streams:
             buffer = _terminal_buffer(stream)
             if buffer is None or buffer in self._buffers:
@@ -51,7 +51,7 @@ class ProgramOutput:
             buffer.write = partial(self._pass_on, buffer.write)
             buffer.flush = partial(self._pass_on, buffer.flush)
             self._last_write = time.monotonic()  # a thread may be inside the old `write`
-        return True
+        return not any(map(_is_pipe, streams))  # to a program such as tee
 
     def unwatch(self) -> None:
         """Give the streams their own methods back."""
@@ -63,9 +63,18 @@ class ProgramOutput:
         self._writers.clear()
         self.forget_drawing()
 
-    def is_quiet(self) -> bool:
-        """Return whether the program is not writing just now."""
-        return not self._writers and time.monotonic() - self._last_write >= _QUIET_SECONDS
+    def is_quiet(self, seconds: float = _QUIET_SECONDS) -> bool:
+        """Return whether the program has not been writing for this long."""
+        return not self._writers and time.monotonic() - self._last_write >= seconds
+
+    def wait_for_gap(self) -> None:
+        """Wait a little if the program is in the middle of drawing.
+
+        tqdm moves down, draws an inner bar, and moves up, in three writes. It would end up in our line.
+        """
+        end = time.monotonic() + _LONGEST_WAIT
+        while self.is_drawing() and not self.is_quiet(_GAP_SECONDS) and time.monotonic() < end:
+            time.sleep(_POLL)
 
     def is_drawing(self) -> bool:
         """Return whether the program has redrawn something lately, or the cursor is still in such a row."""

@@ -107,9 +107,9 @@ class _Screen:
         if self._statuses.pop(display, None) is not None:
             self._wake()
 
-    def catch_up(self) -> None:
-        """Wait until all is written, unless the terminal takes nothing."""
-        self._wait_while(lambda: self._has_news or self._busy_since is not None, _PATIENCE)
+    def catch_up(self, patience: float = _PATIENCE) -> None:
+        """Wait until all is written, unless the terminal has taken nothing for this many seconds."""
+        self._wait_while(lambda: self._has_news or self._busy_since is not None, patience)
 
     def wait_for_warnings(self) -> None:
         """Wait until all warnings are written."""
@@ -209,6 +209,8 @@ class _Screen:
             self._footer = None
 
     def _write_texts(self) -> None:
+        if self._texts:
+            self._output.wait_for_gap()
         texts = [self._texts.popleft() for _ in range(len(self._texts))]
         for (stream, _), group in itertools.groupby(texts, lambda text: (text.stream, id(text.cell))):
             same = list(group)

@@ -5,6 +5,7 @@ The first call waits for the file `go`, so that a test can see the display first
 """
 
 import logging
+import random
 import sys
 import threading
 import time
@@ -105,7 +106,9 @@ def silent(master):
 
 if __name__ == "__main__":
     scene, display, interface = sys.argv[1:]
+    random.seed(1)
     with pymw.Master(interface, max_workers=1, progress=None if display == "on" else False) as opened:
         values = list(globals()[scene](opened))
     Path("values.part").write_text(repr(values), encoding="utf-8")
     Path("values.part").rename("values")
+    print("the next random number is", random.random())  # a display that imported rich would change it

@@ -1,6 +1,7 @@
 """progress=True shows how far all tasks are."""
 
 import io
+import os
 import re
 import time
 
@@ -8,7 +9,7 @@ import pymw
 import pytest
 from pymw.boinc.protocol.waiting_reasons import Reason, Share
 from pymw.dispatching import account, progress_display
-from rich.console import Console
+from pymw.dispatching.bar_rows import BarRows
 
 from tests.master.inline import Inline
 from tests.support.waiting import wait_for
@@ -18,11 +19,21 @@ STATE = {"waiting": 2, "running": 3, "submitted": 10, "finished": 4, "failed": 1
 
 def test_a_bar_follows_the_counts_and_stays_at_the_end() -> None:
     stream, state = io.StringIO(), dict(STATE)
-    bar = progress_display.Display(lambda: state, Console(file=stream, force_terminal=True, width=100))
+    bar = progress_display.Display(lambda: state, stream)
     state.update(running=0, waiting=0, finished=9)
     bar.stop()
     last = stream.getvalue()
     assert "10/10" in last and "100%" in last and "1 failed" in last
+
+
+@pytest.mark.parametrize("columns", [1, 12, 30, 80, 300])
+def test_rows_fit_the_terminal_and_keep_all_words(monkeypatch: pytest.MonkeyPatch, columns: int) -> None:
+    monkeypatch.setattr("pymw.dispatching.bar_rows.USUAL_SIZE", os.terminal_size((columns, 24)))
+    words = "50% 5/10, 3 running, 1 failed, 0:00:07, about 7 s left, and a reason that is rather long"
+    rows = BarRows(io.StringIO()).of(words, 0.5, label="tasks")
+    assert max(map(len, rows)) <= columns
+    assert re.sub("[-# ]", "", "".join(rows)) == f"tasks{words}".replace(" ", "")
+    assert ("#####-----" in rows[0]) == (columns >= 30)
 
 
 def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:

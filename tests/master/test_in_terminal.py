@@ -95,4 +95,4 @@ def test_ctrl_c_ends_a_program_and_erases_the_bar(tmp_path):
         terminal.until_it_shows(BAR)
         terminal.type("\x03")
         assert terminal.finish() == -signal.SIGINT
-        assert terminal.lines()[-1] == "KeyboardInterrupt" and "━" not in "".join(terminal.lines())
+        assert terminal.lines()[-1] == "KeyboardInterrupt" and BAR not in "".join(terminal.lines())

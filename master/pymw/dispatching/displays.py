@@ -7,12 +7,11 @@ from functools import partial
 from typing import IO
 
 from pymw import terminal
-from pymw.dispatching import notebook, thread_warnings
+from pymw.dispatching import notebook, progress_display, thread_warnings
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.dispatching.printed_output import PrintedOutput
 from pymw.dispatching.screen import screen
 from pymw.dispatching.waiting_display import Stoppable, WaitingDisplay
-from pymw.system import interrupts
 
 
 def start(dispatcher: Dispatcher, progress: bool | None) -> None:
@@ -41,8 +40,5 @@ def _end_cell(result: object) -> None:
 
 
 def _start_bar(dispatcher: Dispatcher, stream: IO[str] | None, is_transient: bool) -> Stoppable:
-    progress_display = interrupts.import_module("pymw.dispatching.progress_display")  # rich is slow to import
-    bar: Stoppable = progress_display.start(
-        dispatcher.state, dispatcher.shares, dispatcher.sources.tasks_to_come, is_transient, stream=stream
-    )
-    return bar
+    to_come = dispatcher.sources.tasks_to_come
+    return progress_display.start(dispatcher.state, dispatcher.shares, to_come, is_transient, stream=stream)

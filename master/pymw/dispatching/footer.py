@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from pymw.dispatching.terminal_device import RESTORE_CURSOR, SAVE_CURSOR, Device, room_below
 
 _ERASE_BELOW, _ERASE_RIGHT = "\x1b[J", "\x1b[K"
+_NO_WRAP, _WRAP = "\x1b[?7l", "\x1b[?7h"  # a row that is too wide would scroll the screen
 _FREE_ROWS = 2  # of the screen, for the cursor and the last output
 
 
@@ -35,6 +36,6 @@ class Footer:
             text = _ERASE_RIGHT if len(rows) == len(self._drawn) else _ERASE_BELOW
         if rows:
             below = "".join(f"\r\n{_ERASE_RIGHT}{row}" for row in rows)
-            text += f"{room_below(len(rows))}{SAVE_CURSOR}{below}{RESTORE_CURSOR}"
+            text += f"{room_below(len(rows))}{SAVE_CURSOR}{_NO_WRAP}{below}{_WRAP}{RESTORE_CURSOR}"
         self._drawn = rows
         self._device.write(text)

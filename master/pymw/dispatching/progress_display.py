@@ -2,43 +2,29 @@
 
 from __future__ import annotations
 
-import html
-import io
 import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import IO, Any
-
-from rich.console import Console, Group, RenderableType
-from rich.progress import (
-    BarColumn,
-    MofNCompleteColumn,
-    Progress,
-    TaskProgressColumn,
-    TextColumn,
-    TimeElapsedColumn,
-)
-from rich.progress_bar import ProgressBar
-from rich.table import Table
-from rich.text import Text
 
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account, notebook
+from pymw.dispatching.bar_rows import BarRows
 from pymw.dispatching.display_thread import DisplayThread
 from pymw.dispatching.screen import screen
 from pymw.dispatching.time_left import TimeLeft
 from pymw.durations import duration
 from pymw.errors import PyMWError
-from pymw.terminal import in_a_line, notebook_display
+from pymw.terminal import in_a_line, is_terminal, notebook_display
 
 _PERIOD = 0.2  # seconds
 _NOTEBOOK_PERIOD = 0.5
 _LINE_PERIOD = 5.0
 _SHARES_PERIOD = 0.5  # counting by reason looks at every task
 _MOST_WAITS = 4  # lines below the bar
-_BAR_WIDTH = 30  # characters, of a step's bar
 _NOTHING_IN_NOTEBOOK = {"text/html": "", "text/plain": ""}
 
 State = Callable[[], dict[str, int]]
@@ -53,16 +39,14 @@ class Line:
     text: str
     fraction: float | None = None
 
-    def for_terminal(self) -> RenderableType:
-        """Return it for rich."""
-        if self.fraction is None:
-            return Text(self.text)
-        row = Table.grid(padding=(0, 1))
-        row.add_row(ProgressBar(1.0, self.fraction, _BAR_WIDTH), Text(self.text))
-        return row
+    def for_terminal(self, rows: BarRows) -> list[str]:
+        """Return it as rows of a terminal."""
+        return rows.of(self.text, self.fraction)
 
     def for_notebook(self) -> str:
         """Return it as HTML."""
+        import html  # noqa: PLC0415  every program imports this module, and only notebooks need that one
+
         if self.fraction is None:
             return html.escape(self.text)
         return f"{_html_bar(round(100 * self.fraction), 100)} {html.escape(self.text)}"
@@ -99,31 +83,6 @@ class _Snapshot:
         """The counts and the reasons in one plain line."""
         counts = ", ".join([f"tasks: {self.count} have ended", *self.others])
         return "; ".join([counts, *(wait.text for wait in self.waits)])
-
-
-def draw_footer(display: object, console: Console, content: RenderableType, line: str) -> None:
-    """Show something below the program's output, or else its plain line, until `screen.remove(display)`."""
-    screen.show(display, _rendered(console, content).splitlines(), line, console.file)
-
-
-def _rendered(console: Console, content: RenderableType) -> str:
-    """Return what a console would print. Its own `capture` ends with a flush, which may block."""
-    unseen = Console(
-        file=io.TextIOWrapper(io.BytesIO(), console.encoding),  # rich chooses its characters by the encoding
-        force_terminal=True,
-        force_jupyter=False,
-        legacy_windows=False,
-        color_system=console.color_system,  # type: ignore[arg-type]
-        width=console.width,
-    )
-    with unseen.capture() as capture:
-        unseen.print(content)
-    return capture.get()
-
-
-def can_draw(console: Console) -> bool:
-    """Return whether a console is a terminal that can move its cursor."""
-    return console.is_terminal and not (console.is_dumb_terminal or console.legacy_windows)
 
 
 def updating_display() -> Callable[..., Any] | None:
@@ -223,41 +182,35 @@ class Display(_Follower):
     def __init__(
         self,
         state: State,
-        console: Console,
+        stream: IO[str],
         shares: Shares = list,
         to_come: ToCome = int,
         is_transient: bool = False,
     ) -> None:
-        self._console = console
+        self._began = time.monotonic()
+        self._stream = stream
         self._is_transient = is_transient
-        self._bars = Progress(
-            TextColumn("tasks"),
-            BarColumn(),
-            TaskProgressColumn(),
-            MofNCompleteColumn(),
-            TextColumn("{task.fields[more]}"),
-            TimeElapsedColumn(),
-            TextColumn("{task.fields[time_left]}"),
-            console=console,
-        )
-        self._bar = self._bars.add_task("tasks", total=None, more="", time_left="")
         super().__init__(state, shares, to_come, _PERIOD)
 
     def _end(self) -> None:
         screen.remove(self)
         if not self._is_transient:
-            screen.say(_rendered(self._console, self._content(self._snapshot())), self._console.file)
+            screen.say("".join(f"{row}\n" for row in self._rows(self._snapshot())), self._stream)
 
     def _draw(self) -> None:
         now = self._snapshot()
-        draw_footer(self, self._console, self._content(now), now.line)
+        screen.show(self, self._rows(now), now.line, self._stream)
 
-    def _content(self, now: _Snapshot) -> RenderableType:
-        if now.total is None:
-            self._bars.tasks[0].total = None  # `update` cannot make it unknown again
-        words: dict[str, Any] = {"more": ", ".join(now.others), "time_left": now.time_left}
-        self._bars.update(self._bar, completed=now.ended, total=now.total or None, **words)
-        return Group(self._bars.get_renderable(), *map(Line.for_terminal, now.waits))
+    def _rows(self, now: _Snapshot) -> list[str]:
+        fraction = now.ended / now.total if now.total else None
+        count = f"{now.ended}/{now.total}" if now.total else f"{now.ended}/?"
+        if now.total:
+            count = f"{100 * now.ended // now.total}% {count}"
+        elapsed = str(timedelta(seconds=int(time.monotonic() - self._began)))
+        words = ", ".join(filter(None, [count, *now.others, elapsed, now.time_left]))
+        layout = BarRows(self._stream)
+        waits = [row for wait in now.waits for row in wait.for_terminal(layout)]
+        return [*layout.of(words, fraction, label="tasks"), *waits]
 
 
 class NotebookBar(_Follower):
@@ -323,7 +276,6 @@ def start(
     """
     if display := updating_display():
         return NotebookBar(state, display, shares, to_come, is_transient)
-    console = Console(file=stream or sys.stderr)
-    if can_draw(console):
-        return Display(state, console, shares, to_come, is_transient)
+    if is_terminal(stream or sys.stderr):
+        return Display(state, stream or sys.stderr, shares, to_come, is_transient)
     return Lines(state, stream, shares, to_come)

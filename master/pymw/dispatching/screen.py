@@ -167,11 +167,13 @@ class _Screen:
         statuses = list(self._statuses.copy().values())
         device = Device.of(statuses[0].stream) if statuses else None
         wants_footer = self._choose_form(statuses, device)
-        if self._texts or not wants_footer or not self._output.is_quiet():
+        has_texts = bool(self._texts)
+        if has_texts or not wants_footer or not self._output.is_quiet():
             self._erase()
         if not statuses:
             self._output.unwatch()
-        self._write_texts()
+        if has_texts:
+            self._write_texts()
         # A draw that is stuck would come out just before the program's next lines, too late to be erased.
         if wants_footer and device is not None and not device.is_paused():
             self._draw([row for status in statuses for row in status.rows], device)
@@ -209,8 +211,7 @@ class _Screen:
             self._footer = None
 
     def _write_texts(self) -> None:
-        if self._texts:
-            self._output.wait_for_gap()
+        self._output.wait_for_gap()
         texts = [self._texts.popleft() for _ in range(len(self._texts))]
         for (stream, _), group in itertools.groupby(texts, lambda text: (text.stream, id(text.cell))):
             same = list(group)

@@ -1,24 +1,18 @@
 """Shows a long step, such as packing or an upload, in programs that have no progress bar."""
 
-# Most steps end before anything is shown, and rich takes a while to import.
-# ruff: noqa: PLC0415
-
 from __future__ import annotations
 
 import itertools
 import sys
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any
+from typing import IO, Any
 
 from pymw.boinc.protocol.waiting_reasons import Reason
+from pymw.dispatching.bar_rows import BarRows
 from pymw.dispatching.display_thread import DisplayThread
+from pymw.dispatching.progress_display import CellOutput, Line, updating_display
 from pymw.dispatching.screen import screen
-from pymw.terminal import in_a_line
-
-if TYPE_CHECKING:
-    from rich.console import Console
-
-    from pymw.dispatching.progress_display import Line
+from pymw.terminal import in_a_line, is_terminal, unwrapped
 
 _QUIET_SECONDS = 1.0  # shorter steps show nothing
 _BAR_PERIOD = 0.25
@@ -44,31 +38,22 @@ class StageDisplay:
     def _follow(self) -> None:
         if self._thread.stopping.wait(_QUIET_SECONDS):
             return
-        from rich.console import Console
-
-        from pymw.dispatching.progress_display import can_draw, updating_display
-
-        console = Console(file=sys.stderr)
         if display := updating_display():
             self._in_notebook(display)
-        elif can_draw(console):
-            self._in_terminal(console)
+        elif is_terminal(sys.stderr):
+            self._in_terminal(unwrapped(sys.stderr))
         else:
             for line in self._changes(_LINE_PERIOD):
                 screen.say(f"{line.text}\n")
 
-    def _in_terminal(self, console: Console) -> None:
-        from pymw.dispatching.progress_display import draw_footer
-
+    def _in_terminal(self, stream: IO[str]) -> None:
         try:
             for line in self._lines(_BAR_PERIOD):
-                draw_footer(self, console, line.for_terminal(), line.text)
+                screen.show(self, line.for_terminal(BarRows(stream)), line.text, stream)
         finally:
             screen.remove(self)
 
     def _in_notebook(self, display: Callable[..., Any]) -> None:
-        from pymw.dispatching.progress_display import CellOutput
-
         output = CellOutput(display)
         for line in self._changes(_BAR_PERIOD):
             output.show(line.for_notebook(), line.text)
@@ -80,8 +65,6 @@ class StageDisplay:
 
     def _lines(self, period: float) -> Iterator[Line]:
         """Yield the stage once in each period, until it ends."""
-        from pymw.dispatching.progress_display import Line
-
         while not self._thread.stopping.is_set():
             if stage := self._stage():
                 yield Line(f"pymw: {in_a_line(stage.text)}", stage.fraction)

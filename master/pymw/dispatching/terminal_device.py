@@ -19,7 +19,8 @@ from typing import IO
 SAVE_CURSOR, RESTORE_CURSOR = "\x1b7", "\x1b8"
 _DOWN = "\x1bD"  # scrolls if necessary, and unlike a newline keeps the column
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-_USUAL_SIZE = os.terminal_size((80, 24))
+_VIRTUAL_TERMINAL = 4  # ENABLE_VIRTUAL_TERMINAL_PROCESSING, a mode of Windows' consoles
+USUAL_SIZE = os.terminal_size((80, 24))
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,14 +44,14 @@ class Device:
             descriptor = stream.fileno()
         except (OSError, ValueError):
             return None
-        return cls(stream, descriptor, os.isatty(descriptor) and _knows_escape_codes())
+        return cls(stream, descriptor, os.isatty(descriptor) and _knows_escape_codes(descriptor))
 
     def size(self) -> os.terminal_size:
         """Return the terminal's columns and lines."""
         with suppress(OSError):
             if all(size := os.get_terminal_size(self.descriptor)):
                 return size
-        return _USUAL_SIZE
+        return USUAL_SIZE
 
     def is_free(self) -> bool:
         """Return False in a background job, and while a line editor, pager or debugger has the terminal."""
@@ -127,10 +128,14 @@ def _rows_of(line: str, columns: int) -> int:
     return rows
 
 
-def _knows_escape_codes() -> bool:
+def _knows_escape_codes(descriptor: int) -> bool:
     if sys.platform == "win32":
-        from rich.console import detect_legacy_windows  # noqa: PLC0415  rich is slow to import
+        import ctypes  # noqa: PLC0415
+        import msvcrt  # noqa: PLC0415
 
-        if detect_legacy_windows():
+        mode = ctypes.c_ulong()
+        handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
+        ctypes.WinDLL("kernel32").GetConsoleMode(handle, ctypes.byref(mode))
+        if not mode.value & _VIRTUAL_TERMINAL:
             return False
     return os.environ.get("TERM", "").lower() not in ("dumb", "unknown")

@@ -125,12 +125,17 @@ class System:
         for file in sorted(self._folder.rglob("lib*/**/*.so*")):
             self._libraries.setdefault(file.name, file)
 
+    def install_program(self, source: str, target: str) -> str:
+        """Copy a program of the packages into the runtime with its loader; return the loader's usual name."""
+        program = self._folder / source
+        loader = PurePosixPath(elf.links(program.read_bytes(), program.name).loader).name
+        runtime.write(self._tree / target, program.read_bytes(), executable=True)
+        runtime.install_loader(self._tree, self._library(loader).read_bytes())
+        return loader
+
     def install_python(self, minor: str, lean: bool) -> str:
         """Copy the program, extension modules and the loader; return the loader's usual name."""
-        program = self._folder / f"usr/bin/python{minor}"
-        loader = PurePosixPath(elf.links(program.read_bytes(), program.name).loader).name
-        runtime.write(self._tree / "bin/python", program.read_bytes(), executable=True)
-        runtime.install_loader(self._tree, self._library(loader).read_bytes())
+        loader = self.install_program(f"usr/bin/python{minor}", "bin/python")
         extensions = runtime.layout("linux", minor).extensions
         for file in sorted((self._folder / f"usr/lib/python{minor}/lib-dynload").glob("*.so")):
             if contents.is_wanted_extension(file.name, lean=lean):

@@ -13,7 +13,7 @@ PARTS = {
     "packager": ("tests/packager/", "tests/platforms/"),
     "layers": ("tests/layers/", "tests/reach/", "tests/libraries/"),
     "master": ("tests/master/", "tests/test_pythons.py"),
-    "embedded": ("tests/embedded/", "tests/remote/", "tests/gpu/"),
+    "embedded": ("tests/embedded/", "tests/remote/", "tests/gpu/", "tests/join/"),
     "stock": ("tests/stock/",),
     "wasi": ("tests/wasi/",),
     "windows": ("tests/windows/", "tests/real_parts/"),

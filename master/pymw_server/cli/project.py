@@ -21,6 +21,8 @@ examples:
       Create a project in the directory lab. Clients will reach this computer at that URL.
   pymw project serve lab --compute
       Serve the project until Ctrl-C, and let this computer run its tasks too.
+  pymw project join-script lab --output join.sh
+      Write a script with which any Linux computer joins, without root: `ssh desk7 sh < join.sh`.
   boinccmd --project_attach http://192.0.2.7:8080/pymw/ KEY
       On another computer: join the project, with the volunteers' key that `create` has printed.
   pymw project status lab
@@ -35,6 +37,10 @@ If you pipe the output, the first key in it is the owner's. Don't give that one 
 Runs the project's server until Ctrl-C or SIGTERM. It builds the app versions (the files that clients download
 to run tasks) in the background: for this computer's platform at once, and for another when the first computer
 needs it. After an upgrade of PyMW, it builds them again. It adds none once you have built one yourself.""",
+    "join-script": """\
+Writes a shell script that lends a computer to the project: run it with `ssh COMPUTER sh < join.sh`, or as a
+batch job with `sbatch join.sh`. The computer needs Linux on x86-64 or 64-bit ARM, but no root, Python, BOINC
+or Internet. `sh join.sh --help` shows how to lend less. The script contains the volunteers' key.""",
     "backup": """\
 Writes the project into one file, even while the server is running. It verifies the copy before that replaces
 an older file.
@@ -68,6 +74,7 @@ _ALL_PROCESSORS = "all"
 _MODULES = {
     **dict.fromkeys(("serve", "redirect", "systemd"), "project_serve"),
     **dict.fromkeys(("key", "task_key"), "project_keys"),
+    "join_script": "project_join",
 }
 
 
@@ -82,6 +89,8 @@ def add_to(commands: Any) -> None:
     actions = project.add_subparsers(metavar="COMMAND", required=True)
     _add_create(actions)
     _add_serve(actions)
+    join = _command(actions, "join-script", "write a script with which computers join", "join_script")
+    join.add_argument("--output", metavar="FILE", type=user_path, help="the file to write (default: stdout)")
     _add_moves(actions)
     status = _command(actions, "status", "show the tasks, computers and problems", "status")
     status.add_argument(

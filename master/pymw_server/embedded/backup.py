@@ -216,7 +216,7 @@ def _copy_database(source: Path, target: Path) -> None:
 
 
 def _files(layout: Layout) -> Iterator[Path]:
-    for name in ("keys", "download", "upload", "apps"):
+    for name in ("keys", "download", "upload", "apps", "join"):
         for parent, _, names in os.walk(layout.folder / name, onerror=_raise_unless_gone, followlinks=True):
             yield from (Path(parent, name) for name in sorted(names) if not name.endswith(_UNFINISHED))
 

@@ -27,7 +27,8 @@ log = logging.getLogger("pymw.server")
 
 # Names of files in an archive; nothing else is unpacked.
 _MEMBER = re.compile(
-    r"project\.sqlite|pymw_project\.toml|(keys|download/[0-9a-f]{2}|upload/[0-9a-f]{2})/[^/\\:]+|apps/[^\\:]+"
+    r"project\.sqlite|pymw_project\.toml|"
+    r"(keys|join|download/[0-9a-f]{2}|upload/[0-9a-f]{2})/[^/\\:]+|apps/[^\\:]+"
 )
 _HEADER = "comment"
 _GZIP = b"\x1f\x8b"

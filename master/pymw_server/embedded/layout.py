@@ -12,6 +12,7 @@
                            account keys owner_key and volunteer_key; later also upload_secrets_replaced
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
     client/                the data folder of the BOINC client that `serve --compute` runs
+    join/                  the archives of BOINC's client that the scripts of `join-script` download
     download/XX/NAME       input files and files of app versions; immutable
     upload/XX/NAME         uploaded files; NAME.part until they are complete
 
@@ -99,6 +100,11 @@ class Layout:
     def apps(self) -> Path:
         """App versions, as pymw-package builds them."""
         return self.folder / "apps"
+
+    @property
+    def join(self) -> Path:
+        """The archives of BOINC's client for join scripts."""
+        return self.folder / "join"
 
     def key(self, name: str) -> Path:
         """Return the path of a key, such as `code_sign_private` or `owner_key`."""

@@ -31,7 +31,7 @@ _WHY_SUSPENDED = (
     "by default BOINC pauses while a computer is busy or in use, or on battery, and its user can pause it"
 )
 _ALL_LEFT = (
-    "all computers have left: start the script of `pymw project join-script` again, unless its batch jobs "
+    "all computers have left: start the script of the command `join-script` again, unless its batch jobs "
     "are still queued"
 )
 _CUT_OFF = (

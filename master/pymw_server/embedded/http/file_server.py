@@ -17,6 +17,7 @@ from pymw_server.embedded.http.disk import Disk
 from pymw_server.embedded.http.request_limits import RateLimiter
 from pymw_server.embedded.http.upload_handler import UploadHandler
 from pymw_server.embedded.http.uploads import Uploads
+from pymw_server.embedded.join import archives
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import database, gzipped_files
 from pymw_server.embedded.settings import Settings
@@ -71,7 +72,7 @@ class FileServer:
         name = http.path_params["name"]
         if not job_names.is_name(name):
             return PlainTextResponse("no such file\n", 404)
-        path = self._layout.download(name)
+        path = self._layout.join / name if archives.NAME.fullmatch(name) else self._layout.download(name)
         try:
             if original := gzipped_files.original_of(self.reader, name):
                 nbytes = await self.disk.run(partial(gzipped_files.make, self._layout, original))

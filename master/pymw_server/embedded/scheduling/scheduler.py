@@ -115,7 +115,7 @@ _BUILDING = (
 _BUILD_FAILED = (
     "The project could not build its application for computers of type {platform}, and tries again"
 )
-_NEW_SCRIPT = "make a new script with `pymw project join-script`"
+_NEW_SCRIPT = "make a new script with the command `join-script`"
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
 # Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
 # whose processors are all busy with other projects.

@@ -1,0 +1,56 @@
+"""Fills in join.sh with a project's URL, its keys, its archives and the client's settings."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Mapping, Sequence
+from contextlib import closing
+from importlib import resources
+
+from pymw_worker.supervisor import environment
+
+from pymw_server.embedded import private_client, signing_key
+from pymw_server.embedded.join.archives import Archive
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import database
+from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
+
+
+def text(layout: Layout, url: str, archives: Sequence[Archive]) -> str:
+    """Return the script, which contains the volunteers' key. Raises ProjectError."""
+    with (
+        database.error_context("read", layout.database),
+        closing(database.connect_to_read(layout.database)) as db,
+    ):
+        code_key = signing_key.public(db, layout).text()
+    # The words with a dollar sign are variables of the script's function write_settings.
+    settings = private_client.files(url, layout.read_key("volunteer_key"), "$processors", "$memory_percent")
+    settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release $platform")
+    values = {
+        "@URL@": url,
+        "@ARCHIVES@": "\n        ".join(map(_case, archives)),
+        "@SETTINGS@": _here_documents(settings),
+        "@IDENTITY_PREFIX@": IDENTITY_PREFIX,
+        "@ARGUMENTS@": shlex.join(private_client.ARGUMENTS),
+        "@HIDDEN_PROGRAMS@": shlex.join(private_client.HIDDEN_PROGRAMS),
+        "@CERTIFICATES@": " ".join(environment.CERTIFICATES),
+    }
+    script = resources.files(__package__).joinpath("join.sh").read_text(encoding="utf-8")
+    for marker, value in values.items():
+        script = script.replace(marker, value)
+    return script
+
+
+def _case(archive: Archive) -> str:
+    """Return the lines of a `case` statement that choose an archive."""
+    indent = "\n            "
+    return (
+        f"{archive.machine}){indent}archive={archive.name}"
+        f"{indent}size={archive.nbytes} hash={archive.sha256} ;;"
+    )
+
+
+def _here_documents(texts: Mapping[str, str]) -> str:
+    """Return commands that write files. Unlike arguments, here-documents are hidden from other users."""
+    commands = [f"cat >{shlex.quote(name)} <<EOF || return\n{text}EOF" for name, text in texts.items()]
+    return "\n    ".join(commands)

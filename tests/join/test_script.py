@@ -1,0 +1,154 @@
+"""The join script on a computer that has only BusyBox: no glibc, no Python, and no name for its user."""
+
+import os
+import re
+import signal
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw_server.embedded.layout import Layout
+from pymw_server.protocol import code_signing
+
+from tests.embedded.conftest import Lab
+from tests.embedded.server import reserved_port
+from tests.join.computers import SOON, Computer, children_of, with_busybox
+from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def computer(join_script: bytes, tmp_path: Path) -> Iterator[Computer]:
+    with with_busybox(tmp_path / "small", noexec=["tmp"]) as running:
+        running.put("join.sh", join_script)
+        yield running
+
+
+def assert_clean(computer: Computer) -> None:
+    """Check that no file and no process is left. BusyBox's `timeout` ends a second after its command."""
+    assert not computer.traces()
+    assert [line for line in computer.processes().values() if not line.startswith("timeout")] == []
+    wait_for(lambda: not computer.processes(), "the end of all processes", tell=computer.processes)
+
+
+def surroundings():
+    return dict(os.environ), Path("/proc/self/maps").read_text()
+
+
+def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: Computer) -> None:
+    # Its directory has a space, and so long a path that workers make links to it in /tmp.
+    computer.run("mkdir '/ada/my scratch'")
+    variables = "TMPDIR='/ada/my scratch' TOKEN=private http_proxy=http://127.0.0.1:1 CUDA_VISIBLE_DEVICES=3"
+    script = computer.start(f"{variables} exec sh -s -- --processors 1 --memory 2G < join.sh")
+    script.wait_to_say("with 1 processor(s) and 2048 MB, in /ada/my scratch/pymw-")
+    folder, number = folder_in(script.said(), computer), number_in(script.said())
+    assert folder.stat().st_mode & 0o777 == 0o700
+    assert (folder / "coproc_info.xml").exists(), "the client could not start itself to look for GPUs"
+    record = record_of(lab, number)
+    assert (record["processors"], record["lent_memory"]) == (1, pytest.approx(2 * 2**30, rel=0.001))
+
+    with pymw.Master("boinc", project=lab.project.folder) as master:
+        first = master.submit(surroundings)
+        wait_on(computer, first.done, "the first value", lab)
+        variables, libraries = first.result()
+        assert "client/lib" not in libraries + str(variables)
+        (client,) = [pid for pid, line in computer.processes().items() if line.startswith("./boinc")]
+        *inherited, _ = Path(f"/proc/{client}/environ").read_text().split("\0")
+        assert [each for each in inherited if "pymw-" not in each] == ["CUDA_VISIBLE_DEVICES=3"]
+
+        endless = master.submit(time.sleep, 1000)
+        wait_on(computer, lambda: record_of(lab, number)["holds"], "a task", lab)
+        lines = "\n".join(computer.processes().values())
+        assert lab.project.volunteer_key() not in lines and (folder / "secret").read_text() not in lines
+
+        foreground = os.getpgid(script.pid)
+        for pid in computer.processes():  # as a terminal does
+            with suppress(ProcessLookupError):
+                if os.getpgid(pid) == foreground:
+                    os.kill(pid, signal.SIGINT)
+        assert script.wait() == 0 and "left the project" in script.said()
+        assert has_left(lab, number)
+        assert not folder.exists()
+        assert_clean(computer)
+        endless.cancel()
+
+
+def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Computer) -> None:
+    scripts = [computer.start("exec ./join.sh --processors 1") for _ in range(3)]
+    for script in scripts:
+        script.wait_to_say("in /var/tmp/pymw-")  # /tmp is noexec
+    (alone, whole, spared) = scripts
+    folders = {script: folder_in(script.said(), computer) for script in scripts}
+    numbers = {script: number_in(script.said()) for script in scripts}
+    assert len(set(numbers.values())) == 3
+
+    os.kill(alone.pid, signal.SIGKILL)
+    wait_for(lambda: not folders[alone].exists(), "its second process to clean up", SOON)
+    assert has_left(lab, numbers[alone])
+
+    # Now both of a script's processes are killed, and its client runs on.
+    first = whole.pid
+    for pid in children_of(first):
+        if "join.sh" in computer.processes().get(pid, ""):
+            with suppress(ProcessLookupError):  # a subshell
+                os.kill(pid, signal.SIGKILL)
+    os.kill(first, signal.SIGKILL)
+    assert whole.wait() == -signal.SIGKILL
+    assert folders[whole].exists() and not has_left(lab, numbers[whole])
+
+    said = computer.run("SLURM_JOB_ID=7 ./join.sh --idle 8")
+    assert "there has been no call for 8 seconds" in said and has_left(lab, number_in(said))
+    assert has_left(lab, numbers[whole]) and not has_left(lab, numbers[spared])
+    assert computer.traces() == [folders[spared]]
+
+    os.kill(spared.pid, signal.SIGTERM)
+    assert spared.wait() == 0
+    assert_clean(computer)
+
+
+def refusal(computer: Computer, script: bytes) -> str:
+    """Run a script that must fail and leave nothing behind; return what it has said."""
+    computer.put("changed.sh", script)
+    said = computer.run("sh < changed.sh", status=1)
+    assert "has joined" not in said
+    assert_clean(computer)
+    return said
+
+
+def test_it_says_that_the_server_is_down(lab: Lab, computer: Computer, join_script: bytes) -> None:
+    with reserved_port() as port:
+        script = join_script.replace(f":{lab.server.port}/".encode(), f":{port}/".encode())
+        assert re.search(f"cannot reach http://127.0.0.1:{port}/pymw/: .*refused", refusal(computer, script))
+
+
+def test_it_runs_no_client_with_another_hash(computer: Computer, join_script: bytes) -> None:
+    script = re.sub(rb"hash=\w+", b"hash=" + b"0" * 64, join_script)
+    assert "has the wrong hash" in refusal(computer, script)
+
+
+def test_it_says_that_its_key_is_wrong(lab: Lab, computer: Computer, join_script: bytes) -> None:
+    key = lab.project.volunteer_key().encode()
+    assert re.search("refuses this computer: .*key", refusal(computer, join_script.replace(key, key[:-4])))
+
+
+def test_it_takes_no_other_code_signing_key(lab: Lab, computer: Computer, join_script: bytes) -> None:
+    """The server stands for an impostor: it has another key than the script."""
+    key = Layout(lab.project.folder).read_key("code_sign_public").encode()
+    script = join_script.replace(key, code_signing.generate().public.text().strip().encode())
+    assert re.search("refuses this computer: .*signing key", refusal(computer, script))
+
+
+def test_a_script_that_was_cut_off_does_nothing(computer: Computer) -> None:
+    assert computer.run("head -n -1 join.sh | sh") == ""
+
+
+def test_it_says_what_the_computer_lacks(computer: Computer, join_script: bytes) -> None:
+    computer.run("chmod 755 /var/tmp /dev/shm && chmod 555 /ada", as_root=True)
+    assert "found no directory" in refusal(computer, join_script)
+    computer.put("changed.sh", join_script.replace(b"x86_64)", b"sparc)"))
+    assert "no BOINC client for x86_64 processors" in computer.run("sh changed.sh", status=1)

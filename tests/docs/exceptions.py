@@ -7,6 +7,7 @@ NOT_RUN = [
         "git clone",
         "tests/packager/test_wheel.py installs the distribution, which takes minutes",
     ),
+    ("README.md", "ssh desk7", "needs other computers; tests/join has sshd and Slurm"),
     ("CONTRIBUTING.md", "make quick", "the tests do not run themselves"),
     ("CONTRIBUTING.md", "export SOURCE_DATE_EPOCH", "builds a release; tests/packager/test_wheel.py does it"),
     (
@@ -51,6 +52,8 @@ NOT_RUN = [
         "sudo apt",
         "installs BOINC's client as a service; tests/embedded has clients",
     ),
+    ("docs/scientists/guide-lab.md", "ssh desk7", "needs other computers; tests/join has sshd and Slurm"),
+    ("docs/scientists/guide-lab.md", "pymw project create spare", "needs a login node; tests/join has one"),
     (
         "docs/scientists/guide-class.md",
         "pymw project create",

@@ -75,7 +75,7 @@ def test_a_missing_key_and_remote_app_versions_are_refused(
 @pytest.mark.parametrize(
     ("answer", "words"),
     [
-        ((404, {}, b"nothing"), "cannot run PyMW.s tasks yet"),
+        ((404, {}, b"nothing"), "is not a project.s URL"),
         ((200, {}, b"<html>"), "master URL"),
         ((200, {}, b'{"format": 1, "app": "hello", "task_keys": [], "min_quorum": 1}'), "is not from PyMW"),
         ((200, {}, b"\xff"), "master URL"),
@@ -92,6 +92,14 @@ def test_a_url_without_a_pymw_project_is_explained(
 ) -> None:
     monkeypatch.setattr("pymw.boinc.remote.http._TIMEOUT", 1.0)
     with web_server(lambda path, body: answer) as url, pytest.raises(ProjectError, match=words):
+        RemoteBackend(url)
+
+
+def test_a_boinc_project_without_pymw_is_sent_to_pymw_setup() -> None:
+    with (
+        web_server(lambda path, body: (404 if path.endswith(".json") else 200, {}, b"")) as url,
+        pytest.raises(ProjectError, match=r"cannot run PyMW.s tasks yet: run `pymw_setup"),
+    ):
         RemoteBackend(url)
 
 

@@ -33,15 +33,21 @@ def add_to(commands: Any) -> None:
 
 def _add(options: argparse.Namespace) -> int:
     # Connecting to a project needs many imports that the other commands do not.
-    from pymw.boinc.remote.account_key import AccountKey, save_key  # noqa: PLC0415
-    from pymw.boinc.remote.backend import check_account  # noqa: PLC0415
+    from pymw.boinc.remote.account_key import AccountKey, save_key, where_to_get  # noqa: PLC0415
+    from pymw.boinc.remote.backend import check_account, is_embedded, read_facts  # noqa: PLC0415
     from pymw.boinc.remote.http import HttpClient  # noqa: PLC0415
 
     with HttpClient(options.url) as http:
+        source = where_to_get(is_embedded(read_facts(http)))
         if sys.stdin.isatty():
-            key = AccountKey(getpass.getpass(f"Account key for {http.url}: "))
+            print(f"{source[0].upper()}{source[1:]}.", file=sys.stderr)
+            text = getpass.getpass(f"Account key for {http.url}: ")
         else:
-            key = AccountKey(sys.stdin.readline())
+            text = sys.stdin.readline()
+        try:
+            key = AccountKey(text)
+        except KeyFileError as error:
+            raise KeyFileError(f"{error}: {source}") from error
         check_account(http, key)
     print(f"saved in {save_key(http.url, key)}")
     return 0

@@ -9,6 +9,7 @@ import argparse
 import platform
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +20,7 @@ from pymw_packager.version import __version__
 
 from pymw.boinc import missing_project, servers
 from pymw.cli.findings import Finding, fault, ok
-from pymw.errors import ProjectError, PyMWError
+from pymw.errors import InterfaceError, KeyFileError, ProjectError, PyMWError
 from pymw.terminal import in_a_line, typed
 
 DESCRIPTION = """\
@@ -113,10 +114,16 @@ def _boinc_client() -> Finding:
 
 
 def _remote(url: str) -> Iterator[Finding]:
-    from pymw.interfaces.boinc import backends  # noqa: PLC0415
+    from pymw.interfaces.boinc import backends, signing_key  # noqa: PLC0415
 
-    backends.open_backend(url, None).close()
-    yield ok(f"{url} answers, and takes your tasks")
+    with closing(backends.open_backend(url, None)) as backend:
+        try:
+            signing_key.load_key(backend, None)
+        except (InterfaceError, KeyFileError) as error:
+            yield ok(f"{url} answers, and knows your account key")
+            yield fault(f"a program without key= cannot sign its tasks: {error}", "")
+        else:
+            yield ok(f"{url} answers, and takes your tasks")
 
 
 def _project(kind: str, folder: Path) -> Iterator[Finding]:

@@ -117,7 +117,9 @@ def create(path: Path | None = None, passphrase: str = "") -> PublicKey:
     except FileExistsError as error:
         raise KeyFileError(f"the key file {path} already exists: choose another --file") from error
     except OSError as error:
-        raise KeyFileError(f"the key {path} cannot be written: {error.strerror}") from error
+        raise KeyFileError(
+            f"the key {path} cannot be written: {error.strerror}; choose another --file"
+        ) from error
     return public_key
 
 
@@ -135,7 +137,9 @@ def load(path: Path | None = None, passphrase: str = "") -> TaskKey:
         pem = path.read_bytes()
         mode = path.stat().st_mode
     except FileNotFoundError as error:
-        raise KeyFileError(f"cannot find the key {path}: create one with `pymw keys create`") from error
+        raise KeyFileError(
+            f"cannot find the key {path}: check its path, or create it with `pymw keys create`"
+        ) from error
     except OSError as error:
         raise KeyFileError(f"the key {path} cannot be read: {error.strerror}") from error
     if os.name == "posix" and stat.S_IMODE(mode) & 0o077:

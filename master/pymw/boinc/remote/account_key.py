@@ -30,10 +30,7 @@ class AccountKey:
         """Raise KeyFileError if the text is not a key. The message does not show the text."""
         self.text = straight_quotes(text).strip().strip("\"'").lower()
         if not _KEY.fullmatch(self.text):
-            raise KeyFileError(
-                "that is not an account key, which has 32 digits and letters a to f: copy yours from your "
-                "account's page on the project's web site"
-            )
+            raise KeyFileError("that is not an account key, which has 32 digits and letters a to f")
         own_keys.remember(self.text.encode())
 
     def __repr__(self) -> str:
@@ -53,17 +50,30 @@ def find_key(url: str, path: Path | None) -> AccountKey:
         url: the project's.
         path: file with the key; None: use the key in the environment, or else the saved one.
     """
-    if path is not None:
-        return read_key(path)
-    if text := os.environ.get(VARIABLE):
-        return AccountKey(text)
-    path = key_path(url)
-    if not path.exists():
+    text = os.environ.get(VARIABLE)
+    if path is None and not text and not key_path(url).exists():
         raise KeyFileError(
-            f"no account key is stored for {url}: run `pymw account add {url}`, which asks for it, or set "
-            f"{VARIABLE}"
+            f"no account key is stored for {url}: run `pymw account add {url}`, which says where to get it, "
+            f"or set {VARIABLE}"
         )
-    return read_key(path)
+    if path is not None or not text:
+        return read_key(path or key_path(url))
+    try:
+        return AccountKey(text)
+    except KeyFileError as error:
+        raise KeyFileError(
+            f"{VARIABLE}: {error}; unset it and run `pymw account add {url}`, which says where to get the key"
+        ) from error
+
+
+def where_to_get(is_embedded: bool) -> str:
+    """Return how a scientist gets the account key for a project of this kind."""
+    if is_embedded:
+        return (
+            "programs need the owner's key, not the volunteers': in the project's directory on its server, "
+            "`pymw project key .` prints it"
+        )
+    return "copy yours from your account's page on the project's web site"
 
 
 def read_key(path: Path) -> AccountKey:
@@ -82,7 +92,11 @@ def read_key(path: Path) -> AccountKey:
 def save_key(url: str, key: AccountKey) -> Path:
     """Save the account key of a project in a file that only its owner can read. Raises KeyFileError."""
     path = key_path(url)
-    with files.error_context(path, "written", KeyFileError):
+    try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         files.write(path, [f"{key.text}\n".encode()])
+    except OSError as error:
+        raise KeyFileError(
+            f"{path} cannot be written: {error.strerror}; give your programs the key in {VARIABLE} instead"
+        ) from error
     return path

@@ -98,8 +98,7 @@ class RemoteBackend(DescribedBackend):
         except BaseException:
             self._http.close()
             raise
-        # Only an embedded project can ask functions.
-        self.is_embedded = self._reports_reasons = agreements.FUNCTION in self._facts.agreements
+        self.is_embedded = self._reports_reasons = is_embedded(self._facts)
         self._closing = threading.Event()
         self._outages = WarnOnce()
         self._http.has_worked = True
@@ -371,7 +370,7 @@ class RemoteBackend(DescribedBackend):
         """Ask an embedded project again: its app versions and its computers change while a program runs."""
         if self.is_embedded:
             with suppress(ProjectError):
-                self._facts = replace(self._facts, targets=_read_facts(self._http).targets)
+                self._facts = replace(self._facts, targets=read_facts(self._http).targets)
         return super().targets()
 
     def _status(self) -> Status:
@@ -519,12 +518,12 @@ def check_account(http: HttpClient, key: AccountKey) -> Facts:
 
     Raises ProjectError.
     """
-    facts = _read_facts(http)
+    facts = read_facts(http)
     try:
         Rpc(http, key, threading.Event(), 0.0).batches("")
     except Rejected as error:
         explanations = {
-            rpc.BAD_KEY: "does not know this account key",
+            rpc.BAD_KEY: f"does not know this account key: {account_key.where_to_get(is_embedded(facts))}",
             "no file access": "does not let this account submit jobs: ask the project's administrator to "
             "allow it",
         }
@@ -534,8 +533,19 @@ def check_account(http: HttpClient, key: AccountKey) -> Facts:
     return facts
 
 
-def _read_facts(http: HttpClient) -> Facts:
+def is_embedded(facts: Facts) -> bool:
+    """Return whether a project with these features is an embedded one: only those can ask functions."""
+    return agreements.FUNCTION in facts.agreements
+
+
+def read_facts(http: HttpClient) -> Facts:
+    """Return a project's features, which are public. Raises ProjectError."""
     reply = http.ask("GET", "pymw.json")
+    if reply.status == 404 and http.ask("GET", "get_project_config.php").status == 404:
+        raise ProjectError(
+            f"{http.url} is not a project's URL: use the whole URL with which volunteers attach, which "
+            "usually ends in /pymw/ for an embedded project"
+        )
     if reply.status == 404:
         raise ProjectError(
             f"{http.url} cannot run PyMW's tasks yet: run `pymw_setup -p pymw_tasks --restart` in the "

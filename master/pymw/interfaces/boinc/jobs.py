@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import dataclasses
 import logging
-import os
 import tempfile
 import threading
 from collections.abc import Sequence
@@ -15,7 +14,7 @@ from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.warn_once import WarnOnce
-from pymw_worker.formats import arguments, manifest, signatures
+from pymw_worker.formats import arguments, manifest
 from pymw_worker.formats.arguments import Live
 from pymw_worker.formats.bundle import SOURCE
 
@@ -33,6 +32,7 @@ from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
+from pymw.interfaces.boinc.signing_key import load_key as load_key  # noqa: PLC0414
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -496,21 +496,3 @@ def _temporary_space() -> AbstractContextManager[None]:
 def _alike(agreement: Agreement) -> bool | str:
     """Return whether the computers of a job must be of one kind, as in Workunit."""
     return VERSION if agreement == agreements.PORTABLE else agreement == agreements.ALIKE
-
-
-def load_key(backend: Backend, path: Path | None) -> task_keys.TaskKey | None:
-    """Load the key that signs tasks from `path`, the project or the default place; None if unsigned.
-
-    Raises InterfaceError, KeyFileError.
-    """
-    trusted, secret = backend.task_keys()
-    if not trusted and path is None:
-        return None
-    key = task_keys.load(path or secret, os.environ.get(task_keys.PASSPHRASE, ""))
-    if trusted and key.public not in trusted:
-        key_ids = " or ".join(signatures.key_id(public) for public in trusted)
-        raise InterfaceError(
-            f"the project's volunteers trust the task key {key_ids}, not {key.id}: name its file with key=. "
-            "On a stock server, the owner can also add the public half of yours (--key FILE.pub)"
-        )
-    return key

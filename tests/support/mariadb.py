@@ -107,6 +107,11 @@ class MariaDB:
                 cursor.execute(statement)
         return DatabaseAccess(name, USER, PASSWORD, "localhost")
 
+    def as_root(self, statement: str) -> None:
+        """Execute a statement as the database's administrator."""
+        with self._root() as connection, connection.cursor() as cursor:
+            cursor.execute(statement)
+
     def _root(self) -> "pymysql.Connection[pymysql.cursors.Cursor]":
         return pymysql.connect(unix_socket=str(self.socket), user="root", autocommit=True)
 

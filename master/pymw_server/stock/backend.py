@@ -28,7 +28,7 @@ from pymw_packager.names import APP
 from pymw_packager.warn_once import WarnOnce
 
 from pymw_server.protocol import waiting_causes
-from pymw_server.stock import daemons, jobs_table, template_files, tools
+from pymw_server.stock import daemons, jobs_table, template_files, tools, transitioner
 from pymw_server.stock.daemons import TRIVIAL
 from pymw_server.stock.home import APPS, ASSIMILATOR, ServerHome, split_command
 from pymw_server.stock.jobs_table import JobsTable
@@ -171,6 +171,8 @@ class ServerBackend(DescribedBackend):
         if not stopped and (programs := self._stopped_daemons()):
             start = self._home.start_command
             stopped = f"{', '.join(sorted(programs))} does not run: no results come until `{start}`"
+            if self._table.is_transitioner_stuck(self._home):
+                stopped = f"{transitioner.CAUSE}: {transitioner.remedy(start)}"
         gpu, gpu_memory = self._facts.gpu, self._facts.gpu_memory or 0
         return self._explained(self._table.reasons(names, self._app, stopped, gpu, gpu_memory))
 

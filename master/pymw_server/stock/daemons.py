@@ -40,6 +40,7 @@ COMMON = {
 STOP_SECONDS = 60.0  # seconds for all daemons to stop; a transitioner or validator finishes its round first
 _FINISHING = 600.0  # additional seconds for a daemon that is writing large files
 _PAUSE = 0.1
+_LOG_TAIL = 256 << 10  # bytes
 
 
 @dataclass(frozen=True)
@@ -259,6 +260,23 @@ def _process(home: ServerHome, daemon: DaemonEntry) -> DaemonProcess:
         return DaemonProcess(daemon, None)
     pid = _running_pid(home, file)
     return DaemonProcess(daemon, pid, started) if pid else DaemonProcess(daemon, None)
+
+
+def log_path(home: ServerHome, daemon: DaemonEntry) -> Path:
+    """Return a daemon's log. bin/start writes there, whatever log_dir is: log_dir is for the web server."""
+    return home.folder / f"log_{short_host()}" / daemon.log
+
+
+def last_log(home: ServerHome, daemon: DaemonEntry) -> str:
+    """Return the end of what a daemon has logged since its last start; "" if that cannot be read."""
+    path = log_path(home, daemon)
+    try:
+        with path.open("rb") as stream:
+            stream.seek(max(0, path.stat().st_size - _LOG_TAIL))
+            text = stream.read().decode("utf-8", "replace")
+    except OSError:
+        return ""
+    return text.rpartition("Executing command:")[2]
 
 
 def _running_pid(home: ServerHome, file: Path) -> int | None:

@@ -24,8 +24,9 @@ from pymw_worker.gpu.cards import CUDA
 
 from pymw_server.protocol import waiting_causes
 from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation
+from pymw_server.stock import transitioner
 from pymw_server.stock.database import Database, marks
-from pymw_server.stock.home import DatabaseAccess
+from pymw_server.stock.home import DatabaseAccess, ServerHome
 
 OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
@@ -134,6 +135,10 @@ class JobsTable:
         unmet = waiting_reasons.card(gpu, memory) if on_cards and not self._knows_card(gpu, memory) else ""
         versions = [name for name, _ in self.app_versions(app)]
         return waiting_reasons_of(self._rows, names, versions, dict.fromkeys(on_cards, unmet))
+
+    def is_transitioner_stuck(self, home: ServerHome) -> bool:
+        """Return whether the transitioner has exited because of the database's join buffer."""
+        return transitioner.is_stopped_by_join_buffer(home, self._rows)
 
     def _knows_card(self, gpu: str, memory: int) -> bool:
         """Return whether a computer of the last month has such a graphics card."""

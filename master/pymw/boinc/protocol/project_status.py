@@ -37,6 +37,7 @@ class Status:
         idle: how many computers have asked lately, and have no job.
         processors: of all computers that have asked in the last day; 0 if unknown.
         confirmed: the platforms that a computer of the last day is sure to run; `platforms` has guesses, too.
+        stopped: why no job can end, not even one that a computer has had, in a sentence; "" if jobs can.
     """
 
     time: float = 0.0
@@ -47,6 +48,7 @@ class Status:
     idle: int = 0
     processors: int = 0
     confirmed: tuple[str, ...] = ()
+    stopped: str = ""
 
     def is_stale(self) -> bool:
         """Return whether the assimilator has stopped renewing it."""
@@ -64,6 +66,8 @@ class Status:
             is_expected: whether the project's setup includes an assimilator that publishes its status.
         """
         is_stale = self.is_stale()
+        if self.stopped and not is_stale and reason.kind != "stopped":
+            return Reason("stopped", self.stopped, True, is_running=False)
         is_queued = reason.kind.endswith("queue")
         # The web RPCs report a job as in progress from its first result to its end, also between results.
         may_be_queued = is_queued or reason == SENT
@@ -105,6 +109,7 @@ def parse(data: bytes) -> Status:
             int(content.get("idle", 0)),  # release 1.2.0 does not write these two
             int(content.get("processors", 0)),
             tuple(map(_line, content.get("confirmed", ()))),  # since release 1.6.0
+            _line(content.get("stopped", "")),  # nor do releases before 1.6.0 write this one
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

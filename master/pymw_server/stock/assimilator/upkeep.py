@@ -13,7 +13,7 @@ from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.errors import ProjectError
 from pymw.system import files
 
-from pymw_server.stock import applications, feeder, scheduler, variants
+from pymw_server.stock import applications, feeder, scheduler, transitioner, variants
 from pymw_server.stock.assimilator.conventions import Log
 from pymw_server.stock.assimilator.finished_workunits import FinishedWorkunit
 from pymw_server.stock.database import Database
@@ -151,6 +151,9 @@ class Upkeep:
             self._next_probe = time.monotonic() + (0.0 if self._health.error else _PROBE_SECONDS)
         jam = feeder.jam(self._home, self._database)
         lost = feeder.lost_classes(self._home, self._database)
+        stopped = ""
+        if transitioner.is_stopped_by_join_buffer(self._home, self._database.rows):
+            stopped = f"{transitioner.CAUSE}: {transitioner.remedy('bin/start')}"  # the file is public
         status = Status(
             time=time.time(),
             platforms=self._binding.platforms,
@@ -160,6 +163,7 @@ class Upkeep:
             idle=feeder.idle_computers(self._database),
             processors=feeder.processors(self._database),
             confirmed=self._binding.confirmed_platforms(),
+            stopped=stopped,
         )
         path = self._home.facts.with_name(project_status.FILE)
         with files.error_context(path, "written"):

@@ -70,7 +70,7 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
         help="which Python to embed. auto: download one for the platform; none: embed no Python; freeze: "
         "the Python that runs this command, only for this computer's platform; debian: one from this "
         "computer's apt sources, only for Linux; PATH: the Python in this directory or archive "
-        "(default: %(default)s)",
+        "(default: auto)",
     )
     add(
         "--python-version",

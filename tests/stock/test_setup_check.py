@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import re
 import shutil
 import subprocess
@@ -11,9 +12,12 @@ from pathlib import Path
 
 import pytest
 from pymw.boinc.protocol import project_facts
+from pymw.boinc.remote import account_key
+from pymw.cli import main as pymw_command
 from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
 from pymw_server.stock.setup import check, uploads
+from pymw_server.stock.setup.installation import read_installation
 
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.web import DOWN, Web
@@ -63,7 +67,8 @@ def test_a_project_that_is_set_up_and_runs_has_no_faults(
         "version 1.00 for windows_intelx86; tasks signed with ",
         "/sandbox/ and its scheduler answer",
         "/sandbox/download gives volunteers the application",
-        "/sandbox/job_file.php accepts uploads of 7 MB",
+        "/sandbox/job_file.php answers programs. upload_max_filesize in its php.ini limits each input file",
+        "/sandbox_cgi/file_upload_handler answers clients that upload results",
         "/sandbox/pymw.json tells programs on other computers about the project",
     ):
         assert words in output
@@ -75,6 +80,37 @@ def test_the_setting_that_stops_uploads_is_named(web: Web, status: int, setting:
     web.upload_answer = status, "can't parse request message: "
     (finding,) = uploads.check(f"http://127.0.0.1:{web.port}/sandbox/")
     assert not finding.good and finding.remedy.startswith(f"raise {setting}")
+
+
+def test_the_limit_on_one_file_is_tried_as_a_program_tries_it(
+    web: Web, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.delenv(account_key.VARIABLE, raising=False)
+    web.pages["pymw.json"] = project_facts.Facts("pymw", (), 1).text()
+    url = f"http://127.0.0.1:{web.port}/sandbox/"
+    (finding,) = uploads.check(url)
+    assert "7 MB" not in finding.text
+    monkeypatch.setattr("sys.stdin", io.StringIO("0" * 32))
+    assert pymw_command.main(re.search("`pymw (.+)`", finding.text)[1].split()) == 0
+    (finding,) = uploads.check(url)
+    assert "input files of 2 MB, but not of 4 MB; for larger ones, raise upload_max_filesize" in finding.text
+    web.limits.upload_max_filesize = 8 << 20
+    (finding,) = uploads.check(url)
+    assert finding.good and finding.text.endswith("accepts input files of 7 MB")
+
+
+def test_the_check_transfers_what_clients_do(project: FreshProject, web: Web) -> None:
+    def faults() -> str:
+        state = read_installation(project.home, project.database)
+        return "\n".join(each.text for each in check._web_server(project.home, state) if not each.good)
+
+    assert faults() == ""
+    for web.refused in (".gz", "file_upload_handler", "job_file.php"):
+        assert f"{web.refused} answers 403 Forbidden" in faults()
+    web.refused = ""
+    web.pages["download/pymw_1.00_windows_intelx86.exe.gz"] = "MZ, as a proxy has unpacked it"
+    assert "pymw_1.00_windows_intelx86.exe.gz is not the file" in faults()
 
 
 def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:

@@ -7,6 +7,9 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
+from tests.remote.stock_limits import Limits
+
+NO_FILE = b"<data_server_reply>\n    <status>0</status>\n    <file_size>0</file_size>\n</data_server_reply>"
 PAGE = "<html><!-- <scheduler>http://127.0.0.1:{port}/sandbox_cgi/cgi</scheduler> --></html>"
 DOWN = (
     '<scheduler_reply>\n<message priority="low">Server error: feeder not running</message>\n'
@@ -23,6 +26,8 @@ class Web:
         self.folder = Path()
         self.pages: dict[str, str] = {}
         self.upload_answer = 200, "no such action"
+        self.limits = Limits()
+        self.refused = ""  # the ending of the names that the server's configuration forbids
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_GET(self) -> None:
@@ -31,17 +36,28 @@ class Web:
                 file /= name.removeprefix("download/") or "index.php"
                 faults = web.pages.get(name, "")
                 content = faults.encode() or (file.read_bytes() if file.is_file() else b"")
-                self.send_response(200 if content else 404)
-                self.end_headers()
-                with suppress(ConnectionError):  # the check reads only the beginning of a large file
-                    self.wfile.write(content)
+                self._send(200 if content else 404, content)
 
             def do_POST(self) -> None:
-                self.rfile.read(int(self.headers["Content-Length"]))
-                status, reason = web.upload_answer
-                self.send_response(status)
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                if b"<get_file_size>" in body:
+                    self._send(200, NO_FILE)
+                elif b"query_batches" in body:
+                    self._send(200, b"<query_batches>\n</query_batches>")
+                # BOINC looks at the errors of single files only after it has accepted an account key.
+                elif b"<upload_files>" in body:
+                    status, _, content = web.limits.answer(body)
+                    self._send(status, content)
+                else:
+                    status, reason = web.upload_answer
+                    self._send(status, RPC_ERROR.format(reason).encode())
+
+            def _send(self, status: int, content: bytes) -> None:
+                is_refused = web.refused and self.path.endswith(web.refused)
+                self.send_response(403 if is_refused else status)
                 self.end_headers()
-                self.wfile.write(RPC_ERROR.format(reason).encode())
+                with suppress(ConnectionError):  # the check does not read every file
+                    self.wfile.write(b"Forbidden" if is_refused else content)
 
             def log_message(self, *_arguments: object) -> None:
                 pass

@@ -108,6 +108,7 @@ class ServerHome:
         daemons: their command lines, in the file's order.
         feeder_slots: how many results the feeder offers to the scheduler at a time.
         feeder_query_size: how many it reads from the database at a time.
+        upload_url: where clients upload results; "" if config.xml does not say.
     """
 
     folder: Path
@@ -122,6 +123,7 @@ class ServerHome:
     daemons: tuple[str, ...]
     feeder_slots: int = _FEEDER_SLOTS
     feeder_query_size: int = _FEEDER_QUERY_SIZE
+    upload_url: str = ""
 
     @classmethod
     def open(cls, folder: Path) -> ServerHome:
@@ -171,6 +173,7 @@ class ServerHome:
             daemons=tuple(_text(daemon, "cmd") for daemon in root.iterfind("daemons/daemon")),
             feeder_slots=(slots.isdecimal() and int(slots)) or _FEEDER_SLOTS,
             feeder_query_size=(query_size.isdecimal() and int(query_size)) or _FEEDER_QUERY_SIZE,
+            upload_url=_text(config, "upload_url"),
         )
 
     def in_download(self, name: str) -> Path:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import http.client
 import os
 import re
@@ -18,14 +19,14 @@ from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.remote.rpc import OUTPUT
 from pymw.cli.findings import Finding, fault, ok, repairable
 from pymw.errors import ProjectError
-from pymw_packager import task_keys
+from pymw_packager import hashing, task_keys
 from pymw_packager.check import check as check_version
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, platform_of, version_text
 from pymw_packager.outdated import is_outdated
 from pymw_platforms import BROWSER
 
-from pymw_server.stock import daemons, feeder, plan_classes, scheduler, variants
+from pymw_server.stock import daemons, feeder, plan_classes, scheduler, transitioner, variants
 from pymw_server.stock.daemons import DaemonProcess, short_host
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
@@ -36,7 +37,6 @@ from pymw_server.stock.task_folder import TaskFolder
 
 _KEYS = ("code_sign_public", "upload_private", "upload_public")
 _STOP_FILES = ("stop_daemons", "stop_sched")
-_LOG_TAIL = 256 << 10  # bytes
 # The feeder logs a critical message that its ordering options are ignored with --alike. The file_deleter logs
 # two harmless conditions in the same way. A failed task, which never sent its output files, has none to
 # delete, and perhaps no other file has created their folder: then the file_deleter ignores the outcome. And
@@ -156,24 +156,27 @@ def _daemons(home: ServerHome) -> Iterator[Finding]:
 
 
 def _daemon(home: ServerHome, process: DaemonProcess) -> Finding:
-    # bin/start writes there, whatever log_dir is: log_dir is for the web server.
-    program, log = process.daemon.program, home.folder / f"log_{short_host()}" / process.daemon.log
+    program, log = process.daemon.program, daemons.log_path(home, process.daemon)
     if process.pid is None:
+        if program == transitioner.PROGRAM and _is_stopped_by_join_buffer(home):
+            return fault(transitioner.CAUSE, transitioner.remedy(home.start_command))
         return fault(f"{program} does not run", f"run `{home.start_command}`; {log} may say why")
-    if complaint := _last_complaint(log):
+    if complaint := _last_complaint(daemons.last_log(home, process.daemon)):
         return fault(f"{program} runs, but reports: {complaint}", f"see {log}")
     return ok(f"{program} runs, process {process.pid}")
 
 
-def _last_complaint(log: Path) -> str:
-    """Return the last critical line in a daemon's log since its start; "" if there is none."""
+def _is_stopped_by_join_buffer(home: ServerHome) -> bool:
     try:
-        with log.open("rb") as stream:
-            stream.seek(max(0, log.stat().st_size - _LOG_TAIL))
-            text = stream.read().decode("utf-8", "replace")
-    except OSError:
-        return ""
-    lines = text.rpartition("Executing command:")[2].splitlines()
+        with contextlib.closing(Database(home.database)) as database:
+            return transitioner.is_stopped_by_join_buffer(home, database.rows)
+    except ProjectError:  # a later check reports the database
+        return False
+
+
+def _last_complaint(log: str) -> str:
+    """Return the last critical line of a daemon's log; "" if there is none."""
+    lines = log.splitlines()
     complaints = [line for line in lines if "[CRITICAL]" in line or line.startswith("Traceback")]
     complaints = [line for line in complaints if not _HARMLESS.fullmatch(line)]
     return complaints[-1].strip()[:300] if complaints else ""
@@ -244,6 +247,8 @@ def _versions(home: ServerHome, state: Installation) -> Iterator[Finding]:
         yield repairable(
             "volunteers have no version of the application to download", "--upgrade", "--restart"
         )
+    if state.unpublished:
+        yield repairable(f"{state.unpublished}; give its upgrade the options that built it", "--upgrade")
     trusted = set(state.facts.task_keys) if state.facts else None
     for platform, version in sorted(current.items()):
         yield _version(home, platform, version, trusted)
@@ -309,6 +314,8 @@ def _web_server(home: ServerHome, state: Installation) -> Iterator[Finding]:
         return
     checks = [_page(home), _configuration(urljoin(base, "get_project_config.php")), _download(home, state)]
     checks += [uploads.check(base), _outputs(urljoin(base, OUTPUT))]
+    if home.upload_url:
+        checks.append(uploads.check_results(home.upload_url))
     if state.facts:
         checks.append(_served_facts(urljoin(base, home.facts.name), state.facts))
     if folder_name(BROWSER, WASI) in state.current():
@@ -386,17 +393,35 @@ def _browser_page(url: str) -> Iterator[Finding]:
 
 
 def _download(home: ServerHome, state: Installation) -> Iterator[Finding]:
-    """Check that volunteers can download the application. The web server may lack permission to read it."""
-    for name in sorted({name for version in state.current().values() for name in version.files}):
-        _get(f"{home.download_url}/{name}", whole=False)
+    """Download the application as volunteers do. The web server may refuse or change some kinds of files."""
+    paths = {
+        name: home.folder / "apps" / APP / version_text(version.version_num) / version.folder / name
+        for version in state.current().values()
+        for name in version.files
+    }
+    for name, path in sorted(paths.items()):
+        with _opened(f"{home.download_url}/{name}"):  # browsers take no compressed files
+            pass
+        with contextlib.suppress(OSError):  # the check of the versions reports missing files
+            _compare_download(home, publishing.client_download(home, path))
     if state.versions:
         yield ok(f"{home.download_url} gives volunteers the application")
 
 
-def _get(url: str, *, whole: bool = True) -> str:
-    """Return the content of a URL, or only its first byte. Raises ProjectError."""
+def _compare_download(home: ServerHome, path: Path) -> None:
+    """Raise ProjectError unless the web server sends a file of the download folder as it is, or OSError."""
+    url, digest = f"{home.download_url}/{path.name}", hashlib.sha256()
     with _opened(url) as response:
-        return str(response.read(_LARGEST if whole else 1).decode("latin-1"))
+        while piece := response.read(_LARGEST):
+            digest.update(piece)
+    if digest.hexdigest() != hashing.sha256(path):
+        raise ProjectError(f"{url} is not the file {path}, so that clients refuse it")
+
+
+def _get(url: str) -> str:
+    """Return the content of a URL. Raises ProjectError."""
+    with _opened(url) as response:
+        return str(response.read(_LARGEST).decode("latin-1"))
 
 
 @contextlib.contextmanager
@@ -409,6 +434,6 @@ def _opened(url: str) -> Iterator[http.client.HTTPResponse]:
     except urllib.error.HTTPError as error:
         error.close()
         raise ProjectError(f"{url} answers {error.code} {error.reason}") from error
-    except (OSError, ValueError) as error:
+    except (OSError, ValueError, http.client.HTTPException) as error:
         reason = getattr(error, "reason", error)
         raise ProjectError(f"{url} cannot be reached: {reason}") from error

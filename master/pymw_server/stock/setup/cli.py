@@ -21,7 +21,7 @@ from pymw_worker.gpu.cards import OPENCL, TITLES
 from pymw_server.stock import daemons
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
-from pymw_server.stock.setup import preflight
+from pymw_server.stock.setup import kept_options, preflight
 from pymw_server.stock.setup.installation import read_installation
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS, NO_GPU, PYTHON, WINDOWS, Plan, make_plan
 from pymw_server.stock.setup.steps import Setup, Step
@@ -88,12 +88,28 @@ def _parser() -> argparse.ArgumentParser:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--check", action="store_true", help="check the project; change nothing")
     mode.add_argument("--dry-run", action="store_true", help="list the steps; change nothing")
-    add("--upgrade", action="store_true", help="install a new version of the application")
+    add(
+        "--upgrade",
+        action="store_true",
+        help="install a new version of the application, with the options of the last one, except --unsigned "
+        "and --network",
+    )
+    add(
+        kept_options.FORGET,
+        action="store_true",
+        help="don't keep the last version's options for the Python in the app version",
+    )
+    add(
+        "--build-only",
+        action="store_true",
+        help="only build the app versions, so that you can sign them on another computer",
+    )
     add("--restart", action="store_true", help="restart the project's daemons at the end")
     _add_comparison(parser)
     _add_application(parser)
     _add_trust(parser)
     recipes.add_python_options(parser)
+    parser.set_defaults(interpreter=None)  # an upgrade must tell "as before" from "auto"
     _add_runtime(parser)
     return parser
 
@@ -221,19 +237,29 @@ def _run(options: argparse.Namespace) -> int:
         state = read_installation(home, database)
         plan = make_plan(options, home, state)
         setup = Setup(home, database, state, plan, progress.for_stderr())
-        preflight.check_plan(home, state, plan)
+        preflight.check_plan(home, plan)
+        if plan.mode != "folder" and not options.build_only:
+            preflight.check_signatures(home, state, plan)
         preflight.check_plan_classes(home, database, plan)
         preflight.check_room(database, plan)
         preflight.check_tasks(home, database, state, plan)
         print(f"the project {home.folder}: {_summary(plan)}", flush=True)
-        steps = list(setup.steps())
-        if options.restart:
+        if plan.note:
+            print(plan.note, flush=True)
+        steps = list(setup.build_steps() if options.build_only else setup.steps())
+        if options.restart and not options.build_only:
             steps.append(Step("bin/stop and bin/start", lambda: daemons.restart(home)))
         if options.dry_run:
             for number, step in enumerate(steps, 1):
                 print(f"{number:2}. would do: {step.description}")
             return OK
         _run_steps(steps)
+    if options.build_only:
+        print(f"built, but not published: {preflight.how_to_sign(home, plan)}")
+        return OK
+    if plan.mode == "folder" and state.unpublished:
+        upgrade = home.setup_command("--upgrade", *(state.facts.trust_options if state.facts else ()))
+        print(f"NOT PUBLISHED: {state.unpublished}; run `{upgrade}` with the options that built it")
     print(_what_next(ServerHome.open(home.folder)))
     return OK
 

@@ -10,11 +10,12 @@ from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.system.files import error_context
 from pymw_packager.errors import PackagerError
-from pymw_packager.names import APP, WASI, folder_name, normal_version, version_num
+from pymw_packager.names import APP, WASI, folder_name, normal_version, version_num, version_text
 
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
 
+_COMMON = "x86_64-pc-linux-gnu"  # some other platforms never have a Python
 _NAME = re.compile(r"<file_name>\s*([^<\s]+)\s*</file_name>")
 _SIGNATURE = re.compile(r"<file_signature>([^<]*)</file_signature>")
 
@@ -83,6 +84,20 @@ class Installation:
         """Return the highest version number in the database and in apps/; 0 if there is none."""
         numbers = {version.version_num for version in self.versions} | {number for number, _ in self.folders}
         return max(numbers, default=0)
+
+    @property
+    def unpublished(self) -> str:
+        """Return a sentence about a version in apps/ that is newer than the database's; "" without one."""
+        if not self.versions or self.newest <= max(version.version_num for version in self.versions):
+            return ""
+        return f"volunteers do not get version {version_text(self.newest)}, which is in apps/{APP}"
+
+    def newest_folder(self, home: ServerHome) -> Path:
+        """Return a folder of the newest current version, if possible for the most common platform."""
+        newest = max(
+            self.current().values(), key=lambda each: (each.version_num, each.folder.startswith(_COMMON))
+        )
+        return home.folder / "apps" / APP / version_text(newest.version_num) / newest.folder
 
     def version(self, number: int, folder: str) -> InstalledVersion | None:
         """Return the version with this number in a folder of this name."""

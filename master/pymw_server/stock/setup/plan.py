@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import math
 import os
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal
 
@@ -13,15 +13,16 @@ from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.job_defaults import MOST_CORES
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
-from pymw_packager import recipes
+from pymw_packager import launcher_config, recipes
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, folder_name, normal_version, platform_of, version_num, version_text
 from pymw_packager.recipes import Recipe
 from pymw_packager.task_keys import id_of, key_id, read_public
-from pymw_platforms import BROWSER, Platform, all_platforms, load
+from pymw_platforms import BROWSER, Platform, PlatformError, all_platforms, load
 from pymw_worker.gpu.cards import CUDA, NVIDIA, OPENCL
 
 from pymw_server.stock.home import APPS, ServerHome
+from pymw_server.stock.setup import kept_options
 from pymw_server.stock.setup.installation import Installation
 
 DEFAULT_PLATFORMS = ("x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "windows_intelx86")
@@ -49,11 +50,15 @@ _VERSION_OPTIONS = {
     "runtime_source": [],
     "runtime_from": None,
     "app_version": None,
-    "interpreter": "auto",
+    "interpreter": None,
     "python_version": None,
     "requirement": [],
     "package": [],
     "prefer": None,
+    "lean": False,
+    "module": [],
+    "forget_options": False,
+    "build_only": False,
 }
 
 
@@ -74,6 +79,8 @@ class Plan:
         recipes: its app versions, one for each platform.
         optional: names of the platforms that are skipped if they cannot be built here.
         trust, revoked: as in each recipe.
+        options: those for the Python in the app versions, which the next upgrade keeps.
+        note: a sentence about the options of the last version; "" if there is nothing to say.
     """
 
     mode: Mode
@@ -90,6 +97,8 @@ class Plan:
     optional: frozenset[str] = frozenset()
     trust: tuple[str, ...] = ()
     revoked: tuple[str, ...] = ()
+    options: kept_options.Options = field(default_factory=dict)
+    note: str = ""
 
     @property
     def platforms(self) -> list[Platform]:
@@ -157,7 +166,7 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
     # With the code signing key offline, the owner has signed only the platforms that were asked for.
     if not runtime and load(WINDOWS) not in platforms and os.access(home.key_dir / SIGNING_KEY, os.R_OK):
         platforms, optional = (*platforms, load(WINDOWS)), optional | {WINDOWS}
-    trust, revoked = _trust(options, state)
+    trust, revoked = _trust(options, home, state)
     gpu, gpu_memory = _gpu(options, state, runtime)
     plan = Plan(
         mode="upgrade" if state.installed else "install",
@@ -175,8 +184,17 @@ def make_plan(options: argparse.Namespace, home: ServerHome, state: Installation
     )
     folders = set(map(plan.folder_name, platforms))
     version = _version(options.app_version, state, folders)
-    wanted = recipes.read(options, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked)
-    return replace(plan, version=version, recipes=tuple(wanted))
+    chosen, note = kept_options.choose(options, home, state, runtime)
+    complete = kept_options.applied(options, chosen)
+    try:
+        wanted = recipes.read(
+            complete, platforms, version=version, runtime=runtime, trust=trust, revoked=revoked
+        )
+    except PackagerError as error:
+        if not note:
+            raise
+        raise ProjectError(f"{str(error).rstrip('.')}; {note}") from error  # the option may be an earlier one
+    return replace(plan, version=version, recipes=tuple(wanted), options=chosen, note=note)
 
 
 def _runtime(options: argparse.Namespace, state: Installation) -> str:
@@ -224,7 +242,9 @@ def _task_dir(option: Path | None, home: ServerHome) -> Path:
 
 
 def _refuse_version_options(options: argparse.Namespace) -> None:
-    used = [name for name, default in _VERSION_OPTIONS.items() if getattr(options, name) != default]
+    used = [
+        name for name, default in _VERSION_OPTIONS.items() if getattr(options, name) not in (default, "auto")
+    ]
     if used:
         raise ProjectError(
             f"the project already has the application, and --{used[0].replace('_', '-')} is for a new "
@@ -252,7 +272,9 @@ def _platforms(
     return tuple(load(name) for name in dict.fromkeys(names)), frozenset(optional)
 
 
-def _trust(options: argparse.Namespace, state: Installation) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def _trust(
+    options: argparse.Namespace, home: ServerHome, state: Installation
+) -> tuple[tuple[str, ...], tuple[str, ...]]:
     revoked = tuple(dict.fromkeys(key_id(key) for key in options.revoked))
     if options.unsigned:
         if revoked:
@@ -266,7 +288,16 @@ def _trust(options: argparse.Namespace, state: Installation) -> tuple[tuple[str,
         trust = (_default_key(),)
     if not {id_of(key) for key in trust} - set(revoked):
         raise ProjectError("all keys are revoked, so no task would run: add another with --key")
-    return trust, revoked
+    # An owner who names a revoked key again trusts it again.
+    still_revoked = [each for each in _revoked_so_far(home, state) if each not in map(id_of, trust)]
+    return trust, tuple(dict.fromkeys([*still_revoked, *revoked]))
+
+
+def _revoked_so_far(home: ServerHome, state: Installation) -> tuple[str, ...]:
+    try:
+        return launcher_config.of_app_version(state.newest_folder(home)).revoked if state.current() else ()
+    except (PackagerError, PlatformError):  # an upgrade is the remedy for a damaged version
+        return ()
 
 
 def _default_key() -> str:

@@ -13,7 +13,6 @@ from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.backend import batch_of
 from pymw.boinc.protocol.layer_list import LAYERS_APP, ON
 from pymw.errors import ProjectError
-from pymw.terminal import typed
 from pymw_packager.names import APP, version_num
 
 from pymw_server.stock import applications, plan_classes, tools
@@ -99,26 +98,33 @@ def _check_owner(folder: Path) -> None:
             raise ProjectError(f"you cannot read {path}: run chmod u+r on it")
 
 
-def check_plan(home: ServerHome, state: Installation, plan: Plan) -> None:
+def check_plan(home: ServerHome, plan: Plan) -> None:
     """Check that a plan can be carried out. Raises ProjectError."""
     _check_task_dir(plan.task_dir)
     check_waiting_programs(home, plan.task_dir)
     if find_spec(MODULE) is None:
         raise ProjectError(f"this installation of PyMW lacks {MODULE}: install PyMW again")
-    if plan.mode == "folder":
-        return
+
+
+def check_signatures(home: ServerHome, state: Installation, plan: Plan) -> None:
+    """Check that update_versions can sign the new app versions, or need not. Raises ProjectError."""
     if os.access(home.key_dir / SIGNING_KEY, os.R_OK):
         _check_signing(home)
-    elif not _is_signed(home, state, plan):
-        runtime = f"--runtime {plan.runtime} " if plan.runtime else ""
-        platforms = " ".join(f"--platform {platform.name}" for platform in plan.platforms)
-        output = typed(home.folder / "apps")
-        build = f"pymw-package {runtime}{platforms} --app-version {plan.version} --output {output}"
+    elif unsigned := _first_unsigned(home, state, plan):
+        build = "" if unsigned.is_file() else "first add --build-only to this command; then "
         raise ProjectError(
-            f"{home.key_dir} has no {SIGNING_KEY} for update_versions to sign with: bring it for this "
-            f"call, or build with `{build}`, "
-            "sign each file with bin/sign_executable into FILE.sig, and run pymw_setup again"
+            f"{home.key_dir} has no {SIGNING_KEY}, and {unsigned} is not signed: bring the key for this "
+            f"call, or {build}{how_to_sign(home, plan)}"
         )
+
+
+def how_to_sign(home: ServerHome, plan: Plan) -> str:
+    """Return the steps from app versions that are built to published ones, if the key is elsewhere."""
+    pattern = home.folder / "apps" / APP / plan.version / "*" / f"{APP}_*"
+    return (
+        f"sign each file with bin/sign_executable, put the signature of each {pattern} beside it as "
+        "FILE.sig, and repeat this command without --build-only"
+    )
 
 
 def check_plan_classes(home: ServerHome, database: Database, plan: Plan) -> None:
@@ -216,14 +222,23 @@ def _check_signing(home: ServerHome) -> None:
         )
 
 
-def _is_signed(home: ServerHome, state: Installation, plan: Plan) -> bool:
-    """Return whether each file that update_versions will add was signed on another computer."""
-    for name in map(plan.folder_name, plan.platforms):
-        if state.version(version_num(plan.version), name):
+def _first_unsigned(home: ServerHome, state: Installation, plan: Plan) -> Path | None:
+    """Return a file for update_versions that no other computer has signed, or a folder without files."""
+    for platform in plan.platforms:
+        folder = home.folder / "apps" / APP / plan.version / plan.folder_name(platform)
+        if state.version(version_num(plan.version), folder.name):
             continue
-        folder = home.folder / "apps" / APP / plan.version / name
-        files = {path.name for path in folder.glob("*")} - {"version.xml"}
-        unsigned = {name for name in files if not name.endswith(".sig") and name + ".sig" not in files}
-        if not files or unsigned:
-            return False
-    return True
+        files = sorted(path for path in folder.glob(f"{APP}_*") if path.suffix != ".sig")
+        if not files and platform.name not in plan.optional:
+            return folder
+        if unsigned := next((path for path in files if not _has_signature(path)), None):
+            return unsigned
+    return None
+
+
+def _has_signature(path: Path) -> bool:
+    """A sign_executable that fails leaves an empty FILE.sig, which update_versions would publish."""
+    try:
+        return bool(_SIGNATURE.fullmatch(path.with_name(f"{path.name}.sig").read_text(encoding="latin-1")))
+    except OSError:
+        return False

@@ -67,6 +67,12 @@ def damaged_download(home: ServerHome, path: Path) -> Path | None:
     return None
 
 
+def client_download(home: ServerHome, path: Path) -> Path:
+    """Return the file that a BOINC client downloads for a file of an app version. Raises OSError."""
+    published = home.download_dir / path.name
+    return _gzipped(published) if _is_gzipped(path) else published
+
+
 def _put_into_download(home: ServerHome, path: Path) -> None:
     """Copy a file to the folder from which volunteers download it.
 

@@ -40,6 +40,7 @@ from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome
 from pymw_server.stock.setup import (
     batch_table,
     job_limit,
+    kept_options,
     platform_apps,
     project_files,
     publishing,
@@ -139,14 +140,18 @@ class Setup:
         if plan.mode != "folder" or self._state.facts:
             yield Step("html/user/pymw.json, which tells programs about it", self._write_facts)
 
+    def build_steps(self) -> Iterator[Step]:
+        """Yield the steps that build the app versions. Volunteers notice nothing of them."""
+        yield Step(f"the directory apps/{APP}/{self._plan.version}", self._make_version)
+        for recipe in self._plan.recipes:
+            title = f"{recipe.platform.title} ({recipe.platform.name})"
+            yield Step(f"the application for {title}", partial(self._build, recipe))
+
     def _application_steps(self) -> Iterator[Step]:
         """Yield the steps that build a version of the application, and give it to volunteers."""
         plan = self._plan
         yield Step(_description("project.xml", self._project_changes), self._write_project)
-        yield Step(f"the directory apps/{APP}/{plan.version}", self._make_version)
-        for recipe in plan.recipes:
-            title = f"{recipe.platform.title} ({recipe.platform.name})"
-            yield Step(f"the application for {title}", partial(self._build, recipe))
+        yield from self.build_steps()
         yield Step("bin/xadd, which puts the application into the database", self._add_application)
         if any(plan.plan_classes):
             kind = f"in the {plan.runtime} runtime" if plan.runtime else f"with {plan.cores} cores"
@@ -265,6 +270,8 @@ class Setup:
         return {str(name) for (name,) in names}
 
     def _publish(self) -> str:
+        # First, so that volunteers never have a version whose options are unknown.
+        kept_options.record(self._home, self._plan.version, self._plan.options)
         done = self._add_versions(APP, {self._plan.folder_name(each): each for each in self._built})
         publishing.remove_unpublished(self._home, read_installation(self._home, self._database))
         return done

@@ -109,7 +109,7 @@ def parse(data: bytes) -> Status:
             int(content.get("idle", 0)),  # release 1.2.0 does not write these two
             int(content.get("processors", 0)),
             tuple(map(_line, content.get("confirmed", ()))),  # since release 1.6.0
-            _line(content.get("stopped", "")),  # nor do releases before 1.6.0 write this one
+            _line(content.get("stopped", "")),  # likewise
         )
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError, OverflowError):
         return Status()

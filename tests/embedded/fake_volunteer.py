@@ -83,6 +83,7 @@ class FakeVolunteer:
         self.computer, self.alone = "", False  # its name; whether it is the only client there
         self.no_new_tasks = False
         self.features = ""  # of its processor
+        self.memory = 8e9  # bytes
         self.disk_free = 0.0  # bytes, of a terabyte; 0: it does not report its disk
         self.hostid, self.seqno, self.code_sign_key = 0, 0, ""
         self.tasks: dict[str, Task] = {}
@@ -107,7 +108,7 @@ class FakeVolunteer:
             f"<host_info>\n<host_cpid>{self.cpid}</host_cpid>\n<domain_name>{self.computer}</domain_name>\n"
             f"<os_name>Linux</os_name>\n<p_ncpus>{self.ncpus}</p_ncpus>\n"
             f"<p_vendor>GenuineIntel</p_vendor>\n<p_features>{self.features}</p_features>\n"
-            f"<p_fpops>1000000000.0</p_fpops>\n<m_nbytes>8e9</m_nbytes>\n{disk}</host_info>\n"
+            f"<p_fpops>1000000000.0</p_fpops>\n<m_nbytes>{self.memory}</m_nbytes>\n{disk}</host_info>\n"
             f"{''.join(self.done)}<other_results>\n{held}</other_results>\n{extra}</scheduler_request>\n"
         ).encode("latin-1")
 

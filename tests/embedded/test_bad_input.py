@@ -98,8 +98,9 @@ def test_all_tasks_are_reported_that_failed_and_printed_much(
     """A client reports everything at once, again and again until it is acknowledged."""
     names = [f"wu{number}" for number in range(200)]
     for name in names:
-        submit(name, max_error_results=0, memory_bound=1e6)  # all must fit into one computer
+        submit(name, max_error_results=0)
     client = new_client(ncpus=200)
+    client.memory = 1e12  # all must fit into one computer
     while len(client.tasks) < len(names):
         client.ask()
     for name in list(client.tasks):
@@ -195,8 +196,9 @@ def test_many_reports_are_recorded_once_in_several_transactions(
     project: Project, new_client: Callable[..., FakeVolunteer], submit: Callable[..., Workunit]
 ) -> None:
     for number in range(90):
-        submit(f"wu{number}", max_error_results=0, memory_bound=1e6)
+        submit(f"wu{number}", max_error_results=0)
     client = new_client(ncpus=90)
+    client.memory = 1e12
     while len(client.tasks) < 90:
         client.ask()
     for name in list(client.tasks):

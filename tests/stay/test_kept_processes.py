@@ -194,7 +194,10 @@ def test_a_later_job_gets_its_own_input_file_where_an_earlier_one_has_changed_it
         first, second = (
             master.submit(kept_tasks.read_and_change, "input.txt").result(SOON) for _ in range(2)
         )
+        of_one_map = list(master.map(kept_tasks.read_and_change, ["input.txt"] * 2, chunksize=1))
     assert first[1] == second[1] == "original"
+    assert first[0] != second[0], "a process that may hold the changed file serves no other map"
+    assert of_one_map == [(of_one_map[0][0], "original")] * 2
     assert "pymw_arguments" not in caplog.text
 
 

@@ -10,6 +10,7 @@ unexport PYTHONDONTWRITEBYTECODE
 run := .venv/bin/python -m
 # Much of the tests' time is waiting, for clients' own clocks: six files at a time, each file in one process, in order.
 side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
+times = --durations=10 --times=build/$@-times.tsv
 
 .PHONY: help demo quick test test-all soak coverage fault-matrix reach check docs programs clean
 .DEFAULT_GOAL := help
@@ -20,7 +21,7 @@ help:
 	@echo 'make quick   run the tests that take no time'
 	@echo 'make test    test what a user of Linux meets, and a task on each first platform'
 	@echo '             (instead, PART=worker runs all tests of one part, and ARGS="-k checkpoint" those it names)'
-	@echo 'make test-all  run make test, and then all other tests that CI runs'
+	@echo 'make test-all  run all tests that CI runs, including those of make test'
 	@echo 'make soak    run the variations, and repeat what depends on chance much more often'
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
@@ -37,11 +38,12 @@ demo:
 # PART and ARGS can name tests of the second gate.
 test:
 	@scripts/setup $(if $(PART)$(ARGS),test-all,test)
-	$(run) pytest $(side_by_side) --durations=10 --gate=first $(if $(PART),--part=$(PART)) $(ARGS)
+	$(run) pytest $(side_by_side) $(times) --gate=first $(if $(PART),--part=$(PART)) $(ARGS)
 
-test-all: test
+# Both gates in one run, which collects the tests and builds app versions once.
+test-all:
 	@scripts/setup test-all
-	$(run) pytest $(side_by_side) --durations=10 --gate=second
+	$(run) pytest $(side_by_side) $(times)
 
 quick:
 	@scripts/setup check
@@ -49,7 +51,7 @@ quick:
 
 soak:
 	@scripts/setup soak
-	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 --durations=10 --reach=docs/contributors/reach.md $(ARGS)
+	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 $(times) --reach=docs/contributors/reach.md $(ARGS)
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
 endif

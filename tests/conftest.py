@@ -20,8 +20,10 @@ pytest_plugins = [
     "tests.support.parts",
     "tests.support.prepare",
     "tests.support.selection",
-    "tests.support.gates",  # after selection, which this and the next one import
+    "tests.support.gates",  # after selection, which this and the next two import
     "tests.support.order",
+    "tests.support.census",
+    "tests.support.file_times",
     "tests.support.warm_python",
     "tests.faults.plugin",
     "tests.reach.plugin",

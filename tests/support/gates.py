@@ -1,4 +1,4 @@
-"""Divides the tests between the two gates: `make test`, and what `make test-all` runs after it.
+"""Divides the tests between the two gates: `make test`, and what `make test-all` runs beside its tests.
 
 The rule: a slow test belongs to the second gate, unless it is marked `usual`. All others belong to the first.
 """

@@ -107,7 +107,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     left_out = {item for item in items if not _applies(item) or (quick and not _is_quick_here(item))}
     config.hook.pytest_deselected(items=list(left_out))
     items[:] = [item for item in items if item not in left_out]
-    for item in filter(_calls_rounds, items):
+    for item in filter(calls_rounds, items):
         item.add_marker(pytest.mark.soak)
 
 
@@ -141,14 +141,19 @@ def _is_beyond_sample(item: pytest.Item) -> bool:
     return item.originalname not in vars(item.cls)
 
 
-def _calls_rounds(item: pytest.Item) -> bool:
+def calls_rounds(item: pytest.Item) -> bool:
+    """Return whether a test asks for its rounds in its body, which puts it into the soak."""
     code = getattr(inspect.unwrap(getattr(item, "function", None)), "__code__", None)
     return code is not None and "rounds" in code.co_names
 
 
+def is_promised(item: pytest.Item) -> bool:
+    """Return whether a test's class has all flags that the test `needs`."""
+    return all(getattr(item.cls, flag) for mark in item.iter_markers("needs") for flag in mark.args)
+
+
 def _applies(item: pytest.Item) -> bool:
-    promised = all(getattr(item.cls, flag) for mark in item.iter_markers("needs") for flag in mark.args)
-    return promised and all(mark.args[0] for mark in item.iter_markers("only_if"))
+    return is_promised(item) and all(mark.args[0] for mark in item.iter_markers("only_if"))
 
 
 def _without_skip(report):

@@ -15,6 +15,7 @@ class Proxy:
     largest_body: bytes of a request, above which it answers as nginx does; 0 for no limit.
     may_cut: until it is set, the connection that is to be cut only stalls.
     stalled_file: part of a name. The download of such a file stalls until `may_download` is set.
+    failing_file: part of a name. The next request for such a file gets an error page, as during a restart.
     """
 
     def __init__(self, target: int, cut: int, blocked: bytes = b"", largest_body: int = 0) -> None:
@@ -26,7 +27,7 @@ class Proxy:
         self._cut = cut
         self._has_cut = False
         self.may_cut = threading.Event()
-        self.stalled_file = b""
+        self.stalled_file = self.failing_file = b""
         self.may_download = threading.Event()
         self.offsets: list[int] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -62,7 +63,7 @@ class Proxy:
                 if self._blocked and data.startswith(self._blocked):
                     self.refused += 1
                     break
-                if self._refuses(data, client):
+                if self._refuses(data, client) or self._fails(data, client):
                     break
                 if self.stalled_file and re.match(rb"GET \S*" + re.escape(self.stalled_file), data):
                     is_stalled.set()
@@ -89,6 +90,16 @@ class Proxy:
         client.sendall(b"HTTP/1.1 413 Too Large\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
         while client.recv(65_536):
             pass
+        return True
+
+    def _fails(self, data: bytes, client: socket.socket) -> bool:
+        """Answer the request for `failing_file`."""
+        if not self.failing_file or not re.match(rb"GET \S*" + re.escape(self.failing_file), data):
+            return False
+        self.failing_file = b""
+        page = b"<html><h1>502 Bad Gateway</h1></html>"
+        head = b"HTTP/1.1 502 Bad Gateway\r\nContent-Length: %d\r\nConnection: close\r\n\r\n" % len(page)
+        client.sendall(head + page)
         return True
 
     def _await_line(self, nbytes: int) -> None:

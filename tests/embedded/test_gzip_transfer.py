@@ -71,6 +71,23 @@ def test_a_full_disk_leaves_the_plain_file_and_adds_nothing_to_a_download(
     assert (answer.status_code, answer.content) == (503, b"")
 
 
+@pytest.mark.parametrize(("failed", "is_gzipped"), [("app_version", False), ("WU", True)])
+def test_only_a_computer_whose_download_of_the_app_version_has_failed_gets_plain_files(
+    new_client, submit, failed, is_gzipped
+):
+    submit()
+    client = new_client()
+    client.ask()
+    client.fail(next(iter(client.tasks)), -186, f"{failed} download error: couldn't get input files")
+    client.ask(0)
+    submit("next")
+    replies = [client.ask()]
+    submit("last")
+    replies.append(new_client().ask())
+    offers = [{bool(file.value("gzipped_url")) for file in app_files(reply)} for reply in replies]
+    assert all(offers) and [any(each) for each in offers] == [is_gzipped, True]
+
+
 @pytest.mark.slow
 def test_a_code_bundle_is_compressed_without_a_copy(project, http):
     text = "".join(f"line {number % 100}\n" for number in range(30_000))

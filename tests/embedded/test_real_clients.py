@@ -18,6 +18,7 @@ from tests.embedded.control import task_processes
 from tests.embedded.proxy import Proxy
 from tests.embedded.server import Server
 from tests.support.packages import Packages, log_facts, value_in
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 SECONDS = 240.0  # for a step, on a busy machine
@@ -189,3 +190,27 @@ def test_a_volunteer_makes_an_account_and_attaches_with_tls(
         finally:
             client.stop(10)
             server.kill()
+
+
+@only_soaking
+def test_after_a_proxy_s_error_page_has_spoiled_a_compressed_download_the_client_gets_the_plain_file(
+    make_lab: Callable[[int], AbstractContextManager[Lab]],
+) -> None:
+    with closing(Proxy(0, cut=2**40)) as proxy, make_lab(proxy.port) as lab, lab.explaining():
+        proxy.target, proxy.failing_file = lab.server.port, b".zip.gz"
+        lab.project.submit([work.workunit(lab.project, "one", jobs.total, [20, 22])])
+        client = lab.add_client()
+
+        def has_arrived() -> bool:
+            """Cut the client's pauses short: those after a failed transfer, and after a failed task."""
+            for partial in client.folder.glob("projects/*/*.gzt"):
+                client.answer("--file_transfer", client.url, partial.stem, "retry")
+            if "Checksum or signature error" in client.log() and "name:" not in client.tasks():
+                client.update()
+            return "Starting task" in client.log()
+
+        wait_for(has_arrived, "the task to start", SECONDS)
+        assert isinstance(work.outcome(lab.project, "one", SECONDS, lab.tell).outcome, Success)
+        assert client.log().count("Checksum or signature error") == 1
+        (worker,) = client.folder.glob("projects/*/pymw_worker*.zip")
+        assert f"/download/{worker.name}\n" in client.log()

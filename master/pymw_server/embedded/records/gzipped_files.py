@@ -2,6 +2,10 @@
 
 They are a cache: a copy is made when it is first needed, also for an app version of an earlier release, and
 again if it is missing or outdated.
+
+A client appends the body of an error, such as a proxy's page during a restart, to its partial download. It
+takes that off again from a plain file, but not from a compressed one, which then fails its check. So a
+computer whose download has failed gets the plain files.
 """
 
 from __future__ import annotations
@@ -11,11 +15,21 @@ import time
 from collections.abc import Iterable
 from contextlib import suppress
 
+from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED
 from pymw.system import files
 from pymw_packager import gzip_transfer
 
 from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import database
 from pymw_server.embedded.records.app_versions import AppVersion
+
+# The words are the client's (client/client_state.cpp). After 20 later problems, it has got the files.
+_HAS_FAILED = f"""
+SELECT 1 FROM (
+    SELECT id, exit_status FROM result INDEXED BY result_problem_of_host
+    WHERE host = ? AND problem != '' ORDER BY id DESC LIMIT 20) AS latest
+WHERE exit_status = {DOWNLOAD_FAILED}
+    AND (SELECT instr(stderr, 'app_version download error') FROM result WHERE id = latest.id)"""
 
 
 def original_of(db: sqlite3.Connection, name: str) -> str:
@@ -49,3 +63,9 @@ def sizes(layout: Layout, versions: Iterable[AppVersion]) -> dict[str, int]:
             with suppress(OSError):  # the disk is full: clients get the plain file
                 nbytes[name] = make(layout, name)
     return nbytes
+
+
+def offered(db: sqlite3.Connection, host: int, versions: Iterable[AppVersion]) -> dict[str, int]:
+    """Return the `sizes` of the copies that a computer should download."""
+    has_failed = db.execute(_HAS_FAILED, (host,)).fetchone() is not None
+    return {} if has_failed else sizes(database.layout_of(db), versions)

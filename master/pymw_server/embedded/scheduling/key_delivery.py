@@ -9,7 +9,7 @@ from pymw.boinc.protocol.markup import block
 from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded import signing_key
-from pymw_server.embedded.records import app_versions, database, gzipped_files, problems
+from pymw_server.embedded.records import app_versions, gzipped_files, problems
 from pymw_server.embedded.scheduling import replies
 from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import SchedulerRequest
@@ -57,5 +57,5 @@ def deliver(
     # the file's description replaces its signature.
     in_use = {row["app_version"] for row in db.execute(_IN_USE, (host,))}
     versions = [version for version in app_versions.all_versions(db) if version.id in in_use]
-    elements += replies.app_files(versions, gzipped_files.sizes(database.layout_of(db), versions), urls)
+    elements += replies.app_files(versions, gzipped_files.offered(db, host, versions), urls)
     return Delivery(elements, is_current=following.key == key)

@@ -42,7 +42,6 @@ from pymw_server.embedded.records import (
     app_versions,
     attendance,
     bans,
-    database,
     gzipped_files,
     hosts,
     last_requests,
@@ -416,7 +415,7 @@ class Scheduler:
         if not assigned:
             return ""
         staged, held = _staged(db, assigned), _listed(request)
-        gzipped = gzipped_files.sizes(database.layout_of(db), [each.version for each in assigned])
+        gzipped = gzipped_files.offered(db, host.id, [each.version for each in assigned])
         return replies.work(assigned, host.fpops, staged, gzipped, self.secret, self._urls, held)
 
     def _assign(

@@ -12,6 +12,7 @@ import base64
 import collections
 import datetime
 import math
+import sys
 import zoneinfo
 from collections.abc import Callable
 from pathlib import PurePath, PurePosixPath
@@ -218,6 +219,7 @@ class Writer:
         self._count(1)
         if depth > _DEEPEST:
             raise NotPlain("it has too many parts, or contains itself")
+        value = _without_numpy(value)
         kind = type(value)
         if value is None or kind is bool:
             return value
@@ -248,6 +250,7 @@ class Writer:
         if isinstance(key, str):
             self._count(len(key) // _TEXT)
             return key
+        key = _without_numpy(key)
         if type(key) not in (int, float, bool, type(None)):
             self.json(key, depth + 1)  # raises NotPlain if its text would be endless
             self.plain = False
@@ -286,6 +289,13 @@ class Writer:
             if parts:
                 description[name] = self.json(parts, depth + 1)
         return description
+
+
+def _without_numpy(value: Any) -> Any:
+    """Return Python's own number or string for one of numpy; any other value as it is."""
+    if type(value).__module__ != "numpy" or not isinstance(value, sys.modules["numpy"].generic):
+        return value
+    return value.item() if value.dtype.kind in "biufU" else value
 
 
 def _order(part: Any) -> tuple[str, Any]:

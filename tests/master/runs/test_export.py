@@ -227,6 +227,18 @@ def give(value: Any, *, name: str = "") -> Any:
     return value
 
 
+def test_arguments_that_are_numbers_of_numpy_are_numbers(master: MakeMaster, run: Path) -> None:
+    np = pytest.importorskip("numpy")
+    rate, day = np.linspace(0.1, 1, 3)[1], np.datetime64("2020-01-01", "ns")
+    nested = {"n": np.arange(3)[2], np.float64(0.5): (np.float32(0.5), np.True_, np.str_("a"))}
+    with master() as each:
+        each.submit(dict, rate=rate, nested=nested, day=day).exception()
+        each.submit(abs, rate).result()
+    first, second = map(json.loads, Export(run).lines())
+    assert first["kwargs"] == {"rate": 0.55, "nested": {"n": 2, "0.5": [0.5, True, "a"]}, "day": repr(day)}
+    assert second["args"] == [0.55]
+
+
 def test_an_export_has_all_facts_of_each_task(master: MakeMaster, run: Path) -> None:
     with master(retries=1) as each:
         good = each.submit(give, Point(1, 2), name="one")

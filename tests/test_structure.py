@@ -43,6 +43,7 @@ programs
 files.data_files
 files.spool
 tasks
+files.listed_patterns
 files.file_names
 system
 errors

@@ -126,7 +126,7 @@ def _add_files(parser: argparse.ArgumentParser) -> None:
         metavar="FILE",
         action="append",
         default=[],
-        help="send this file or directory to every task; may be repeated",
+        help="send this file or directory, or those that match this pattern, to every task; may be repeated",
     )
     parser.add_argument(
         "--files-to",

@@ -40,6 +40,7 @@ parcels.py        how the files of a call travel
 data_files.py     how those of a function do; programs/ builds on it
 spool.py          keeps them out of memory if they are many
 file_names.py     the names that files have in a task; tasks/ builds on it
+listed_patterns.py the files that a pattern in `files=` matches; tasks/ builds on it, too
 absolute_paths.py which absolute paths a task gets translated, and what its results get back
 task_folder.py    lets a task find its files by the program's paths
 

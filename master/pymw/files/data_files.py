@@ -34,6 +34,7 @@ from pymw_packager.private_files import own_keys, secret_rules
 from pymw_worker.formats import bundle
 
 from pymw.errors import ArgumentError, FunctionError
+from pymw.files import listed_patterns
 from pymw.files.file_names import name_in_home, relative_name
 from pymw.files.spool import Content, Spool
 
@@ -119,6 +120,23 @@ class DataFiles:
         for name in sorted([*self.contents, *copies]):
             yield name, copies[name].read() if name in copies else self.contents[name]
 
+    def beside(self, modules: Mapping[str, bytes]) -> tuple[DataFiles, dict[str, bytes]]:
+        """Return these files and a bundle's modules, without having any file in both.
+
+        A listed folder may hold modules, and a package may hold listed data. A task's folder has them once.
+        """
+        digests = {file.name: file.sha256 for file in self.large if file.name in modules}
+        digests |= {name: hashing.sha256(self.contents[name]) for name in modules.keys() & self.contents}
+        in_both = {name for name, digest in digests.items() if digest == hashing.sha256(modules[name])}
+        code = {name for name in in_both if name.endswith((".py", ".so", ".pyd"))}
+        other_modules = {name: data for name, data in modules.items() if name not in in_both - code}
+        if not code:
+            return self, other_modules
+        contents = {name: data for name, data in self.contents.items() if name not in code}
+        large = tuple(file for file in self.large if file.name not in code)
+        facts = self.facts | {bundle.LARGE: "\n".join(file.line for file in large)}
+        return DataFiles(contents, large, {fact: text for fact, text in facts.items() if text}), other_modules
+
 
 def read(files: Files) -> DataFiles:
     """Read data files, and all files in given folders. Raises FunctionError."""
@@ -144,6 +162,8 @@ def read(files: Files) -> DataFiles:
                 copy = _copy(path, spool)
                 large.append(LargeFile(name, path.absolute(), copy.nbytes, copy.sha256, copy))
         except OSError as error:
+            if listed_patterns.is_pattern(str(path)):
+                raise FunctionError(f"files holds the pattern {path}, which matches no file") from None
             raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
         times.append(f"{int(status.st_mtime)} {name}")
         if status.st_mode & stat.S_IXUSR and os.name != "nt":

@@ -11,6 +11,9 @@ from pathlib import Path
 
 SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
 PARENT = "pymw_parent"  # stands for ".." in the names of outputs
+OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
+# Folders with one of these are an environment, a run, or a project with its keys.
+MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
 
 
 def spellings(folder: Path) -> list[Path]:

@@ -264,7 +264,7 @@ class NamedFiles:
         self, task: Task, held: Mapping[str, str], search: Search, sent: list[Iterable[str]]
     ) -> None:
         """Warn of the paths in libraries' objects. Zarr, for one, takes missing files for zeros."""
-        listed = [Path(path) for _, path in task.options.listed_files]
+        listed = [Path(path) for _, path in task.options.matched_files()]
         for text, class_name in held.items():
             named = search.of_argument(text) if strings.looks_like_path(text) else None
             if named is None or named.path.suffix == ".py" or file_hints.is_among(named.path, listed):
@@ -509,7 +509,7 @@ def _with_guesses(known: list[NamedPath], by_strings: list[NamedPath]) -> list[N
 
 
 def _search_for(options: Options, is_output: Callable[[str], bool]) -> Search:
-    listed = [path for _, path in options.listed_files]
+    listed = [path for _, path in options.matched_files()]
     return Search(options.outputs_in_place, listed, is_output)
 
 

@@ -31,7 +31,7 @@ from pymw.files import companions, data_files
 from pymw.files.public_list import ListFile, say
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin
-from pymw.tasks.options import Options
+from pymw.tasks.options import ListedFiles, Options
 
 _SHOWN = 6  # names in a line
 _HASH_OF_FOLDER = re.compile(r"^[0-9a-f]{8}/")  # of file_names.name_inside; it tells the user nothing
@@ -64,7 +64,8 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
 def _reasons_to_keep(box: container.Container, code: CodeBundle, options: Options) -> dict[str, str]:
     """Return why the gate keeps each member or large file here, for those that it does."""
     listed = {Path(path).resolve() for _, path in options.listed_files}
-    paths = {member: _path_of(member, options) for member in box.members if _is_users(member)}
+    matched = options.matched_files()
+    paths = {member: _path_of(member, matched) for member in box.members if _is_users(member)}
     unlisted = [member for member, path in paths.items() if not _is_among(path, listed)]
     reasons = dict.fromkeys(_unused_tables(unlisted, box, code), private_files.UNUSED_TABLE)
     for member, path in paths.items():
@@ -92,7 +93,7 @@ def _reason_to_keep(file: data_files.LargeFile, is_listed: bool) -> str:
 
 def _warn_of_partial_formats(code: CodeBundle, options: Options, warnings: WarnOnce) -> None:
     """Warn of the files that libraries read together with a listed or a large one, and will not find."""
-    listed = [Path(os.path.abspath(path)) for _, path in options.listed_files]  # noqa: PTH100
+    listed = [Path(os.path.abspath(path)) for _, path in options.matched_files()]  # noqa: PTH100
     for path in filter(os.path.isfile, listed):
         for other in (*companions.known(path), *companions.linked(path)):
             if not any(other.is_relative_to(each) for each in listed):
@@ -126,12 +127,12 @@ def _is_among(path: Path | None, real_paths: set[Path]) -> bool:
     return path is not None and path.resolve() in real_paths
 
 
-def _path_of(member: str, options: Options) -> Path | None:
+def _path_of(member: str, files: ListedFiles) -> Path | None:
     """Return where a member of a bundle has been read; None if that is not known."""
     name = _name_of(member)
     if member.startswith(bundle.MODULES):
         return _path_beside_modules(name)
-    for listed_name, listed_path in reversed(options.listed_files):
+    for listed_name, listed_path in reversed(files):
         top = listed_name.replace("\\", "/")
         if f"{name}/".startswith(f"{top}/"):
             return Path(listed_path, name[len(top) + 1 :])

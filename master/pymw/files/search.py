@@ -28,7 +28,7 @@ from typing import NamedTuple
 from pymw_worker import outputs
 
 from pymw.files import companions, settings
-from pymw.files.file_names import fixed_folder, last_link, program_folders
+from pymw.files.file_names import MARKS_OF_TOOLS, fixed_folder, last_link, program_folders
 from pymw.files.strings import looks_like_path
 from pymw.files.uses.values import ANY, DIGITS
 
@@ -39,8 +39,6 @@ _BEGINNING = re.compile(r".*[^\W_].*[_-]|.+/[^/.]+")
 _ENDING = re.compile(r"(?:[_.-][\w.-]*)?\.[A-Za-z]\w{0,9}")
 # Tools keep these beside the program's data. They change often, and no task reads them.
 _NOT_DATA = frozenset([".DS_Store", ".git", ".ipynb_checkpoints", "__pycache__"])
-# Folders with one of these are an environment, a run, or a project with its keys.
-_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
 
 
 class NamedPath(NamedTuple):
@@ -428,7 +426,7 @@ def _expression_for(name: str) -> str:
 
 
 def _is_of_tools(folder: Path) -> bool:
-    return any((folder / mark).exists() for mark in _MARKS_OF_TOOLS)
+    return any((folder / mark).exists() for mark in MARKS_OF_TOOLS)
 
 
 def _walk(name: str, folder: Path, above: frozenset[Path]) -> Iterator[tuple[str, Path]]:

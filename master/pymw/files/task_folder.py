@@ -39,6 +39,7 @@ from pymw.errors import FunctionError
 from pymw.files import absolute_paths, data_files, strings
 from pymw.files.absolute_paths import Translation
 from pymw.files.file_names import (
+    OUR_FOLDERS,
     is_outside,
     name_in_home,
     outside_folders,
@@ -53,7 +54,6 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.tasks.options import Options
 
-_OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
 _OF_PYMW = ("pymw", "cloudpickle")
 # A path one step up, unless a worker or a process pool may have such a name there.
 _BESIDE = re.compile(r"\.\./(?!\.\.|pymw|boinc|(files|task)(/|\Z)).+")
@@ -275,7 +275,7 @@ def _layout(code: CodeBundle, options: Options, wanted: _Outputs, folders: tuple
     layout = _Layout(_links_in_folders(code), {}, [], folders, [], wanted.patterns, [], [], None)
     layout.homes.extend(spelling.as_posix() for spelling in spellings(wanted.home))
     known_folders = set(folders)
-    for name, path in dict(options.listed_files).items():
+    for name, path in dict(options.matched_files()).items():
         known_folders.update(_add_listed(layout, name, path, options))
     if options.sends_named_files:
         layout.roots.update(_roots_of_program(wanted.home))
@@ -323,7 +323,7 @@ def _with_folders_beside(layout: _Layout, options: Options) -> _Layout:
     The sandbox allows no symbolic links, and no changes further up.
     """
     folders = list(layout.folders)
-    read = {Path(path).resolve() for _, path in options.listed_files}
+    read = {Path(path).resolve() for _, path in options.matched_files()}
     written = outside_folders(options.listed_outputs)
     for root, name in layout.roots.items():
         is_folder = Path(root).is_dir() or not (Path(root).exists() or Path(root).suffix)
@@ -415,7 +415,7 @@ def is_hidden(name: str, patterns: tuple[str, ...]) -> bool:
     pattern_parts = [part for pattern in patterns for part in pattern.split("/")]
     explicit_parts = [part for part in pattern_parts if not part.startswith(("*", "?", "["))]
     for part in name.split("/"):
-        is_special = part.startswith(".") or part.lower() in _OUR_FOLDERS
+        is_special = part.startswith(".") or part.lower() in OUR_FOLDERS
         if is_special and not outputs.chosen({part: None}, explicit_parts, {}):
             return True
     return False

@@ -214,7 +214,7 @@ class BundleCache:
         return () if self.is_source else setting_values.current()
 
     def _files_now(self) -> _Files:
-        paths = [path for _, path in self._options.listed_files]
+        paths = [path for _, path in self._options.matched_files()]
         if isinstance(self._function, Command) and (paths or not self._workers.is_local):
             paths += filter(is_file, self._function.named())
         return _Files(self._workers.folder(), data_files.stamps(paths) if paths else None)
@@ -222,7 +222,7 @@ class BundleCache:
     def _build(self, dependencies: Dependencies, settings: Settings) -> tuple[CodeBundle, Snapshot | None]:
         function = self._function
         if isinstance(function, Command):
-            return function.bundle(dict(self._options.listed_files)), None
+            return function.bundle(dict(self._options.matched_files())), None
         if isinstance(function, SeveralCalls):
             bundle, snapshot = self._build_function(function.function, dependencies, settings)
             return several_calls.making_calls(bundle), snapshot
@@ -233,7 +233,7 @@ class BundleCache:
     ) -> tuple[CodeBundle, Snapshot]:
         _refuse_unusable(function)
         options = self._options
-        files = dict(options.listed_files)
+        files = dict(options.matched_files())
         if options.portable:
             snapshot = take_snapshot((function, *options.dep_funcs))  # only to notice changes
             bundle = code_bundle.from_source(

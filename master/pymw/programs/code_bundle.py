@@ -391,6 +391,7 @@ class CodeBundle:
             python=python,
             data=larger.data,
             digest=larger.digest,
+            large=larger.large,
             modules=modules,
             sources=larger.sources,
         )
@@ -570,13 +571,14 @@ def _pack(
 ) -> CodeBundle:
     """Write a bundle's file, and return it as a CodeBundle without an identity. Raises FunctionError."""
     cloudpickle_version = cloudpickle.__version__ if form == bundle.PICKLE else None
+    files, shipped = files.beside(needed.shipped)
     try:
         data = bundle.pack(
             form,
             entry,
             python,
             function,
-            needed.shipped,
+            shipped,
             files.contents,
             needed.required,
             cloudpickle_version,

@@ -26,7 +26,7 @@ from pymw_worker.formats import bundle
 from pymw_worker.formats.arguments import WorkerOptions
 from pymw_worker.gpu.cards import TITLES
 
-from pymw.files import file_names
+from pymw.files import file_names, listed_patterns
 from pymw.tasks import agreement, checks
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
@@ -74,10 +74,11 @@ def _files(name: str, value: Any) -> tuple[tuple[str, str] | Literal[True], ...]
         if isinstance(item, tuple):
             inside, path = item
         elif sends_named:  # a short name could hide a file that a call names
-            path = _path(item)
+            path = listed_patterns.as_listed(_path(item))
             inside = file_names.relative_name(path) or file_names.name_inside(Path(path))
         else:
-            inside, path = fspath(item).replace("\\", "/").rstrip("/").split("/")[-1], item
+            path = listed_patterns.as_listed(fspath(item))
+            inside = path.replace("\\", "/").rstrip("/").split("/")[-1]
         _several(name, (inside, path), expected, str, PathLike)
         pairs.append((fspath(inside), _path(path)))
     listed = file_names.without_collisions(pairs)
@@ -375,6 +376,10 @@ class Options:
     def listed_files(self) -> ListedFiles:
         """The files and folders that the user has listed, as pairs of the name in the task and the path."""
         return tuple(item for item in self.files if item is not True)
+
+    def matched_files(self) -> ListedFiles:
+        """Return the listed files, with those that a pattern matches now in its place."""
+        return listed_patterns.matched(self.listed_files) if self.files else ()
 
     @cached_property
     def sends_named_files(self) -> bool:

@@ -178,7 +178,7 @@ class Differences:
 
     def _tell_outside(self, task: Task, end: Ending, report: FileReport) -> None:
         """Name the files that a task has used only because it runs on the program's computer."""
-        listed = [Path(path) for _, path in task.options.listed_files]
+        listed = [Path(path) for _, path in task.options.matched_files()]
 
         def counts(name: str) -> bool:
             # Without the option files, a path elsewhere is as likely one of a disk that all workers share.

@@ -126,7 +126,7 @@ def _wanted(failure: _Failure, in_error: list[str], options: Options) -> list[Pa
     if failure.error is None or paths:
         return paths
     in_home = [name.removeprefix("~/") for name in failure.missed if name.startswith("~/")]
-    listed = [Path(path) for _, path in options.listed_files]
+    listed = [Path(path) for _, path in options.matched_files()]
     paths = wanted_files.in_home(in_home, listed, failure.of_call.words)[:_MAX_IN_HOME]
     return paths + _suspects(failure.error, failure.of_call, options)
 
@@ -287,7 +287,7 @@ def _here(name: str) -> list[Path]:
 
 def _for_inputs(paths: list[Path], options: Options, as_flags: bool, failure: _Failure) -> str:
     """Return the hint for files of the program that a task has not found; "" if there are none."""
-    sent = [Path(path) for _, path in options.listed_files]
+    sent = [Path(path) for _, path in options.matched_files()]
     if options.sends_named_files:
         # An argument is not sent if the code seems only to write there.
         sent += [path for path in failure.of_call.inside if relative_name(str(path)) not in failure.missed]
@@ -340,7 +340,7 @@ def _for_compiled_code(paths: list[Path], options: Options) -> str:
     """Return the hint for absolute paths of files that the task has, but has not found."""
     for path in paths:
         names = [relative_name(str(path))]
-        for name, listed in options.listed_files:
+        for name, listed in options.matched_files():
             if path.is_relative_to(Path(listed).resolve()):
                 names.append(PurePosixPath(name, *path.relative_to(Path(listed).resolve()).parts).as_posix())
         if relative := next(filter(None, names), None):

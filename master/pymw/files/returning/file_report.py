@@ -90,7 +90,7 @@ def inputs_of(task: Future[Any]) -> dict[str, str]:
     """Return the SHA-256 of each file that a task has got, by each of its names there."""
     members = bundle.read(task.bundle.data).inputs() if task.bundle is not None else {}
     digests = {name: str(member.digest) for name, member in members.items()}
-    for short_name, path in task.options.listed_files:
+    for short_name, path in task.options.matched_files():
         relative = relative_name(path) or second_name(short_name, path, task.options.listed_outputs)
         if relative and relative != short_name:
             for name, member in members.items():

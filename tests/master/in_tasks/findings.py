@@ -115,6 +115,13 @@ def generators():
     expect_of_map(["through an argument"], lambda same: same.random(), [np.random.default_rng(3)] * 2)
 
 
+def _call_unseen(text, number):
+    """Call a function whose code PyMW does not read, as that of a library."""
+    names = {}
+    exec(text, names)
+    return names["simulate"](number)
+
+
 def seeds():
     def normal():
         return np.random.normal()
@@ -125,6 +132,16 @@ def seeds():
     expect(["normal draws from numpy.random, which the program has seeded"], normal)
     expect(["draws from random, which"], lambda: random.choice("ab"))
     expect([], reseed, 3)
+    for body in ("np.random.seed(n); return np.random.rand()", "start(n); return random.gauss(0, 1)"):
+        text = f"import random, numpy as np\nfrom random import seed as start\ndef simulate(n): {body}"
+        in_library = functools.partial(_call_unseen, text)
+        expect([], in_library, 1)
+        expect([], in_library, 2)
+
+    def bell():
+        return np.random.rand(), random.gauss(0, 1)
+
+    expect(["bell draws from random, which", "bell draws from numpy.random, which"], bell)
 
 
 def shared_arrays():

@@ -22,7 +22,7 @@ import time
 import types
 import weakref
 
-VERSION = 4
+VERSION = 5
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -137,17 +137,64 @@ class CachedValues(_Check):
 
 
 class _SeededGenerator(_Check):
-    """Finds out whether a task has drawn from a library's own generator, which the program has seeded."""
+    """Finds out whether a task has drawn from a library's own generator, which the program has seeded.
+
+    A call that seeds it needs no warning. The function `seed` cannot be wrapped to notice that, because
+    libraries keep references to it, and numba knows it by its identity. So its traces are watched.
+
+    Attributes:
+        is_seeded_by_call: Whether the call has done that; `has_evidence` sets it.
+    """
 
     finding = SEEDED_GENERATOR
+    is_seeded_by_call = False
 
     def __init__(self, module_name):
         self.name = module_name
         __import__(module_name)
         self._state = _state_of_generator(module_name)
+        seeding = _RandomSeeding if module_name == "random" else _NumpySeeding
+        self._seeding = seeding(sys.modules[module_name])
 
     def has_evidence(self):
-        return _state_of_generator(self.name) != self._state
+        self.is_seeded_by_call = self._seeding.end()
+        return not self.is_seeded_by_call and _state_of_generator(self.name) != self._state
+
+
+class _RandomSeeding(object):
+    """Notices `random.seed`, as a descriptor for an attribute that it assigns, and that `gauss` does too."""
+
+    def __init__(self, random):
+        self._random = random
+        self._has_happened = False
+        random.Random.gauss_next = self
+
+    def __set__(self, generator, value):
+        vars(generator)["gauss_next"] = value
+        if generator is self._random._inst:
+            self._has_happened = sys._getframe(1).f_code.co_name != "gauss"
+            self.end()
+
+    def end(self):
+        """Stop watching, and return whether the generator was seeded."""
+        if vars(self._random.Random).get("gauss_next") is self:
+            del self._random.Random.gauss_next
+        return self._has_happened
+
+
+class _NumpySeeding(object):
+    """Notices `numpy.random.seed`, which drops the SeedSequence that the generator was created with."""
+
+    def __init__(self, random):
+        self._bits = getattr(random.mtrand._rand, "_bit_generator", None)  # since numpy 1.17
+        if self.end():  # give it a new one, without changing its numbers
+            state = self._bits.state
+            self._bits.__init__()
+            self._bits.state = state
+
+    def end(self):
+        """Return whether the generator was seeded."""
+        return getattr(self._bits, "_seed_seq", True) is None
 
 
 def _state_of_generator(module_name):
@@ -294,7 +341,7 @@ class FunctionChecks(object):
         if self.folders:
             sys.meta_path.insert(0, _searches)
         checks = []
-        for module_name in self.seeded:
+        for module_name in self.seeded if _process.has_time() else ():
             package = module_name.split(".")[0]
             if package in sys.modules or package in self.packages:  # otherwise the task has no use for it
                 try:
@@ -332,7 +379,8 @@ class FunctionChecks(object):
         if not _process.has_time():
             return
         reported = _process.run(checks_of_call)
-        self.seeded = [name for name in self.seeded if name not in reported]
+        by_call = [check.name for check in checks_of_call if getattr(check, "is_seeded_by_call", False)]
+        self.seeded = [name for name in self.seeded if name not in reported + by_call]
         self.settings = [check for check in self.settings if check.name not in reported]
         reported = _process.run(self.caches)
         self.caches = [check for check in self.caches if check.name not in reported]

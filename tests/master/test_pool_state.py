@@ -175,6 +175,21 @@ def test_a_variable_that_each_call_sets_for_itself_stays_quiet(program, caught):
     assert messages(caught) == []
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("processes", "warnings_"), [(2, 0), *more((1, 1))])
+def test_calls_that_work_on_the_initializer_s_object_stay_quiet_in_a_pool_of_several_processes(
+    program, caught, processes, warnings_
+):
+    use = "weight['w'] = x; return weight['w']"
+    script = program(CHANGING.format(before="", init="weight = {'w': 1}", change=use, read="weight['w']"))
+    with pymw.Pool(processes, script.init, interface="generic") as pool:
+        assert pool.map(script.set_weight, [2, 3], chunksize=1) == [2, 3]
+        assert len(messages(caught)) == warnings_
+        pool.map(script.weigh, [0])
+    (message,) = messages(caught)
+    assert message.startswith("weigh " if processes > 1 else "set_weight ") and "initializer" not in message
+
+
 CONFIGURED = """
 SHARED = {}
 def init(given, shared):

@@ -109,7 +109,7 @@ class Dispatcher(Owner):
         workers = Workers(interface.in_place or interface.in_process, interface.on_volunteers)
         self._differences = Differences(workers, self._files.in_place.has_written)
         self._shared_files = SharedFiles()
-        self._findings = TaskFindings()
+        self.findings = TaskFindings()
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
         self._integers: NumpyIntegers | None = None
@@ -368,7 +368,7 @@ class Dispatcher(Owner):
         if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
             task.started = end.started
         if end.stderr:
-            self._findings.take(task.work.name, task.work.function, end)
+            self.findings.take(task.work.name, task.work.function, end)
         if self._integers:
             self._integers.check(task, end)
         report = file_report.take(end)

@@ -18,7 +18,7 @@ _SAME_NUMBERS = (
 )
 _LOST_CHANGE = (
     "{function} uses {name}, which another call of the pool has changed. Workers start new processes, which "
-    "lack that change: pass the value as an argument, or set it in the initializer"
+    "lack that change: pass the value as an argument instead"
 )
 _LOST_SETTING = (
     "{function} runs without a setting that another call of the pool has made ({name}), because workers "
@@ -43,7 +43,7 @@ class Difference(NamedTuple):
 
 
 class _Processes:
-    """Remembers which processes have reported something. Two tell as much as all."""
+    """Remembers which processes have reported something. Two of each function tell as much as all."""
 
     def __init__(self) -> None:
         self._by_subject: dict[str, dict[str, str]] = {}  # the function's name, by the process's token
@@ -52,19 +52,24 @@ class _Processes:
         if subject not in self._by_subject and len(self._by_subject) >= _MAX_REMEMBERED:
             del self._by_subject[next(iter(self._by_subject))]
         functions = self._by_subject.setdefault(subject, {})
-        if len(functions) < 2:
+        if list(functions.values()).count(function) < 2:
             functions[token] = function
 
-    def function_of_another(self, subject: str, token: str) -> str | None:
-        """Return the function of a process with another token that has reported this, if there is one."""
+    def functions(self, subject: str, except_of: str | None = None) -> list[str]:
+        """Return the functions of the processes that have reported this, except the one with this token."""
         functions = self._by_subject.get(subject, {})
-        return next((function for other, function in functions.items() if other != token), None)
+        return [function for token, function in functions.items() if token != except_of]
 
 
 class PoolFindings:
-    """The reports of one pool's processes so far. Jobs may end in any order."""
+    """The reports of one pool's processes so far. Jobs may end in any order.
+
+    Attributes:
+        has_one_process: Whether the replaced pool would make all calls in the same process.
+    """
 
     def __init__(self) -> None:
+        self.has_one_process = False
         self._readers = _Processes()  # by variable
         self._changers = _Processes()  # by variable
         self._drawers = _Processes()  # by the digest of a generator's state
@@ -72,7 +77,8 @@ class PoolFindings:
 
     def take(self, function: str, reports: Sequence[tuple[str, str]]) -> Iterator[Difference]:
         """Yield the differences that one job shows, given its findings with the text after each."""
-        for finding, text in reports:
+        # Changes come first, because they tell how the job's function uses a variable.
+        for finding, text in sorted(reports, key=lambda report: report[0] != pool_state.CHANGE):
             token, *words = (word[:_MAX_WORD] for word in text.split(" "))
             if finding == pool_state.START:
                 yield from self._take_start(function, token, words)
@@ -87,18 +93,26 @@ class PoolFindings:
     def _take_start(self, function: str, token: str, variables: list[str]) -> Iterator[Difference]:
         for variable in variables:
             self._readers.add(variable, token, function)
-            if self._changers.function_of_another(variable, token) is not None:
+            if self._changers.functions(variable, except_of=token) and self._may_miss(function, variable):
                 yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, function, variable)
 
     def _take_change(self, function: str, token: str, variable: str) -> Iterator[Difference]:
         self._changers.add(variable, token, function)
-        reader = self._readers.function_of_another(variable, token)
-        if reader is not None:
-            yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, reader, variable)
+        for reader in self._readers.functions(variable, except_of=token):
+            if self._may_miss(reader, variable):
+                yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, reader, variable)
+
+    def _may_miss(self, reader: str, variable: str) -> bool:
+        """Return whether a function may rely on the changes of a variable by other calls.
+
+        One that changes it too, such as the buffers of the initializer's model, cannot rely on them in a
+        pool of several processes: chance decides which calls have run in its process.
+        """
+        return self.has_one_process or reader not in self._changers.functions(variable)
 
     def _take_draw(self, function: str, token: str, generator: str, digest: str) -> Iterator[Difference]:
         self._drawers.add(digest, token, function)
-        if self._drawers.function_of_another(digest, token) is not None:
+        if self._drawers.functions(digest, except_of=token):
             yield Difference(pool_state.DRAW, _SAME_NUMBERS, function, generator)
 
     def _take_settings(self, function: str, settings: set[str]) -> Iterator[Difference]:

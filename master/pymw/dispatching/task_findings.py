@@ -58,12 +58,16 @@ _MESSAGES = {
 
 
 class TaskFindings:
-    """Turns the reports of one master's tasks into warnings, each once."""
+    """Turns the reports of one master's tasks into warnings, each once.
+
+    Attributes:
+        of_pool: Compares the reports of different processes, if the master replaces a pool.
+    """
 
     def __init__(self) -> None:
         self._warnings = WarnOnce()
         self._count = 0
-        self._of_pool = PoolFindings()
+        self.of_pool = PoolFindings()
 
     def take(self, function_name: str, function: Any, end: Ending) -> None:
         """Remove the reports from the stderr of a task that has ended, and warn of them."""
@@ -76,7 +80,7 @@ class TaskFindings:
         for finding, name in reports:
             if finding in _MESSAGES:
                 self._warn(_MESSAGES[finding], function_name, name, function)
-        for difference in self._of_pool.take(function_name, reports):
+        for difference in self.of_pool.take(function_name, reports):
             self._warn(difference.template, difference.function, difference.name, function, difference.topic)
         end.stderr = _REPORT.sub("", end.stderr)
 

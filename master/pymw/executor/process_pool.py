@@ -163,6 +163,7 @@ class Executor(Master, ProcessPoolExecutor):
             is_single = self._interface.num_workers == 1
         else:  # with a limit on its tasks, the replaced pool would start afresh, too
             is_single = workers.restarts_pool and max_workers == 1 and not self._replaces_processes
+        self._dispatcher.findings.of_pool.has_one_process = is_single
         workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
 
     def _stand_for_pool_of(self, callers: Mapping[CodeType, str], context: BaseContext | None) -> None:

@@ -114,6 +114,25 @@ def test_metadata_and_programs_that_a_task_has_done_without_are_named(master, tm
     assert message.endswith(f"packages=['speedup'], files={[str(tmp_path / 'lab-tool')]}")
 
 
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_library_s_optional_import_matters_only_if_the_task_fails(master, index, site, caplog, fails):
+    optional = "try:\n    import speedup\nexcept ImportError:\n    speedup = None\n"
+    use = f"def add(number):\n    assert speedup or not {fails}\n    return number + 1\n"
+    install(site, index.add("frames", files={"frames/__init__.py": optional + use}))
+    future = master.submit(add, 1)
+    assert (future.result(SOON), future.attempts) == (2, 1 + fails)
+    assert ["PyMW adds it" in message for message in caplog.messages] == [True] * fails
+
+
+@pytest.mark.parametrize("name", ["wheel", *more("idna")])
+def test_a_healthy_task_is_not_advised_to_add_what_pip_or_pymw_has_brought(master, index, site, caplog, name):
+    source = {"frames/__init__.py": late_imports.FRAMES.replace("speedup", name)}
+    install(site, index.add("frames", files=source, needs=[f"{name} ; extra == 'all'"]), index.add(name))
+    install(site, index.add("pymw", files={"pymw_stand_in.py": ""}, needs=["idna"]))
+    assert master.submit(add, 1).result(SOON) == (2, False)
+    assert caplog.messages == []
+
+
 def test_a_healthy_task_is_not_advised_to_add_a_developer_s_tool(master, index, site, caplog):
     source = {"frames/__init__.py": late_imports.FRAMES}
     install(site, index.add("frames", files=source, needs=["speedup ; extra == 'docs'"]))

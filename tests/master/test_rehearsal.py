@@ -1,12 +1,17 @@
 """What would fail for a volunteer still works on generic, and gets a warning."""
 
 import logging
+import multiprocessing
 import os
 import subprocess
 import sys
+from multiprocessing import shared_memory
 
 import pymw
 import pytest
+from pymw.dispatching.repairs import local_objects
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
 
 pytestmark = [pytest.mark.slow, pytest.mark.only_if(os.name == "posix", reason="it runs scripts for sh")]
 
@@ -49,3 +54,58 @@ def test_the_advice_for_a_program_ends_its_warning(tmp_path, caplog):
         caplog.clear()
         assert master.options(**advised).submit(task).result(60) == "solved"
     assert "solver" not in "".join(message for message in caplog.messages if "can read" not in message)
+
+
+ONLY_HERE = "needs something that exists only on this computer"
+
+
+def told(error, caplog):
+    """Return an exception's notes, which are warnings before Python 3.11."""
+    return "".join(getattr(error, "__notes__", ())) + caplog.text
+
+
+def test_the_error_for_a_manager_s_proxy_says_that_it_exists_only_here(caplog):
+    with multiprocessing.get_context("spawn").Manager() as manager, pymw.Master("generic") as master:
+        error = master.submit(len, manager.list()).exception(60)
+    assert f"{ONLY_HERE}: another process, such as that of a multiprocessing.Manager" in told(error, caplog)
+
+
+def test_the_program_s_shared_memory_gets_a_warning_and_missing_memory_a_note(caplog):
+    def first_byte(name):
+        memory = shared_memory.SharedMemory(name)
+        return memory.buf[0]
+
+    def with_own_memory():
+        own = shared_memory.SharedMemory(create=True, size=1)
+        child = multiprocessing.get_context("spawn").Process(target=type(own), args=(own.name,))
+        child.start()
+        child.join()
+        first_byte(own.name)
+        own.unlink()
+
+    memory = shared_memory.SharedMemory(create=True, size=1)
+    with pymw.Master("generic", max_workers=1) as master:
+        try:
+            master.submit(with_own_memory).result(60)
+            assert [master.submit(first_byte, memory.name).result(60) for _ in range(3)] == [0] * 3
+        finally:
+            memory.unlink()
+        (message,) = caplog.messages
+        assert message.startswith("first_byte would fail on volunteers' computers") and ONLY_HERE in message
+        caplog.clear()
+        error, _ = master.map(first_byte, [memory.name] * 2, chunksize=2, errors="return")  # as for them
+    assert type(error) is FileNotFoundError and f"{ONLY_HERE}: a block of Shared" in told(error, caplog)
+
+
+@pytest.mark.parametrize("line_end", ["\n", "\r\n"])
+def test_a_volunteer_s_job_without_a_result_gets_the_note_from_its_stderr(line_end):
+    lines = [
+        r'  File "multiprocessing\connection.py", line 516, in Client',
+        r'  File "multiprocessing\connection.py", line 646, in SocketClient',
+        "    s.connect(address)",
+        "PermissionError: [Errno 13] Permission denied",
+    ]
+    end = Ending(ending.UNLOADABLE, stderr=line_end.join(lines))
+    assert ONLY_HERE in local_objects.of_failure(end)
+    end.traceback = "PermissionError: another one"
+    assert local_objects.of_failure(end) == ""

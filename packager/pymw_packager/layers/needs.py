@@ -23,6 +23,7 @@ Installed = Mapping[str, Distribution]
 
 # Bytes of an undeclared plug-in and its dependencies. Larger ones mostly serve the screen, as Qt does.
 _MOST_GUESSED = 10_000_000
+_INSTALLERS = frozenset(["pip", "setuptools", "wheel"])  # most environments have them
 # Extras for a package's developers: that pytest is loaded does not make it a plug-in of scipy.
 _FOR_DEVELOPERS = re.compile(r"test|dev|doc|lint|typ|build|bench|example|check|cover|all|complete|full")
 _EXTRA = re.compile(r"""extra\s*==\s*["']([^"']+)""")
@@ -203,7 +204,7 @@ def incidental(installed: Installed, hosts: Set[str]) -> set[str]:
         for dependency in installed[host].requirements:
             is_for_developers = all(map(_FOR_DEVELOPERS.match, _extras_of(dependency)))
             (for_developers if is_for_developers else for_users).add(name_of(dependency))
-    return (closure(installed, [Requirement(PYMW)]) | for_developers) - for_users
+    return closure(installed, [Requirement(PYMW)]) | _INSTALLERS | (for_developers - for_users)
 
 
 def _declared(installed: Installed, hosts: Set[str], others: Iterable[Distribution]) -> set[str]:

@@ -18,6 +18,8 @@ GROUP = "entry-points"  # a group that the task has asked for; only the master k
 # The program's own code has asked for these with success, or a program was started.
 # On generic, that proves nothing for volunteers.
 FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
+TRIED_MODULE = "tried-module"  # a MODULE that an installed library has looked for while it was imported
+FOUND_MEMORY = "found-memory"  # the task has opened shared memory that it has not created
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
 MAX_ENTRIES = 50
@@ -32,6 +34,7 @@ _NAMES = {
     PROGRAM: re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.+-]*\Z"),
 }
 _NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM], GROUP: _NAMES[PACKAGE]})
+_NAMES.update({TRIED_MODULE: _NAMES[MODULE], FOUND_MEMORY: _NAMES[MODULE]})
 
 
 def is_valid(kind, name):

@@ -126,8 +126,9 @@ class _LastFinder(object):
         """Note a module, unless a finder has it that a library has appended since, as six does."""
         spec = _found_after(self, name, path, target)
         if spec is None and name not in _probed and name.split(".")[0] not in _OF_PYTHON:
-            _note(missing_list.MODULE, name)
-            _note(missing_list.MODULE, _whole_name(name, sys._getframe(1)))
+            kind = missing_list.TRIED_MODULE if _is_importing_library() else missing_list.MODULE
+            _note(kind, name)
+            _note(kind, _whole_name(name, sys._getframe(1)))
         return spec
 
     def find_distributions(self, context=None):
@@ -139,6 +140,18 @@ class _LastFinder(object):
             _note(missing_list.PACKAGE, str(name))
         for nothing in ():
             yield nothing
+
+
+def _is_importing_library():
+    """Return whether the innermost module that is being imported is an installed one."""
+    frame = sys._getframe(1)
+    while frame.f_back is not None:
+        if frame.f_code.co_name == "<module>" and frame.f_back.f_code.co_filename.startswith(_IMPORT_SYSTEM):
+            file = str(frame.f_globals.get("__file__"))
+            layers = [path for path in os.environ.get(names.LAYERS_VARIABLE, "").split(os.pathsep) if path]
+            return "-packages" in file or file.startswith(tuple(layers))
+        frame = frame.f_back
+    return False
 
 
 def _whole_name(name, frame):
@@ -244,6 +257,23 @@ def _watch_popen(subprocess):
     subprocess.Popen.__init__ = _in_place_of(original, start)
 
 
+def _watch_shared_memory(module):
+    original = module.SharedMemory.__init__
+    created = set()
+
+    def open_or_create(self, name=None, create=False, *more, **options):
+        original(self, name, create, *more, **options)
+        if create:
+            created.add(self.name)
+        # A process that the task has started may open what the task has created.
+        elif self.name not in created and sys.modules["multiprocessing"].parent_process() is None:
+            _note(missing_list.FOUND_MEMORY, "SharedMemory")
+            if os.name == "posix" and options.get("track", True):  # or our end would remove the program's
+                sys.modules["multiprocessing.resource_tracker"].unregister(self._name, "shared_memory")
+
+    module.SharedMemory.__init__ = _in_place_of(original, open_or_create)
+
+
 def _watch_system():
     original = os.system
 
@@ -285,3 +315,4 @@ def _in_place_of(original, ours):
 
 _WATCHED = {"shutil": _watch_which, "subprocess": _watch_popen, "importlib.metadata": _watch_metadata}
 _WATCHED["importlib_metadata"] = _watch_metadata  # the newer version that many libraries prefer
+_WATCHED["multiprocessing.shared_memory"] = _watch_shared_memory

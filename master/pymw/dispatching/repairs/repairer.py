@@ -21,7 +21,7 @@ from pymw_packager.errors import NetworkError, PackagerError
 from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 
-from pymw.dispatching.repairs import notes, reports
+from pymw.dispatching.repairs import local_objects, notes, reports
 from pymw.dispatching.repairs.additions import Additions, Refusal, Verdict
 from pymw.dispatching.repairs.causes import Causes, ThisComputer
 from pymw.dispatching.repairs.reports import Lack
@@ -128,6 +128,8 @@ class Repairer:
 
     def _takes(self, task: Task, end: Ending) -> bool:
         """Hold an attempt that a package may mend; for any other, write the notes and return False."""
+        if not task.done() and self._note_local_object(task, end):
+            return False
         reported = [] if task.done() or end.error is not None else reports.of(end)
         found_only_here = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
         try:
@@ -154,6 +156,16 @@ class Repairer:
                 self._thread = threading.Thread(target=self._work, name="pymw repairs", daemon=True)
                 self._thread.start()
         return True
+
+    def _note_local_object(self, task: Task, end: Ending) -> bool:
+        """Say if a task needs an object of the program's processes; return whether that has failed it."""
+        if reports.has_failed(end):
+            note = local_objects.of_failure(end)
+            end.advice = note or end.advice
+            return bool(note)
+        if not self._interface.on_volunteers and (warning := local_objects.of_rehearsal(task, end)):
+            self._warnings.warn(warning)
+        return False
 
     def _is_news(self, task: Task, reported: list[Lack]) -> bool:
         """Return whether a function reports some of these things for the first time, and remember them."""

@@ -47,12 +47,16 @@ def of(end: Ending) -> list[Lack]:
     entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    skipped_kinds = set(_kinds_found(end))
+    skipped_kinds = {*_kinds_found(end), missing_list.FOUND_MEMORY}
     if has_failed(end):  # it gets only the plug-in that its error names, and not all of a group
         skipped_kinds.add(missing_list.GROUP)
-    latest_first = reversed(missing_list.parse(" ".join(entries)))
-    noted = [Lack(kind, name) for kind, name in latest_first if kind not in skipped_kinds]
-    return [*noted, *_possible_plug_ins(end)]
+    else:  # libraries try many optional imports, for features that the task has not needed
+        skipped_kinds.add(missing_list.TRIED_MODULE)
+    noted = []
+    for kind, name in reversed(missing_list.parse(" ".join(entries))):
+        if kind not in skipped_kinds:
+            noted.append(Lack(missing_list.MODULE if kind == missing_list.TRIED_MODULE else kind, name))
+    return [*dict.fromkeys(noted), *_possible_plug_ins(end)]
 
 
 def found_by(end: Ending) -> list[Lack]:

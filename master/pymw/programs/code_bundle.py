@@ -24,7 +24,7 @@ from pymw_worker.formats import arguments, bundle, container
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, spool
 from pymw.files.data_files import DataFiles, Files, LargeFile
-from pymw.programs.bundles import older_workers, partials
+from pymw.programs.bundles import foreign_paths, older_workers, partials
 from pymw.programs.bundles.source_text import source_of
 from pymw.programs.changes import fingerprint
 from pymw.programs.graph import call_arguments
@@ -528,7 +528,7 @@ def _for_older_workers(data: bytes, program: Program, needed: Modules, workers: 
     if workers.restarts_pool:
         data = older_workers.with_pool_state(data)
     if not workers.is_private:
-        data = older_workers.with_state(data)
+        data = foreign_paths.with_pickle(older_workers.with_state(data))
     return data
 
 
@@ -562,6 +562,7 @@ def from_source(
     data = (_CODING + older_workers.adapted(source, versions)).encode()
     if older_workers.source_needs_more([data, *needed.shipped.values()]):
         data = older_workers.with_source(data)
+    data = foreign_paths.with_source(data)
     packed = _pack(needed, data_files.read(files), binding.entry, bundle.SOURCE, versions, data)
     return replace(packed, identity=identity, asked=python)
 

@@ -128,6 +128,9 @@ def reduce_sentinel(sentinel):
 
 
 def _path(path):
+    """Reduce a path. A relative one means the same on all systems, so their replicas must agree on it."""
+    if path.__class__.__name__ == "WindowsPath" and not path.anchor:
+        return make_path, ("PosixPath", path.as_posix())
     return make_path, (path.__class__.__name__, str(path))
 
 
@@ -155,11 +158,20 @@ def find_sentinel(module, name):
 
 
 def make_path(kind, path):
-    """Return a path; a pure one if it belongs to another system."""
+    """Return a path of this system; a pure one if it was pure, or has a meaning only on another system."""
     import pathlib  # novm: pickles with paths come only from Pythons that have it
 
     if kind not in _PATHS:
         raise ValueError("%s is not a kind of path" % kind)
     pure = pathlib.PureWindowsPath if "Windows" in kind else pathlib.PurePosixPath
     here = pathlib.Path().__class__
-    return (here if not kind.startswith("Pure") and issubclass(here, pure) else pure)(path)
+    if kind.startswith("Pure"):
+        return pure(path)
+    if issubclass(here, pure):
+        return here(path)
+    foreign = pure(path)
+    # Without a drive, a path is not absolute on Windows: so the program's /data/a.csv comes back as it was.
+    # A backslash in a name would become a separator.
+    if foreign.is_absolute() or foreign.drive or "\\" in foreign.as_posix():
+        return foreign
+    return here(foreign.as_posix())

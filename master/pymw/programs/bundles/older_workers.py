@@ -107,7 +107,7 @@ def pickle_needs_more(imported_modules: Iterable[str]) -> bool:
 
 def with_pickle(function: bytes) -> bytes:
     """Return a function's pickle with stand-ins for the functions that older workers lack."""
-    return _executing_first(_STAND_INS, function)
+    return executing_first(_STAND_INS, function)
 
 
 def with_source(function: bytes) -> bytes:
@@ -132,7 +132,7 @@ def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:
     Each module has a VERSION, and comes after those that it imports. A package lists its modules in PARTS.
     """
     for module in reversed(modules):
-        function = _executing_first(_statements_to_provide(module), function)
+        function = executing_first(_statements_to_provide(module), function)
     return function
 
 
@@ -153,7 +153,7 @@ def worker_source(module: str) -> str:
     return (pkgutil.get_data(package, f"{last}.py") or b"").decode()
 
 
-def _executing_first(statements: str, function: bytes) -> bytes:
+def executing_first(statements: str, function: bytes) -> bytes:
     """Return a pickle that executes statements before it loads the function."""
     protocol, rest = function[:2], function[2:]
     return protocol + calling_builtin("exec", statements) + pickle.POP + rest

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 from pymw_worker.task_process import program_state
 
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.graph import task_checks
+from pymw.programs.graph import os_functions, task_checks
 from pymw.programs.graph.definitions import has_identity
 from pymw.programs.graph.pickler import GraphPickler, Replacement
 from pymw.programs.graph.snapshot import Snapshot
@@ -41,7 +41,8 @@ class Group(NamedTuple):
         values: Their values in the program, in the same order.
         data: The pickle of that list.
         objects: The objects in it that have an identity, by id.
-        replacements: What the pickle has instead of unpicklable and shared parts, and of paths that move.
+        replacements: What the pickle has instead of unpicklable and shared parts, and of paths and
+            functions that differ between computers.
         stored: The large data that the pickle refers to.
         checks: What tasks check of its objects; see task_checks.py.
     """
@@ -123,6 +124,8 @@ def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -
         checks += task_checks.of_variable(variable.display_name(), copied, pickled.references)
         if variable.module in snapshot.modules.imported:
             replacements |= _moving_paths(pickled.objects.values(), variable.module, workers.is_local)
+        if not workers.is_private:
+            replacements |= os_functions.replacements(pickled.objects, variable.module)
     has_other_pickle = bool(replacements)
     for pickled in component.values.values():
         replacements |= pickled.stand_ins

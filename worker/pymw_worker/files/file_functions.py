@@ -16,10 +16,12 @@ from pymw_worker.path_strings import comparable
 # Workers of any age tell our calls of functions for files from the task's by this name of their module.
 __name__ = "pymw_worker.places"
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
+VERSION = 2  # a worker that has another one uses the file that comes with the function
 
 _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
+_OPENING_TEXT = (("builtins", "open"), ("io", "open"))  # those with the parameter `newline`
+_NEWLINE = 5  # its position
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
@@ -69,6 +71,10 @@ class Replacements(object):
 
             self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
 
+    def end_lines_as_unix(self):
+        """Let libraries that choose their line ends themselves, as pandas does, agree with our `open`."""
+        self._replace(os, "linesep", "\n")
+
     def _replace(self, holder, name, ours):
         # As it is stored: getattr would take a function out of its staticmethod.
         self._replaced.append((holder, name, vars(holder).get(name) or getattr(holder, name), ours))
@@ -96,6 +102,8 @@ class _Redirected(object):
         places = active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
+        if places.ends_lines_as_unix and (self._module, self._name) in _OPENING_TEXT:
+            args, kwargs = _with_unix_line_ends(args, kwargs)
         given = args
         if args:
             args = self._redirect(places, args)
@@ -157,6 +165,20 @@ class _Redirected(object):
 
     def __reduce__(self):
         return eval, ("__import__(%r).%s" % (self._module, self._name),)
+
+
+def _with_unix_line_ends(args, kwargs):
+    """Return the arguments of `open` with newline="\\n" if it writes text, and leaves that to the system.
+
+    A file that is also read keeps the system's: no value of `newline` translates in only one direction.
+    """
+    mode = (args[1:] or (kwargs.get("mode", "r"),))[0]
+    newline = (args[_NEWLINE:] or (kwargs.get("newline"),))[0]
+    if newline is not None or not isinstance(mode, str) or mode.replace("t", "") not in ("w", "a", "x"):
+        return args, kwargs
+    if len(args) > _NEWLINE:
+        return args[:_NEWLINE] + ("\n",) + args[_NEWLINE + 1 :], kwargs
+    return args, dict(kwargs, newline="\n")
 
 
 class _Entries(object):

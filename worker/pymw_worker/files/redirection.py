@@ -27,7 +27,7 @@ from pymw_worker.placed_files import Home, PlacedFiles, quietly, state_of
 
 __name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
 
-VERSION = 6  # a worker that has another one uses the file that comes with the function
+VERSION = 7  # a worker that has another one uses the file that comes with the function
 
 _OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
 
@@ -66,6 +66,8 @@ class Places(object):
 
     Attributes:
         paths: The moved_paths.Paths; None under Python 2.
+        ends_lines_as_unix: Whether this is Windows, and the program's system is not. Its files would
+            otherwise get other line ends from this computer, and the csv module would add empty rows.
     """
 
     def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room, has_outputs):
@@ -91,6 +93,8 @@ class Places(object):
         self._workers_folder = self.is_worker and quietly(current_folder)
         self._workers_surroundings = self.is_worker and _surroundings(self._homes[0], True)
         self.watch = self.paths = None
+        is_from_unix = bool(homes) and homes[0].startswith("/") and not homes[0].startswith("//")
+        self.ends_lines_as_unix = os.name == "nt" and text.PYTHON_3 and is_from_unix
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
@@ -182,6 +186,8 @@ class Places(object):
                     self._placed.make_folder(os.path.normpath(os.path.join(folder, name)))
             self.watch = self._new_watch()
             self._replacements.install(bool(self._roots or self._outputs))
+            if self.ends_lines_as_unix:
+                self._replacements.end_lines_as_unix()
             self._activate()
         for name in folders:
             self._placed.make_folder(os.path.join(self._folder, name))

@@ -1,0 +1,141 @@
+"""A program on Linux gets from a Windows volunteer what it would compute itself, or a warning."""
+
+from __future__ import annotations
+
+import csv
+import dataclasses
+import datetime
+import locale
+import os
+import pickle
+from collections.abc import Iterator
+from functools import partial
+from os import listdir
+from os.path import basename
+from pathlib import Path, PurePosixPath, PureWindowsPath
+
+import pymw
+import pytest
+from pymw_server.embedded.volunteer import Volunteer
+
+from tests.embedded.conftest import opened
+from tests.support import wine as wine_support
+from tests.support.packages import Packages
+from tests.support.soak import more
+from tests.support.wine import Wine
+from tests.windows.debian_client import prefix_with_wine
+
+PLATFORM = "windows_intelx86"
+SOON = 300.0
+TABLE = Path("stations/oslo.csv")
+
+
+@dataclasses.dataclass
+class Sample:
+    path: Path
+
+
+class PicklesItself:
+    def __init__(self, path: Path) -> None:
+        self.path = path
+
+    def __getstate__(self) -> bytes:
+        return pickle.dumps(self.path)
+
+    def __setstate__(self, state: bytes) -> None:
+        self.path = pickle.loads(state)
+
+
+def examine(paths: list, hidden: PicklesItself, absolute: Path) -> dict:
+    Path("out").mkdir(exist_ok=True)
+    Path("out/text.txt").write_text("größe\n日本\n")
+    with open("out/table.csv", "w") as table:  # noqa: PTH123  as scientists write it
+        csv.writer(table).writerows([[1, 2], [3, 4]])
+    with Path("journal.log").open("a") as journal:
+        journal.write(f"second{os.linesep}")
+    return {
+        "paths": [*paths, hidden.path, absolute, TABLE.with_suffix(".txt")],
+        "are native": [type(path) is type(Path()) for path in (paths[0].path, hidden.path, TABLE)],
+        "contents": [TABLE.read_text(), absolute.read_text()],
+        "from os": [basename(TABLE), sorted(listdir("stations"))],  # noqa: PTH119, PTH208
+        "encoding": locale.getpreferredencoding().lower(),
+    }
+
+
+def of_the_computer() -> tuple[Path, datetime.datetime]:
+    return Path(os.environ["SYSTEMROOT"]), datetime.datetime.fromtimestamp(1e9)
+
+
+def renamed(suffix: str, path: object) -> object:
+    return path.with_suffix(suffix)
+
+
+def sum_of_squares() -> int:
+    import numpy
+
+    return int((numpy.arange(10_000) ** 2).sum())
+
+
+def written() -> dict[str, bytes]:
+    return {path.name: path.read_bytes() for path in [*Path("out").iterdir(), Path("journal.log")]}
+
+
+def fill(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple:
+    """Go to a new folder with input files; return the arguments for `examine`."""
+    (folder / "stations").mkdir(parents=True)
+    monkeypatch.chdir(folder)
+    TABLE.write_bytes("tag;größe\r\n1;3,5\r\n".encode())
+    Path("journal.log").write_bytes(b"first\n")
+    paths = [
+        Sample(Path("a/b")),
+        {Path("key"): PurePosixPath("/pure")},
+        PureWindowsPath("c:/pure"),
+        Path(".."),
+    ]
+    return paths, PicklesItself(Path("c/d")), TABLE.absolute()
+
+
+@pytest.fixture
+def project(
+    boinc_client: None, wine: Wine, packages: Packages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[Path]:
+    """A project whose only volunteer has 32-bit Windows, and lives in Japan."""
+    monkeypatch.setattr(wine_support, "ENVIRONMENT", {**wine_support.ENVIRONMENT, "TZ": "JST-9"})
+    folder = wine.c / "BOINC"
+    with (
+        opened(tmp_path, packages, version=packages.get(PLATFORM, prefer="embedded")) as lab,
+        lab.explaining(),
+    ):
+        url, key = lab.project.settings.url, lab.project.volunteer_key()
+        client = Volunteer(folder, url, key, 1, prefix_with_wine(wine, folder))
+        config = folder / "cc_config.xml"
+        options = f"<options><alt_platform>{PLATFORM}</alt_platform>"
+        config.write_text(config.read_text().replace("<options>", options))
+        lab.clients.append(client)
+        client.start()
+        yield lab.project.folder
+
+
+def test_paths_files_and_the_functions_of_os_are_as_in_the_program(
+    project: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    arguments = fill(tmp_path / "program", monkeypatch)
+    with pymw.Master("boinc", project=project) as master:
+        examined = master.options(files=True).submit(examine, *arguments)
+        as_source = master.options(portable=True).submit(partial(renamed, ".txt"), TABLE)
+        computer = master.submit(of_the_computer)
+        value, files = examined.result(SOON), written()
+        assert as_source.result(SOON) == Path("stations/oslo.txt")
+        root, local_time = computer.result(SOON)
+    Path("journal.log").write_bytes(b"first\n")
+    assert (value, files) == (examine(*arguments), written())
+    assert type(root) is PureWindowsPath
+    assert local_time == datetime.datetime(2001, 9, 9, 1, 46, 40), "UTC"
+
+
+# Later versions use `crealf`, which Wine lacks. In CI, tests/remote/test_platforms.py has the warning.
+@pytest.mark.parametrize("numpy", more("numpy==2.0.2", "numpy==1.26.4"))
+def test_numpy_overflows_with_a_warning(project: Path, caplog: pytest.LogCaptureFixture, numpy: str) -> None:
+    with pymw.Master("boinc", project=project, packages=numpy) as master:
+        assert master.submit(sum_of_squares).result(SOON) == -1724114088
+    assert f"has run on {PLATFORM}, where numpy's default integer has 32 bits" in caplog.text

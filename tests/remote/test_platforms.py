@@ -11,12 +11,17 @@ import os
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pymw
 import pytest
 from pymw import errors
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.remote.account_key import VARIABLE
+from pymw.dispatching.narrow_computers import NumpyIntegers
+from pymw.programs import code_bundle
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
 from pymw.tasks.options import HERE, Options
 from pymw_packager import worker_archive
 from pymw_server.embedded.http import serve
@@ -68,7 +73,7 @@ def always_overflows() -> float:
     return 2.0**10_000
 
 
-def sum_of_squares() -> int:
+def sum_of_squares(_: object = None) -> int:
     import numpy
 
     return int((numpy.arange(10_000) ** 2).sum())
@@ -211,8 +216,36 @@ def test_a_narrower_integer_of_numpy_is_told_once(unlike: Site, caplog: pytest.L
         master.options(platforms=WIDE).submit(sum_of_squares).result(SOON)
         master.options(platforms=NARROW).submit(platform_here).result(SOON)
         assert not told()
-        for _ in range(2):
-            master.options(platforms=NARROW).submit(sum_of_squares).result(SOON)
+        assert len(set(master.options(platforms=NARROW).map(sum_of_squares, range(4), timeout=SOON))) == 1
     (warning,) = told()
     assert f"sum_of_squares uses numpy, and has run on {NARROW}" in warning
     assert all(remedy in warning for remedy in ("dtype=numpy.int64", 'platforms="64-bit"', "a new run"))
+
+
+def uses_pandas() -> int:
+    import pandas
+
+    return int(pandas.Series(range(10_000)).pow(2).sum())
+
+
+@pytest.mark.parametrize(
+    ("function", "facts", "options", "remedy"),
+    [
+        (sum_of_squares, {"boinc-platform": "windows_x86_64", "packages": "numpy==2.0.2"}, {}, ""),
+        (
+            sum_of_squares,
+            {"boinc-platform": "windows_x86_64", "packages": "numpy==1.26.4"},
+            {},
+            "64-bit linux",
+        ),
+        (sum_of_squares, {"boinc-platform": NARROW}, {"runtime": "wasi"}, ""),
+        (uses_pandas, {"boinc-platform": NARROW}, {}, "64-bit"),
+        (always_overflows, {"boinc-platform": NARROW, "packages": "numpy==2.0.2"}, {}, ""),
+    ],
+)
+def test_where_the_integer_of_numpy_is_narrower(function, facts, options, remedy: str, caplog) -> None:
+    task = SimpleNamespace(
+        work=SimpleNamespace(name="task"), bundle=code_bundle.pickled(function), options=Options(**options)
+    )
+    NumpyIntegers().check(task, Ending(ending.VALUE, facts=facts))
+    assert remedy in caplog.text if remedy else not caplog.text

@@ -113,9 +113,10 @@ class Dispatcher(Owner):
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
         self._integers: NumpyIntegers | None = None
-        if interface.has_runtimes:  # elsewhere tasks have the program's own packages and platform
+        if interface.has_runtimes:  # elsewhere tasks have the program's own packages
             repairer = interrupts.import_module("pymw.dispatching.repairs.repairer")
             self._repairer = repairer.Repairer(interface, self.tasks, self._take_ends)
+        if interface.on_volunteers:
             narrow = interrupts.import_module("pymw.dispatching.narrow_computers")
             self._repetitions, self._integers = narrow.Repetitions(interface), narrow.NumpyIntegers()
         self._match = match

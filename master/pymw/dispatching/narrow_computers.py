@@ -51,7 +51,7 @@ class Repetitions:
     def widen(self, task: Task, end: Ending) -> bool:
         """Restrict a task to 64 bits if it has hit the limits of 32; return whether it must run again."""
         options, platform = task.options, end.facts.get(_PLATFORM)
-        # The runtime has 32 bits on every computer.
+        # The runtime has the limits of 32 bits on every computer.
         if task.done() or platform is None or options.runtime or platform not in platform_names.named(NARROW):
             return False
         if not self._has_hit_limit(task, end):
@@ -111,12 +111,9 @@ class NumpyIntegers:
             return
         name = end.facts.get(_PLATFORM)
         platform = platform_names.known().get(name) if name else None
-        if task.options.runtime:
-            bits, is_windows = 32, False
-        elif platform is not None:
-            bits, is_windows = platform.bits, platform.system == "windows"
-        else:
+        if platform is None or task.options.runtime:  # the runtime's numpy has 64 bits on every computer
             return
+        bits, is_windows = platform.bits, platform.system == "windows"
         if (bits == 64 and not is_windows) or not self._uses_numpy(task):
             return
         # A task without layers does not name its packages. They are usually the program's.
@@ -125,8 +122,7 @@ class NumpyIntegers:
         own_bits = 64 if sys.maxsize > 2**32 else 32
         here = _default_bits(own_bits, sys.platform == "win32", self._own_major or major)
         if _default_bits(bits, is_windows, major) < here:
-            where = "in the wasi runtime" if task.options.runtime else f"on {name}"
-            self._warnings.warn(_warning(task, where, major), _TOPIC)
+            self._warnings.warn(_warning(task.work.name, platform.name, major), _TOPIC)
 
     def _uses_numpy(self, task: Task) -> bool:
         """Return whether a task's code or arguments need numpy, or a library that needs it."""
@@ -169,13 +165,11 @@ def _default_bits(pointer_bits: int, is_windows: bool, numpy_major: int) -> int:
     return 32 if is_windows and numpy_major < 2 else pointer_bits
 
 
-def _warning(task: Task, where: str, numpy_major: int) -> str:
-    remedy = "give integer arrays dtype=numpy.int64"
-    if not task.options.runtime:
-        wide = f'"{WIDE}"' if numpy_major >= 2 else f'["{WIDE} linux", "{WIDE} macos"]'
-        remedy += f", or keep tasks from such computers with platforms={wide}"
-    stored = "" if task.options.runtime else ". That option changes no saved value: start a new run for those"
+def _warning(function: str, platform: str, numpy_major: int) -> str:
+    wide = f'"{WIDE}"' if numpy_major >= 2 else f'["{WIDE} linux", "{WIDE} macos"]'
     return (
-        f"{task.work.name} uses numpy, and has run {where}, where numpy's default integer has 32 bits and "
-        f"not 64 as here, so integers beyond 2**31 overflow without an error: {remedy}{stored}"
+        f"{function} uses numpy, and has run on {platform}, where numpy's default integer has 32 bits and "
+        "not 64 as here, so integers beyond 2**31 overflow without an error: give integer arrays "
+        f"dtype=numpy.int64, or keep tasks from such computers with platforms={wide}. That option changes no "
+        "saved value: start a new run for those"
     )

@@ -56,7 +56,7 @@ def examine(paths: list, hidden: PicklesItself, absolute: Path) -> dict:
     return {
         "paths": [*paths, hidden.path, absolute, TABLE.with_suffix(".txt")],
         "are native": [type(path) is type(Path()) for path in (paths[0].path, hidden.path, TABLE)],
-        "contents": [TABLE.read_text(), absolute.read_text()],
+        "contents": [TABLE.read_text(), absolute.read_text(), absolute.resolve().read_text()],
         "from os": [basename(TABLE), sorted(listdir("stations"))],  # noqa: PTH119, PTH208
         "encoding": locale.getpreferredencoding().lower(),
     }

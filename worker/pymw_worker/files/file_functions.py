@@ -102,7 +102,7 @@ class _Redirected(object):
         places = active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
-        if places.ends_lines_as_unix and (self._module, self._name) in _OPENING_TEXT:
+        if places.is_unix_on_windows and (self._module, self._name) in _OPENING_TEXT:
             args, kwargs = _with_unix_line_ends(args, kwargs)
         given = args
         if args:

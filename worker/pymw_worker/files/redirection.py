@@ -66,8 +66,7 @@ class Places(object):
 
     Attributes:
         paths: The moved_paths.Paths; None under Python 2.
-        ends_lines_as_unix: Whether this is Windows, and the program's system is not. Its files would
-            otherwise get other line ends from this computer, and the csv module would add empty rows.
+        is_unix_on_windows: Whether this is Windows, and the program's system is not.
     """
 
     def __init__(self, links, roots, homes, folders, known, outputs, in_home, modules, room, has_outputs):
@@ -94,7 +93,7 @@ class Places(object):
         self._workers_surroundings = self.is_worker and _surroundings(self._homes[0], True)
         self.watch = self.paths = None
         is_from_unix = bool(homes) and homes[0].startswith("/") and not homes[0].startswith("//")
-        self.ends_lines_as_unix = os.name == "nt" and text.PYTHON_3 and is_from_unix
+        self.is_unix_on_windows = os.name == "nt" and text.PYTHON_3 and is_from_unix
 
     def load(self):
         """Put the files in place for loading the function, whose modules may read them; return `wrap`."""
@@ -186,7 +185,7 @@ class Places(object):
                     self._placed.make_folder(os.path.normpath(os.path.join(folder, name)))
             self.watch = self._new_watch()
             self._replacements.install(bool(self._roots or self._outputs))
-            if self.ends_lines_as_unix:
+            if self.is_unix_on_windows:  # or the csv module, for one, would write empty rows
                 self._replacements.end_lines_as_unix()
             self._activate()
         for name in folders:
@@ -263,7 +262,12 @@ class Places(object):
             return given
         if not (path.startswith("../") or (self.is_worker and is_absolute(path))):
             return given
-        return self._place_of(path) or self._place_of(self.paths and self.paths.beside_folder(path)) or given
+        place = self._place_of(path) or self._place_of(self._without_drive(path))
+        return place or self._place_of(self.paths and self.paths.beside_folder(path)) or given
+
+    def _without_drive(self, path):
+        """Return the program's /data/a.csv after `abspath` or `resolve` has given it a drive; else None."""
+        return path[2:] if self.is_unix_on_windows and path[1:3] == ":/" else None
 
     def _place_of(self, path):
         return path and (self._place_of_input(path) or self._place_of_output(path))

@@ -7,6 +7,8 @@ The program decides this, and not the server, because a stock scheduler compares
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import BROWSER
 
@@ -35,28 +37,22 @@ class PlatformLimits:
         Raises:
             InterfaceError: The project cannot run the task on any of them, or cannot keep it from the others.
         """
-        needs_width = memory > (_ADDRESSABLE_IN_RUNTIME if options.runtime else _ADDRESSABLE)
-        if not (options.platforms or needs_width):
+        if not (options.platforms or _needs_width(options, memory)):
             return ()
-        allowed = set(options.platforms or platform_names.known())
-        if not options.runtime:
-            allowed.discard(BROWSER)
-            if not allowed:
-                raise InterfaceError(
-                    'browsers run only tasks with runtime="wasi": set it, or change platforms='
-                )
-        if needs_width:  # browsers address all memory of the runtime
-            allowed -= platform_names.named(NARROW) - {BROWSER}
-            if not allowed:
-                raise InterfaceError(f"{_too_much(memory)}, and platforms= allows no {WIDE} one")
+        allowed = _allowed(options, memory)
         offer = self._backend.platform_offer(bool(options.gpu))
+        # Without need, a stock server's jobs should not pass through the assimilator's choice.
         if not options.platforms and allowed.issuperset(offer.served):
             return ()
         if chosen := allowed.intersection(offer.selectable):
             return tuple(sorted(chosen))
-        if offer.served and allowed.issuperset(offer.served):
-            return ()
-        if offer.served and allowed.isdisjoint(offer.served):
+        if not (offer.served and allowed.issuperset(offer.served)):
+            self._complain(options, memory, allowed, offer.served)
+        return ()
+
+    def _complain(self, options: Options, memory: int, allowed: set[str], served: Collection[str]) -> None:
+        """Refuse a task that the project cannot restrict, or warn if only its memory asks for that."""
+        if served and allowed.isdisjoint(served):
             need = f"platforms= allows only {in_words(allowed)}" if options.platforms else _too_much(memory)
             remedy = f"`{self._backend.packaging_command()} --platform NAME` on its server adds one"
             raise InterfaceError(f"{need}, and the project has no app version for that: {remedy}")
@@ -64,12 +60,29 @@ class PlatformLimits:
             raise InterfaceError(f"the project cannot keep tasks to platforms=: {self._remedy()}")
         # Earlier releases have run such tasks there, and a computer that is too narrow fails them loudly.
         self._warnings.warn(f"{_too_much(memory)}, but the project may send it to one: {self._remedy()}")
-        return ()
 
     def _remedy(self) -> str:
         if self._backend.is_embedded:
             return "serve it with a newer PyMW"
         return f"run `{self._backend.packaging_command()} --restart` on its server"
+
+
+def _needs_width(options: Options, memory: int) -> bool:
+    return memory > (_ADDRESSABLE_IN_RUNTIME if options.runtime else _ADDRESSABLE)
+
+
+def _allowed(options: Options, memory: int) -> set[str]:
+    """Return the platforms that could run a task. Raises InterfaceError if its options leave none."""
+    allowed = set(options.platforms or platform_names.known())
+    if not options.runtime:
+        allowed.discard(BROWSER)
+        if not allowed:
+            raise InterfaceError('browsers run only tasks with runtime="wasi": set it, or change platforms=')
+    if _needs_width(options, memory):
+        allowed -= platform_names.named(NARROW) - {BROWSER}  # browsers address all memory of the runtime
+        if not allowed:
+            raise InterfaceError(f"{_too_much(memory)}, and platforms= allows no {WIDE} one")
+    return allowed
 
 
 def _too_much(memory: int) -> str:

@@ -48,11 +48,11 @@ _OF_OS, _OF_OS_PATH = _of_os(), _of_os_path()
 
 def replacements(objects: Mapping[int, Any], module_name: str) -> dict[int, Replacement]:
     """Return replacements for those among the objects of a module's variable, which are given by id."""
-    found = {key: each for key, each in _OF_OS.items() if key in objects}
+    of_os = {key: each for key, each in _OF_OS.items() if key in objects}
     of_path = {key: each for key, each in _OF_OS_PATH.items() if key in objects}
     if of_path and not _names_path_module(module_name):
-        found |= of_path
-    return found
+        return of_os | of_path
+    return of_os
 
 
 def _names_path_module(module_name: str) -> bool:

@@ -85,3 +85,8 @@ def test_the_keys_of_runs_do_not_cover_any_of_this(bundled, monkeypatch: pytest.
     monkeypatch.setattr(foreign_paths, "statements", lambda: "pass")
     without = bundled(function)
     assert code.key == without.key and code.digest != without.digest
+
+
+def test_their_words_do_not_count_as_names_of_files_that_the_function_needs() -> None:
+    mentions = code_bundle.from_source(suffix_of).mentions
+    assert "suffix" in mentions and mentions.isdisjoint(["name", "args"])

@@ -20,12 +20,11 @@ _STATEMENTS = """
 import os, sys
 if os.name != {system!r} and sys.version_info >= (3, 4):
     import pathlib
-    foreign, pure = pathlib.{kind}Path, pathlib.Pure{kind}Path
-    def new(cls, *parts, **keywords):
-        if cls is foreign:
-            return pathlib.Path(pure(*parts).as_posix())
-        raise NotImplementedError("%s is a {kind}Path, which this system lacks" % cls.__name__)
-    foreign.__new__ = staticmethod(new)
+    def pymw_new(cls, *args, **kwargs):
+        if cls is not pathlib.{kind}Path:
+            raise NotImplementedError("cannot instantiate %r, a {kind}Path" % cls.__name__)
+        return pathlib.Path(pathlib.Pure{kind}Path(*args).as_posix())
+    pathlib.{kind}Path.__new__ = staticmethod(pymw_new)
 """
 
 
@@ -42,3 +41,8 @@ def with_pickle(function: bytes) -> bytes:
 def with_source(function: bytes) -> bytes:
     """Return a function's source with the same, appended so that its lines keep their numbers."""
     return function + f"\n\nexec({statements()!r}, {{}})\n".encode()
+
+
+def without(source: bytes) -> bytes:
+    """Return a bundle's source without what `with_source` has added."""
+    return source.replace(with_source(b""), b"")

@@ -17,6 +17,7 @@ from types import CodeType, FunctionType
 from pymw_packager import private_files
 from pymw_worker.formats import bundle
 
+from pymw.programs.bundles import foreign_paths
 from pymw.programs.graph.program import Program
 
 _LONGEST = 200  # characters of a string
@@ -48,7 +49,8 @@ def of_file(data: bytes) -> set[str]:
     """Return those of a bundle's function if only its file is known, as in `pymw retry`."""
     code = bundle.read(data)
     if code.form == bundle.SOURCE:
-        return set(of_source(code.function()))
+        # A word of our own lines must not publish a table that happens to have this name.
+        return set(of_source(foreign_paths.without(code.function())))
     return set(_short_strings(_pickled_strings(code.function())))
 
 

@@ -36,7 +36,7 @@ def _of_os() -> dict[int, Replacement]:
 
 def _of_os_path() -> dict[int, Replacement]:
     replacements = {id(os.path): Replacement(os.path, PickledCall(getattr, os, "path"))}
-    for name in set(ntpath.__all__).intersection(posixpath.__all__):  # type: ignore[attr-defined]
+    for name in set(ntpath.__all__).intersection(posixpath.__all__):
         function = getattr(os.path, name)
         if getattr(function, "__module__", None) in (os.name, os.path.__name__):
             replacements[id(function)] = Replacement(function, PickledCall(getattr, _PATH, name))

@@ -97,8 +97,15 @@ def into_pipe(master):
         yield value
 
 
+def draw(go):
+    """Cause a warning in the thread that collects values: the program has seeded this generator."""
+    wait_for_file(go)
+    time.sleep(0.25)
+    return random.random()
+
+
 def silent(master):
-    future = master.submit(work, 0, Path("go").resolve())
+    future = master.submit(draw, Path("go").resolve())
     future.add_done_callback(lambda _: logging.getLogger("pymw").warning("from one of our threads"))
     Path("submitted").touch()
     yield from values_of(master)

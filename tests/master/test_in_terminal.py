@@ -83,10 +83,13 @@ def test_a_paused_terminal_does_not_stop_a_silent_program(tmp_path, display, int
         (tmp_path / "end").touch()
         terminal.until((tmp_path / "values").exists)
         assert (tmp_path / "values").read_text() == VALUES
-        assert b"our threads" not in terminal.received, "the terminal was not paused"
+        assert b"our threads" not in terminal.received and b"Warning" not in terminal.received, (
+            "the terminal was not paused"
+        )
         terminal.type(RESUME)
         assert terminal.finish() == 0
-        assert terminal.lines().count("from one of our threads") == 1
+        assert terminal.received.count(b"from one of our threads") == 1
+        assert terminal.received.count(b"UserWarning: draw draws from") == 1
 
 
 def test_ctrl_c_ends_a_program_and_erases_the_bar(tmp_path):

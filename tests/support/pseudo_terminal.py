@@ -10,6 +10,7 @@ import time
 import pyte
 
 PATIENCE = 60  # seconds
+_NOT_INHERITED = ("COLUMNS", "LINES", "PYTHONUNBUFFERED", "PYTHONWARNINGS", "NO_COLOR", "FORCE_COLOR")
 # A session's leader gets the first terminal that it opens as its own, with Ctrl-C and job control.
 _LOGIN = """
 import os, signal, sys
@@ -58,7 +59,7 @@ class Terminal(Emulator):
         os.close(self.device)
 
     def start(self, *command, **options):
-        environment = {name: value for name, value in os.environ.items() if name not in ("COLUMNS", "LINES")}
+        environment = {name: value for name, value in os.environ.items() if name not in _NOT_INHERITED}
         environment.update(TERM="xterm", PYTHONIOENCODING="utf-8")
         streams = dict.fromkeys(("stdin", "stdout", "stderr"), self.device)
         self.process = subprocess.Popen(

@@ -7,11 +7,12 @@ from functools import partial
 from typing import IO
 
 from pymw import terminal
-from pymw.dispatching import notebook, progress_display, thread_warnings
+from pymw.dispatching import notebook, progress_display
 from pymw.dispatching.dispatcher import Dispatcher
 from pymw.dispatching.printed_output import PrintedOutput
 from pymw.dispatching.screen import screen
 from pymw.dispatching.waiting_display import Stoppable, WaitingDisplay
+from pymw.system import thread_warnings
 
 
 def start(dispatcher: Dispatcher, progress: bool | None) -> None:
@@ -20,7 +21,7 @@ def start(dispatcher: Dispatcher, progress: bool | None) -> None:
     stream = terminal.unwrapped(sys.stderr) if is_terminal else None  # the program may redirect it later
     is_notebook = terminal.notebook_display() is not None
     if is_terminal:
-        thread_warnings.relay()
+        thread_warnings.relay_loggers()
     if is_notebook:
         notebook.follow_cells(_end_cell)
     if progress is False:

@@ -8,14 +8,12 @@ A terminal may stop taking text at any time, as after Ctrl-S, and other librarie
 they write. The rules:
 
 * Only this thread writes. The others leave their text here, and go back to their work.
-* Nothing waits for this thread longer than `_PATIENCE`, and nothing waits again while it is stuck. Only the
-  program's exit waits longer, for a warning that it would have had to write without displays, too.
+* Nothing waits for this thread longer than `_PATIENCE`, and nothing waits again while it is stuck.
 * The lock guards only the start and the end of the thread. No stream is touched while it is held.
 """
 
 from __future__ import annotations
 
-import atexit
 import itertools
 import os
 import queue
@@ -37,7 +35,6 @@ from pymw.dispatching.terminal_device import Device
 from pymw.system import interrupts
 
 _PATIENCE = 2.0  # seconds
-_PATIENCE_AT_EXIT = 600.0  # for a warning, which may be about the values
 _POLL = 0.001  # seconds; a signal handler that prints would deadlock on the lock inside an Event
 _MAX_TEXTS = 10_000  # that wait for a paused terminal
 _FIRST_PAUSE, _LONGEST_PAUSE = 5.0, 60.0  # seconds between plain lines that stand in for a bar
@@ -79,19 +76,14 @@ class _Screen:
         self._texts: deque[_Text] = deque()
         self._statuses: dict[object, _Status] = {}  # by their display
         self._footer: Footer | None = None  # set before it is drawn, and until it is erased
-        self._last_warning: _Text | None = None  # until it is written
         self._has_news = False
         self._busy_since: float | None = None
 
-    def say(self, lines: str, stream: IO[str] | None = None, is_warning: bool = False) -> bool:
-        """Write whole lines soon, by default to sys.stderr; return False if they are lost."""
-        if len(self._texts) >= _MAX_TEXTS:
-            return False
-        text = _Text(lines, stream, notebook.running_cell())
-        if is_warning:
-            self._last_warning = text
-        self._texts.append(text)
-        return self._wake()
+    def say(self, lines: str, stream: IO[str] | None = None) -> None:
+        """Write whole lines soon, by default to sys.stderr."""
+        if len(self._texts) < _MAX_TEXTS:
+            self._texts.append(_Text(lines, stream, notebook.running_cell()))
+            self._wake()
 
     def show(self, display: object, rows: Sequence[str], line: str, stream: IO[str]) -> None:
         """Keep a display's rows below the program's output, or if that is not safe, say its plain line.
@@ -111,10 +103,6 @@ class _Screen:
         """Wait until all is written, unless the terminal has taken nothing for this many seconds."""
         self._wait_while(lambda: self._has_news or self._busy_since is not None, patience)
 
-    def wait_for_warnings(self) -> None:
-        """Wait until all warnings are written."""
-        self._wait_while(lambda: self._last_warning is not None, _PATIENCE_AT_EXIT)
-
     def _make_way(self) -> None:
         """Have the footer erased, because the program is about to write."""
         if self._footer is not None:
@@ -129,22 +117,17 @@ class _Screen:
         while condition() and time.monotonic() < end:
             time.sleep(_POLL)
 
-    def _wake(self) -> bool:
-        """Make the thread look at what there is to show; return False if there can be no thread."""
+    def _wake(self) -> None:
+        """Make the thread look at what there is to show."""
         with interrupts.delayed, self._lock:
             if not self._has_news:
                 self._has_news = True
                 self._wakeups.put(None)
             if self._thread is None:
                 thread = threading.Thread(target=self._serve, name="pymw screen", daemon=True)
-                try:
+                with suppress(RuntimeError):  # the program is ending
                     thread.start()
-                except RuntimeError:  # the program is ending
-                    self._texts.clear()
-                    self._last_warning = None
-                    return False
-                self._thread = thread
-        return True
+                    self._thread = thread
 
     # Called in the thread.
 
@@ -217,8 +200,6 @@ class _Screen:
             same = list(group)
             with suppress(Exception):  # from a library's stream
                 notebook.in_cell(same[0].cell, _write, "".join(text.lines for text in same), _present(stream))
-        if any(text is self._last_warning for text in texts):
-            self._last_warning = None
 
 
 def _present(stream: IO[str] | None) -> IO[str] | None:
@@ -240,6 +221,5 @@ def _write(lines: str, stream: IO[str] | None) -> None:
 
 
 screen = _Screen()
-atexit.register(screen.wait_for_warnings)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=screen.forget)

@@ -15,6 +15,7 @@ from pymw_worker.task_process import call_checks
 
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
+from pymw.system import thread_warnings
 from pymw.tasks.ending import Ending
 
 log = logging.getLogger("pymw")
@@ -100,7 +101,11 @@ class TaskFindings:
             called = partials.wrapped.get(called, called)  # without a pool's initializer
         code = getattr(called, "__code__", None)
         file, line = (code.co_filename, code.co_firstlineno) if code else ("pymw", 0)
-        try:
-            warnings.warn_explicit(message, UserWarning, file, line)
-        except UserWarning:  # the program has made warnings errors, but nothing could catch one here
-            log.warning("%s", message)
+        thread_warnings.give(partial(_warn_at, file, line, message))
+
+
+def _warn_at(file: str, line: int, message: str) -> None:
+    try:
+        warnings.warn_explicit(message, UserWarning, file, line)
+    except UserWarning:  # the program has made warnings errors, but nothing could catch one here
+        log.warning("%s", message)

@@ -19,6 +19,7 @@ from pymw.interfaces.multicore.worker import Entry, Worker
 from pymw.interfaces.multicore.worker_pool import Reports, WorkerPool
 from pymw.interfaces.pool import batch as pool_batch
 from pymw.interfaces.pool import logged
+from pymw.system import thread_warnings
 
 # Seconds between checks: while a task with a time limit is about to start, while tasks are short, while long
 # ones run. If a process has ended, but its child keeps the socket open, only such a check notices it.
@@ -31,6 +32,11 @@ _LEAK = (
 )
 
 log = logging.getLogger("pymw")
+
+
+def _warn_of_leak() -> None:
+    with suppress(UserWarning):  # if the program has made warnings errors
+        warnings.warn(_LEAK, UserWarning, stacklevel=1)
 
 
 class Loop:
@@ -155,8 +161,7 @@ class Loop:
                 log.exception("cannot show the output of a task")
         if self._pool.has_leaked and self._pool.settings.warns_of_leaks:
             self._pool.settings.warns_of_leaks = False
-            with suppress(UserWarning):  # if the program has made warnings errors
-                warnings.warn(_LEAK, UserWarning, stacklevel=1)
+            thread_warnings.give(_warn_of_leak)
 
     def _tell(self, ended: Reports, begun: list[tuple[Task, str]] | None = None, freed: bool = False) -> None:
         """Report to the listener, which calls functions of the program that may raise any exception."""

@@ -43,12 +43,20 @@ class Computer:
         self._first_process = first_process
         self._ending = ending
 
-    def start(self, command: str, *, as_root: bool = False, before: str = "") -> "Command":
-        """Start a shell's command in /ada. First, root runs `before` in that process, outside the root."""
+    def start(
+        self, command: str, *, as_root: bool = False, before: str = "", under: Sequence[str] = ()
+    ) -> "Command":
+        """Start a shell's command in /ada.
+
+        Args:
+            before: Commands that root first runs in the same process, outside of the computer's root.
+            under: A command of this machine that then runs its arguments.
+        """
         user = 0 if as_root else self.user
         inside = ["unshare", f"--root={self.root}", "--wd=/ada", f"--setuid={user}", f"--setgid={user}"]
         variables = ["env", "-i", "--default-signal", f"PATH={_PATH}", "HOME=/ada"]
-        script = f"set -e\n{before}\nexec {shlex.join([*variables, *inside, '/bin/sh', '-c', command])}"
+        words = [*under, *variables, *inside, "/bin/sh", "-c", command]
+        script = f"set -e\n{before}\nexec {shlex.join(words)}"
         log = self.root.with_name(f"{self.root.name}-{random.getrandbits(32):x}.log")
         with log.open("wb") as output:
             process = subprocess.Popen(

@@ -2,7 +2,7 @@
 
 import os
 import socket
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 
 from tests.embedded.server import reserved_port
@@ -68,8 +68,8 @@ def slurm(computer: Computer) -> Iterator[None]:
 
 
 @contextmanager
-def sshd(computer: Computer) -> Iterator[None]:
-    """Let a computer's user log into it with `ssh desk7`."""
+def sshd(computer: Computer, under: Sequence[str] = ()) -> Iterator[None]:
+    """Let a computer's user log into it with `ssh desk7`. For `under`, see Computer.start."""
     for folder in ("etc/ssh", "run/sshd"):
         (computer.root / folder).mkdir()
     computer.run("ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/host_key", as_root=True)
@@ -77,7 +77,7 @@ def sshd(computer: Computer) -> Iterator[None]:
     with reserved_port() as port:
         (computer.root / "etc/ssh/sshd_config").write_text(_SSHD.format(port=port))
         (computer.root / "etc/ssh/ssh_config").write_text(_SSH.format(port=port))
-        computer.start("/usr/sbin/sshd -D -e", as_root=True).wait_to_say("Server listening")
+        computer.start("/usr/sbin/sshd -D -e", as_root=True, under=under).wait_to_say("Server listening")
         yield
 
 

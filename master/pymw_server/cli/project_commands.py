@@ -39,6 +39,8 @@ def _say_next_step(project: Project, folder: Path) -> None:
     """Tell a person what to do with a new project."""
     print(f"Start the server of the new project {project.settings.name}, with this computer as a volunteer:")
     print(f"\n    pymw project serve {typed(folder)} --compute\n")
+    print("Any Linux computer that you can log into joins with the script that this command writes:")
+    print(f"\n    pymw project join-script {typed(folder)} --output join.sh\n")
     print("While the server runs, other computers that have BOINC attach with:")
     print(f"\n    boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n")
 

@@ -46,9 +46,10 @@ choose_archive() {
         @ARCHIVES@
         *) fail "this script has no BOINC client for $(uname -m) processors." ;;
     esac
-    for tool in awk gzip mkfifo mktemp nproc od sha256sum stat tar timeout "$(command -v curl || echo wget)"; do
+    for tool in awk gzip mkfifo mktemp nproc od sha256sum stat tar timeout; do
         command -v "$tool" >/dev/null || fail "this computer lacks the program $tool, which this script needs."
     done
+    command -v curl >/dev/null || command -v wget >/dev/null || fail "this computer has neither curl nor wget."
 }
 
 # --- The allocation
@@ -77,7 +78,8 @@ measure() {
     # srun may start several copies of this script, which share the job's part of the node.
     copies=$(echo "${SLURM_GTIDS:-0}" | awk -F , '{ print NF }')
     quotas=$(cgroups | while read -r group; do
-        cat "$group/cpu.max" "$group/cpu.cfs_quota_us" "$group/cpu.cfs_period_us" | xargs
+        cat "$group/cpu.max" "$group/cpu.cfs_quota_us" "$group/cpu.cfs_period_us" | tr '\n' ' '
+        echo
     done 2>/dev/null | awk '$1 + 0 > 0 && $2 > 0 { print ($1 < $2 ? 1 : int($1 / $2)) }')
     limits=$(cgroups | while read -r group; do
         cat "$group/memory.max" "$group/memory.high" "$group/memory.limit_in_bytes"
@@ -225,7 +227,7 @@ start_client() {
     rm loader
     # shellcheck disable=SC2046,SC2086
     env -i PATH="$dir/hidden:/usr/local/bin:/usr/bin:/bin" HOME="$dir" TMPDIR="$dir/tmp" \
-        $(env | grep -E '^([A-Z]+_VISIBLE_DEVICES|GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK)=[-,./:_[:alnum:]]*$') \
+        $(env | grep -E '^([A-Z]+_VISIBLE_DEVICES|GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK|SSL_CERT_FILE)=[-,./:_[:alnum:]]*$') \
         ./boinc --library-path client/lib client/bin/boinc --gui_rpc_unix_domain $no_gpus ${batch:+--no_priority_change} \
         @ARGUMENTS@ >client.log 2>&1 3>&- &
     client=$!

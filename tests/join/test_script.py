@@ -3,6 +3,7 @@
 import os
 import re
 import signal
+import subprocess
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -10,6 +11,8 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.cli.main import main
+from pymw_packager import client_archive
 from pymw_server.embedded.layout import Layout
 from pymw_server.protocol import code_signing
 
@@ -17,9 +20,12 @@ from tests.embedded.conftest import Lab
 from tests.embedded.server import reserved_port
 from tests.join.computers import SOON, Computer, children_of, with_busybox
 from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
+
+KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 
 
 @pytest.fixture
@@ -108,6 +114,33 @@ def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Co
 
     os.kill(spared.pid, signal.SIGTERM)
     assert spared.wait() == 0
+    assert_clean(computer)
+
+
+@pytest.mark.parametrize("suite", ["trixie", *more("sid")])
+def test_a_server_with_a_newer_debian_packs_a_client_that_joins(
+    suite: str, lab: Lab, computer: Computer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    targets = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"]
+    mirror = subprocess.check_output(targets, text=True).split()[0]
+    (tmp_path / "sources.list").write_text(f"deb [signed-by={KEYRING}] {mirror} {suite} main\n")
+    (tmp_path / "apt.conf").write_text(
+        f'Dir::Etc::SourceList "{tmp_path}/sources.list"; Dir::Etc::SourceParts "/dev/null";\n'
+    )
+    monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delitem(client_archive.ARCHITECTURES, "aarch64")  # it would double the time
+    assert main(["project", "join-script", str(lab.project.folder), "--output", str(tmp_path / "new")]) == 0
+    computer.put("join.sh", (tmp_path / "new").read_bytes())
+
+    script = computer.start("SLURM_JOB_ID=1 exec sh join.sh")
+    script.wait_to_say("has joined")
+    with pymw.Master("boinc", project=lab.project.folder) as master:
+        assert master.submit(abs, -3).result(SOON) == 3
+    number = number_in(script.said())
+    assert record_of(lab, number)["client"].startswith("8.")
+    os.kill(script.pid, signal.SIGHUP)
+    assert script.wait() == 0 and has_left(lab, number)
     assert_clean(computer)
 
 

@@ -81,6 +81,8 @@ def first_state(url: str, signing_key: str, identity: str, version: str = "") ->
     project = block(
         "project",
         _elements(master_url=url, scheduler_url=ProjectUrls(url).scheduler, cross_project_id=identity),
+        # Since 7.24, a client sends that id only if it has these too (BOINC's client/client_types.cpp).
+        _elements(email_hash=identity, user_create_time=1),
         block("code_sign_key", f"{signing_key.strip()}\n"),
     )
     numbers = version.partition(" ")[0].split(".") if version else ()

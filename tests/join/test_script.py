@@ -36,9 +36,9 @@ def computer(join_script: bytes, tmp_path: Path) -> Iterator[Computer]:
 
 
 def assert_clean(computer: Computer) -> None:
-    """Check that no file and no process is left. BusyBox's `timeout` ends a second after its command."""
+    """Check that no file and no process is left. A `sleep` or `timeout` may need another second."""
     assert not computer.traces()
-    assert [line for line in computer.processes().values() if not line.startswith("timeout")] == []
+    assert [line for line in computer.processes().values() if re.search("bin/boinc|pymw_", line)] == []
     wait_for(lambda: not computer.processes(), "the end of all processes", tell=computer.processes)
 
 
@@ -63,7 +63,7 @@ def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: 
         wait_on(computer, first.done, "the first value", lab)
         variables, libraries = first.result()
         assert "client/lib" not in libraries + str(variables)
-        (client,) = [pid for pid, line in computer.processes().items() if line.startswith("./boinc")]
+        client = min(pid for pid, line in computer.processes().items() if line.startswith("./boinc"))
         *inherited, _ = Path(f"/proc/{client}/environ").read_text().split("\0")
         assert [each for each in inherited if "pymw-" not in each] == ["CUDA_VISIBLE_DEVICES=3"]
 

@@ -20,6 +20,7 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.slow
 
 CALLS = 300
+SLOW_CALLS = 240  # they outlast the time limit, which Slurm enforces within 90 seconds
 
 
 class Job:
@@ -55,7 +56,7 @@ def cluster(join_script: bytes, tmp_path: Path) -> Iterator[Computer]:
 
 
 def slow_square(number):
-    time.sleep(0.6)
+    time.sleep(0.6 if number < SLOW_CALLS else 0.05)
     return number * number
 
 

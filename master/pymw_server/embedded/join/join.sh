@@ -85,10 +85,8 @@ measure() {
         cat "$group/memory.max" "$group/memory.high" "$group/memory.limit_in_bytes"
     done 2>/dev/null | awk '{ printf "%.0f\n", int($1 / 1048576) }')
     of_job=${SLURM_CPUS_ON_NODE:-0}
-    # shellcheck disable=SC2086
     processors=$(least "$processors" $quotas $((of_job > copies ? of_job / copies : of_job > 0)) \
         "${NSLOTS-}" "${PBS_NUM_PPN-}" "${PBS_JOBID:+${NCPUS-}}" "${LSB_DJOB_NUMPROC-}")
-    # shellcheck disable=SC2086
     megabytes=$(least "$total" $limits "${SLURM_MEM_PER_NODE-}" $((${SLURM_MEM_PER_CPU:-0} * of_job)))
     if [ "$megabytes" -lt "$total" ]; then
         megabytes=$((megabytes / copies))
@@ -132,7 +130,6 @@ make_directory() {
 # remove_left PLACE: cleans up after this user's scripts on this node that were killed.
 remove_left() {
     for left in "$1/pymw-$node"-*-*-*; do
-        # shellcheck disable=SC3067
         if [ -L "$left" ] || [ ! -O "$left" ]; then continue; fi
         owner=${left##*/pymw-"$node"-}
         owner=${owner%-*}
@@ -169,7 +166,6 @@ download() {
 patiently() { for pause in 0 1 2 4; do sleep $pause; "$1" && return; done; }
 
 # Prints the processes that were started with a HOME in the current directory: the client, workers and tasks.
-# shellcheck disable=SC3067
 processes_here() {
     for process in /proc/[0-9]*; do
         [ -O "$process" ] && tr '\0' '\n' <"$process/environ" | grep -qF "HOME=$PWD" && echo "${process#/proc/}"
@@ -179,11 +175,10 @@ processes_here() {
 # Leaves the project, and removes the current directory with its processes.
 leave() {
     # The project hears it first, so that it takes the end of the tasks for no error.
-    for _ in 1 2; do [ ! -s secret ] || request 5 "$(cat url)computer/leave" secret >/dev/null && break; done
+    for _ in 1 2; do [ ! -s secret ] || request 8 "$(cat url)computer/leave" secret >/dev/null && break; done
     for signal in TERM 0 0 0 KILL KILL KILL; do
         processes=$(processes_here 2>/dev/null)
         [ -n "$processes" ] || break
-        # shellcheck disable=SC2086
         kill -s $signal $processes 2>/dev/null
         sleep 1
     done
@@ -206,7 +201,6 @@ leave_at_the_end() {
 # --- BOINC's client
 
 # The code signing key is among these settings, so the client runs only programs that the project has signed.
-# shellcheck disable=SC2034
 write_settings() {
     identity=@IDENTITY_PREFIX@$(sha256sum <secret | cut -c 1-32)
     env -i client/lib/ld.so --library-path client/lib client/bin/boinc --version >client.log 2>&1 || return
@@ -225,7 +219,7 @@ start_client() {
     for program in @HIDDEN_PROGRAMS@; do ln -s /bin/false "hidden/$program"; done  # it would start a container
     exec 4<loader
     rm loader
-    # shellcheck disable=SC2046,SC2086
+    # In a batch job, tasks keep the job's priority, because its processors are theirs.
     env -i PATH="$dir/hidden:/usr/local/bin:/usr/bin:/bin" HOME="$dir" TMPDIR="$dir/tmp" \
         $(env | grep -E '^([A-Z]+_VISIBLE_DEVICES|GPU_DEVICE_ORDINAL|ZE_AFFINITY_MASK|SSL_CERT_FILE)=[-,./:_[:alnum:]]*$') \
         ./boinc --library-path client/lib client/bin/boinc --gui_rpc_unix_domain $no_gpus ${batch:+--no_priority_change} \
@@ -244,22 +238,24 @@ follow_project() {
             joined)
                 [ -n "$computer" ] || say "$(uname -n) has joined $url as computer $(field computer)," \
                     "with $processors processor(s) and $megabytes MB, in $dir."
-                computer=$(field computer) idle=$(field idle) heard=$(now)
+                computer=$(field computer) idle=$(field idle)
                 say_once "$(field note)"
                 say_once "$(field warning | sed 's/^/warning: /')"
                 is_number "$idle" || idle=0
-                last_call=$((heard - idle)) ;;
+                last_call=$(($(now) - idle)) ;;
         esac
     else
         say_once "the project does not answer at the moment: $(cause)"
         for running in slots/*/init_data.xml; do [ ! -e "$running" ] || last_call=$(now); done
     fi
-    if [ -z "$computer" ] && [ $(($(now) - began)) -gt 60 ] && [ ! -e is_late ]; then
-        : >is_late
-        say "BOINC's client has not joined yet. The end of its log:$(echo; tail -n 5 client.log)"
-    fi
-    if [ "$idle_limit" -gt 0 ] && [ $(($(now) - last_call)) -ge "$idle_limit" ]; then
-        [ -n "$computer" ] || fail "BOINC's client has not joined within $idle_limit seconds."
+    quiet=$(($(now) - last_call))
+    if [ -z "$computer" ]; then  # its start may take minutes where /usr/lib is on a slow disk
+        if [ $quiet -gt 60 ] && [ ! -e is_late ]; then
+            : >is_late
+            say "BOINC's client has not joined yet. The end of its log:$(echo; tail -n 5 client.log)"
+        fi
+        [ "$idle_limit" = 0 ] || [ $quiet -lt 600 ] || fail "BOINC's client has not joined within ten minutes."
+    elif [ "$idle_limit" -gt 0 ] && [ $quiet -ge "$idle_limit" ]; then
         say "there has been no call for $idle_limit seconds."
         exit 0
     fi
@@ -290,10 +286,11 @@ main() {
     od -A n -N 24 -t x1 /dev/urandom | tr -d ' \n' >secret
     patiently ask || fail "cannot reach $url: $(cause). Is its server running, and its port open?"
     patiently download || fail "${url}download/$archive is missing, or has the wrong hash. $(cause)"
-    mkdir client && gzip -dc client.tar.gz | tar -xmf - -C client && rm client.tar.gz || exit
+    mkdir client && gzip -dc client.tar.gz | tar -xmf - -C client || fail "cannot unpack BOINC's client in $dir."
+    rm client.tar.gz
     write_settings || fail "BOINC's client cannot start here: $(cat client.log)"
     start_client
-    began=$(now) last_call=$(now) rounds=0
+    last_call=$(now) rounds=0
     while sleep 1 3>&- & wait $!; kill -0 $client 2>/dev/null; do
         check_connection
         rounds=$((rounds + 1))

@@ -12,7 +12,6 @@ from collections import deque
 from collections.abc import Sequence
 from concurrent.futures import BrokenExecutor, Executor
 from typing import Any
-from weakref import WeakValueDictionary
 
 from pymw_packager.temporary_folder import TemporaryFolder
 
@@ -80,7 +79,7 @@ class ExecutorInterface(Interface):
         self._busy = 0  # calls that the executor has, wanted or not
         self._closed = False
         self._stopped = threading.Event()
-        self._numbered: WeakValueDictionary[int, Task] = WeakValueDictionary()  # as the executor knows them
+        self._numbered: dict[int, Attempt] = {}  # as the executor knows them, while it has them
         self._own_processes: OwnProcesses | None = None
         self._key = here.register(self._run_numbered)
 
@@ -243,17 +242,17 @@ class ExecutorInterface(Interface):
             times = self._sent[code.digest] = self._sent.get(code.digest, 0) + 1
             data = code.local if times <= self.width else None
         number, files = self._files_of(attempt)
-        self._numbered[number] = task
-        return self.executor.submit(
-            here.run,
-            self._key,
-            number,
-            code.digest,
-            data,
-            task.call,
-            files,
-            output_files.wanted_of(task),
-        )
+        wanted = output_files.wanted_of(task)
+        self._numbered[number] = attempt
+        try:
+            future = self.executor.submit(
+                here.run, self._key, number, code.digest, data, task.call, files, wanted
+            )
+        except BaseException:
+            del self._numbered[number]
+            raise
+        future.add_done_callback(lambda _: self._numbered.pop(number))
+        return future
 
     def _files_of(self, attempt: Attempt) -> tuple[int, str]:
         """Return a new number for a call, and the path of the files for its progress and reports."""
@@ -267,13 +266,14 @@ class ExecutorInterface(Interface):
 
     def _run_numbered(self, number: int) -> Ending | None:
         """Run a task when the executor turns out to use threads of this process."""
-        task = self._numbered.get(number)
-        if task is None or task.call is None:  # it was cancelled
+        attempt = self._numbered.get(number)
+        if attempt not in self._calls or (call := attempt.task.call) is None:  # it was cancelled, or late
             return None
+        task = attempt.task
         if not _has_files(task):
-            return self._run_here(task.attempt, pickle.loads(task.call))
+            return self._run_here(attempt, pickle.loads(call))
         with self._lock:
-            if task.attempt not in self._calls:  # it was cancelled, or this is closed
+            if attempt not in self._calls:  # it was cancelled, or this is closed
                 return None
             if self._own_processes is None:
                 self._own_processes = OwnProcesses(self.width, self.hash_seed)

@@ -151,6 +151,7 @@ class GenericInterface(Interface):
         self._waiting: list[Task] = []  # for a worker with a graphics card
         self._residents: dict[int, ResidentWorker] = {}
         self._tasks: dict[int, Task] = {}  # by worker; a worker that is busy without one was told to stop
+        self._bundles: dict[int, CodeBundle] = {}  # of their attempts, with the list of layers
         self._folder = TemporaryFolder()
 
     def open(self, listener: Listener) -> None:
@@ -341,15 +342,17 @@ class GenericInterface(Interface):
         assert task.bundle is not None
         folder = self._made_folder()
         options = self._runtime_options(task, folder) if task.options.runtime else []
-        plan = Plan()
+        plan, code = Plan(), task.bundle
         if _has_layers(task.options):
-            plan = self.plan(task.bundle, task.options)
-            task.bundle = environments.completed(task.bundle, plan)
+            plan = self.plan(code, task.options)
+            code = environments.completed(code, plan)
+        with self._lock:
+            self._bundles[number] = code
         options += self._process_options(task, number, plan)
         self._last_functions[number] = task.work.name
-        bundle = self._bundle_file(task, plan, folder)
+        self._prepare_bundle(code, task.options, plan, folder)
         resident = self._residents.get(number) or self._started(folder, number)
-        if not self._run(task, number, resident, bundle, options):
+        if not self._run(task, code, number, resident, options):
             self._ended(number, Ending(ending.LOST))
 
     def _process_options(self, task: Task, number: int, plan: Plan) -> list[str]:
@@ -366,32 +369,28 @@ class GenericInterface(Interface):
             options.append("--warm")
         return options
 
-    def _bundle_file(self, task: Task, plan: Plan, folder: Path) -> Path:
-        """Return the file of a task's bundle, written now if it is new. List the files that leave."""
-        assert task.bundle is not None
-        path = folder / task.bundle.unbound_digest
+    def _prepare_bundle(self, code: CodeBundle, options: Options, plan: Plan, folder: Path) -> None:
+        """Write the file of an attempt's bundle, if it is new. List the files that leave."""
+        path = folder / code.unbound_digest
         if not path.exists():
-            self._write_bundle(path, task.bundle.unbound(), task.options, plan)
-        if task.options.files:
+            self._write_bundle(path, code.unbound(), options, plan)
+        if options.files:
             self._announcer.announce_additions()
-        return path
 
     def _run(
-        self, task: Task, number: int, resident: ResidentWorker, bundle: Path, options: list[str]
+        self, task: Task, code: CodeBundle, number: int, resident: ResidentWorker, options: list[str]
     ) -> bool:
         """Write a task's call, and let the worker run it. Return False if it was cancelled meanwhile."""
         call = task.call
         if call is None:
             return False
-        assert task.bundle is not None
+        bundle = self._folder.path / code.unbound_digest
         written = self._written[bundle.name]
-        of_call = self._write_call(task, call, written, number, resident.folder)
+        of_call = self._write_call(task, code, call, number, resident.folder)
         with self._lock:  # so that `cancel` either comes first, or finds the worker busy
             if self._tasks.get(number) is not task:
                 return False
-            large = [
-                f"--data={file.name}={file.path}" for file in task.bundle.large if file.name in written.large
-            ]
+            large = [f"--data={file.name}={file.path}" for file in code.large if file.name in written.large]
             resident.run(*options, *of_call, *large, "--bundle", str(bundle))
         return True
 
@@ -413,12 +412,11 @@ class GenericInterface(Interface):
         folders = module_origin.added_package_folders(with_compiled=not self.any_python)
         return [f"--path={os.pathsep.join(folders)}"] if folders else []
 
-    def _write_call(self, task: Task, call: bytes, written: _Written, number: int, slot: Path) -> list[str]:
+    def _write_call(self, task: Task, code: CodeBundle, call: bytes, number: int, slot: Path) -> list[str]:
         """Write a call's blobs, parcels and arguments; return the worker's options that name the files."""
-        assert task.bundle is not None
-        options = self._write_blobs(blob_files.of_job(task.bundle, call), number)
+        options = self._write_blobs(blob_files.of_job(code, call), number)
         call, separate = parcels.completed(call, may_stream=True)
-        call = blob_files.completed(task.bundle, call)
+        call = blob_files.completed(code, call)
         for position, (name, parcel) in enumerate(separate.items()):
             # It replaces that of the worker's last task.
             path = self._folder.path / f"parcel{number}_{position}"
@@ -429,7 +427,8 @@ class GenericInterface(Interface):
             keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
             map_name=task.work.map_name,
         )
-        content = arguments.write(written.digest, f"{task.work.name} {number}", call, for_worker)
+        digest = self._written[code.unbound_digest].digest
+        content = arguments.write(digest, f"{task.work.name} {number}", call, for_worker)
         (slot / names.ARGUMENTS).write_bytes(content)
         return options
 
@@ -459,7 +458,7 @@ class GenericInterface(Interface):
     def _replace_shared(self, new: Path) -> None:
         """Remove unused bundles with the files of calls: a program may have new files in each round."""
         with self._lock:
-            used = {task.bundle.unbound_digest for task in self._tasks.values() if task.bundle is not None}
+            used = {code.unbound_digest for number, code in self._bundles.items() if number in self._tasks}
         for path in [path for path in self._shared if path.name not in used]:
             with suppress(OSError):  # Windows keeps it while a cancelled task has it open
                 path.unlink()
@@ -533,4 +532,5 @@ class GenericInterface(Interface):
         with self._lock:
             if number not in self._idle:
                 self._idle.append(number)
+            self._bundles.pop(number, None)
             return self._tasks.pop(number, None)

@@ -181,8 +181,7 @@ def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_p
         wait_for(lambda: ended() >= tasks // 2, "some to end", SECONDS, hard_lab.tell)
         assert ended() < tasks
         values = f"{[x * x for x in range(tasks)]}\n"
-        printed = program.finish(SECONDS).splitlines(keepends=True)
-        assert [line for line in printed if "you may now stop" not in line] == [values]
+        assert program.finish(SECONDS) == values
         after = books.made(project)
         assert after["workunit"] - before["workunit"] == tasks
         assert project.counts().workunits == 0, "nothing is left behind"

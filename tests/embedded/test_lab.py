@@ -19,7 +19,6 @@ from pymw_server.embedded.settings import Settings
 
 from tests.embedded import lab_programs
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.control import kept_from_work
 from tests.embedded.lab_faults import Faults, Program
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
@@ -33,6 +32,7 @@ CLIENTS, PROCESSORS = 3, 2
 # Seconds of work for each program. Faults leave the processors about two thirds of their time.
 WORK = SECONDS * CLIENTS * PROCESSORS * 2 / 3 / len(lab_programs.KINDS)
 LIMIT = 2 * SECONDS + 600  # seconds until the programs have ended, on a busy machine
+TIDY = Settings.stay_seconds + 180  # seconds until nothing is left: workers first stay for a next program
 MOST_IN_VAIN = 0.05
 MOST_GROWTH = 1.05  # of the server's memory, in the last quarter of its last life
 
@@ -123,7 +123,7 @@ def leftovers(lab: Lab) -> list[object]:
     return found
 
 
-@pytest.mark.timeout(LIMIT + 600)
+@pytest.mark.timeout(LIMIT + TIDY + 420)
 def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
     with ExitStack() as stack:
         lab = stack.enter_context(
@@ -152,8 +152,7 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         last_value = max(check_values(program) for program in programs) - began
         without_faults = WORK * len(programs) / (CLIENTS * PROCESSORS)
         print(f"the last value came after {last_value:.0f} s; the calls alone take {without_faults:.0f} s")
-        with kept_from_work(*lab.clients):  # or their workers would stay for the next program
-            wait_for(lambda: not leftovers(lab), "nothing to be left", 180, lambda: leftovers(lab))
+        wait_for(lambda: not leftovers(lab), "nothing to be left", TIDY, lambda: leftovers(lab))
     assert in_vain <= MOST_IN_VAIN
     assert after <= MOST_GROWTH * before
     held("faults in a lab of real clients", faults.counts.total())

@@ -9,6 +9,7 @@ import pymw
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
 
+from tests.embedded import books
 from tests.master.interfaces.tasks import SOON, same
 from tests.remote.conftest import Site, opened, quick
 from tests.support.packages import Packages
@@ -39,6 +40,8 @@ def test_a_call_that_crashes_holds_up_no_other_call_of_its_job(lab: Site, caplog
         faulty = futures.pop(45)
         wait_for(lambda: all(future.done() for future in futures), "the others", 6 * SOON, master.why)
         assert [future.result() for future in futures] == [*range(45), *range(46, 300)]
+        if len(books.rows(lab.project, "SELECT DISTINCT host FROM run_time")) == 2:  # as is usual
+            wait_for(faulty.done, "the faulty call's end", 6 * SOON, master.why)
         assert faulty.cancel() or isinstance(faulty.exception(0), pymw.WorkerDied)
         master.shutdown(cancel_futures=True)
     assert "of this job)" in caplog.text

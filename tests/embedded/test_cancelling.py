@@ -11,7 +11,7 @@ from pymw_server.embedded.project import Project
 from tests.support.waiting import wait_for
 
 
-@pytest.mark.parametrize("step", ["_add", "_submit"])
+@pytest.mark.parametrize("step", ["_make", "_save", "_submit"])
 def test_a_task_is_cancelled_before_the_project_has_its_job(
     project: Project, monkeypatch: pytest.MonkeyPatch, step: str
 ) -> None:
@@ -21,7 +21,7 @@ def test_a_task_is_cancelled_before_the_project_has_its_job(
     def cancelling(*arguments):
         assert futures.get(timeout=30).cancel()
         interface._reporter.tell_cancelled()  # as its other thread may at any time
-        original(*arguments)
+        return original(*arguments)
 
     monkeypatch.setattr(interface._submitter, step, cancelling)
     start = interface.start

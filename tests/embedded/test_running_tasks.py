@@ -116,7 +116,7 @@ def test_messages_about_a_job_that_has_ended_are_dropped(
         wait_for(future.done)
         second.ask(0, message(*second.tasks, TaskMessages(0.5, records(1))))
         wait_for(lambda: any(interface._backend._last_messages.values()))  # type: ignore[attr-defined]
-        wait_for(lambda: not interface._table._messages)
+        wait_for(lambda: not interface._reporter._messages)
 
 
 def test_a_restarted_program_gets_all_messages(

@@ -121,7 +121,7 @@ def test_jobs_that_the_owner_cancels_are_not_retried(
         wait_for(lambda: project.counts().results_unsent, "the first job", 120, str)
         work_on_all(project, client, tmp_path, 0)
         wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 120, str)
-        project.cancel(list(interface._table.tasks()))
+        project.cancel(list(interface.job_table.submitted()))
         wait_for(lambda: master.status()["failed"] >= 3, "the end of their calls", 120, str)
         with pytest.raises(pymw.ResultLost, match="it was cancelled"):
             list(futures)

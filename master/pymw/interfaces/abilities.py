@@ -9,15 +9,16 @@ from __future__ import annotations
 import math
 import sys
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, Protocol
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
 from pymw.files.publishing import Outgoing
 from pymw.future import Future
+from pymw.interfaces.job_table import Job, JobTable
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.blob_files import InBundles
@@ -35,8 +36,6 @@ if TYPE_CHECKING:
     from pymw.boinc.protocol.abilities import Overview
 
 Task = Future[Any]
-# Gives an interface new jobs (the second list) in the place of old ones; raises if the old ones stay.
-Replace = Callable[[list[Task], list[Task]], None]
 
 
 class TakesCalls:
@@ -116,6 +115,16 @@ class OffersOptions(TakesCalls):
         return False
 
 
+class PacksCalls(Protocol):
+    """Makes jobs of calls, for an interface that replaces jobs. The new jobs are not in the table yet."""
+
+    def jobs_for(self, calls: list[Task]) -> list[Job]:
+        """Return as few jobs for these calls as their present options allow."""
+
+    def better_jobs(self) -> Iterator[tuple[list[Job], list[Job]]]:
+        """Yield waiting jobs whose numbers of calls have turned out wrong, and the jobs for their place."""
+
+
 class CombinesCalls:
     """Runs several calls of a map as one job, because starting a job costs time."""
 
@@ -128,11 +137,13 @@ class CombinesCalls:
     0 if each task is a separate job.
     """
 
-    repack: Callable[[Replace], None] | None = None
-    """Lets the master exchange waiting jobs for better ones; set before `open` if it hands over in advance.
+    packer: PacksCalls | None = None
+    """What makes its jobs, and enters them into `job_table`; set before `open` if it has `job_seconds`."""
 
-    Call it after jobs have ended, in the thread that reports ends: no job may end during the exchange.
-    """
+    @cached_property
+    def job_table(self) -> JobTable:
+        """Where each of its calls is."""
+        return JobTable()
 
     def pack_one(self, work: UserFunction, args: tuple[Any, ...]) -> PackedCall:
         """Return the arguments of one of several calls in a task. Raises ArgumentError."""
@@ -184,7 +195,7 @@ class SendsFiles(OffersOptions):
         raise InterfaceError("this interface sends no packages")
 
     def renew(self, tasks: list[Task]) -> None:
-        """Note that these tasks have got more packages, for those that it has but no worker has begun."""
+        """Note that these tasks have got other options, for those that it has but no worker has begun."""
 
     def attended_platforms(self, options: Options) -> Collection[str]:
         """Return the values of the option `platforms` with which such a task would find a computer now.
@@ -214,6 +225,13 @@ class DistrustsValues:
         return results.read_trusted(data)
 
 
+class LeftJob(NamedTuple):
+    """A job that an earlier program has left: the number of the run's calls in it, and its terms."""
+
+    calls: int
+    terms: frozenset[str]
+
+
 class Leftovers(Protocol):
     """A run's record of what its programs have put into a place, such as a project, and not removed."""
 
@@ -222,6 +240,12 @@ class Leftovers(Protocol):
 
     def save(self, place: str, names: set[str]) -> None:
         """Replace the names of a place. Raises RunError."""
+
+    def save_terms(self, terms: Mapping[str, frozenset[str]]) -> None:
+        """Save what jobs were made with, by their names. Raises RunError."""
+
+    def jobs(self) -> dict[str, LeftJob]:
+        """Return the unfinished jobs of earlier programs, by their names. Raises RunError."""
 
     def wanted(self) -> Collection[str]:
         """Return the handles that a later program would `adopt`, even after a power failure now.

@@ -46,7 +46,7 @@ def read_ending(
     try:
         result_file = outcome.read(str(result), limit)
     except FormatError as error:
-        return Ending(ending.LOST, message=f"Error reading task result: {error}")
+        return _unreadable("Error reading task result", error)
     data = result_file.value_bytes if result_file.status == outcome.VALUE else result_file.exception_bytes
     is_late = result_file.status == outcome.UNRETURNABLE and result_file.type == outcome.TOO_LATE
     end = Ending(ending.LATE if is_late else result_file.status, data, result_file.type, result_file.message)
@@ -54,10 +54,10 @@ def read_ending(
         try:
             _unpack(files, result_file.files)
         except FormatError as error:
-            return Ending(ending.LOST, message=f"Error reading the task's output files: {error}")
+            return _unreadable("Error reading the task's output files", error)
         except OSError as error:
             message = f"the task's output files cannot be written: {error.strerror or error}"
-            return Ending(ending.LOST, message=message)
+            return Ending(ending.LOST, message=message, is_local=True)
     try:
         written = log.read(str(log_file), _MAX_LOG)
     except FormatError:
@@ -67,6 +67,11 @@ def read_ending(
     end.records = written.reports
     end.traceback, end.facts = code_files.with_lines(written.traceback), dict(written.facts)
     return end
+
+
+def _unreadable(what: str, error: FormatError) -> Ending:
+    """Return the ending for a file that is damaged, or that this computer cannot open now."""
+    return Ending(ending.LOST, message=f"{what}: {error}", is_local=isinstance(error.__context__, OSError))
 
 
 def digest_of_files(result: Path) -> str:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
+from collections.abc import Mapping
 
+from pymw.interfaces.abilities import LeftJob
 from pymw.runs import run_folder
 from pymw.runs.store import Store
 
@@ -25,6 +28,18 @@ class StoredLeftovers:
     def save(self, place: str, names: set[str]) -> None:
         """Replace the names of a place. Raises RunError."""
         self._store.set(self._setting(place), json.dumps(sorted(names)))
+
+    def save_terms(self, terms: Mapping[str, frozenset[str]]) -> None:
+        """Save what jobs were made with, by their names. Raises RunError."""
+        if terms:
+            self._store.save_terms({name: " ".join(sorted(each)) for name, each in terms.items()})
+
+    def jobs(self) -> dict[str, LeftJob]:
+        """Return the unfinished jobs of earlier programs, by their names. Raises RunError."""
+        calls = Counter(handle.partition(":")[0] for handle in self._store.left())
+        terms = self._store.terms()
+        # Releases before 1.6.0 have saved no terms, so their waiting jobs count as outdated.
+        return {name: LeftJob(count, frozenset(terms.get(name, "").split())) for name, count in calls.items()}
 
     def wanted(self) -> list[str]:
         """Return the handles of tasks whose ends are not safely on the disk. Raises RunError."""

@@ -12,6 +12,7 @@ Users may read the database with other tools, so its tables are a format:
     code       a function's bundle unless it is too large, and the options of its first task as JSON
     uses       the number of the last program that has called a function
     sources    a key of a function's text, by which another Python finds its results
+    jobs       the terms that a project's job was made with, by the name in its tasks' handles
     settings   texts by name, such as the workers' hash seed and how the interface was made
 """
 
@@ -22,7 +23,7 @@ import os
 import sqlite3
 import threading
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
@@ -71,6 +72,10 @@ _LOG_PAGES = 4000  # of 4 KiB; then the log is copied into the database, which c
 # Whether a task had finished before it was handed over again, for example because its files were missing.
 _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = number) = '')"
 _NO_HANDLE = "IFNULL(handle, '') = ''"
+# A handle may have the position of a call after the job's name.
+_UNFINISHED_JOBS = f"""SELECT SUBSTR(handle, 1, INSTR(handle || ':', ':') - 1) FROM tasks
+    WHERE state = {HANDED} AND handle > ''
+"""
 
 _SETTINGS = "CREATE {}TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)"
 # The last program that called each function. Each version of a function in the program's text is a row.
@@ -193,6 +198,7 @@ class Store:
         write("CREATE TABLE IF NOT EXISTS code (function INTEGER PRIMARY KEY, bundle BLOB, options TEXT)")
         write(_USES.format(""))
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
+        write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
         write("INSERT OR IGNORE INTO settings VALUES ('hash seed', ?)", (hash_seed.of_program(),))
         write("COMMIT")  # the reader's connection sees the tables that an older run lacked only from now on
         if is_program:
@@ -219,6 +225,7 @@ class Store:
         if begun:
             self.set("abandoned", json.dumps([*json.loads(self.setting("abandoned") or "[]"), *begun]))
         write(f"DELETE FROM tasks WHERE {gone}")
+        write(f"DELETE FROM jobs WHERE name NOT IN ({_UNFINISHED_JOBS})")
         write("DELETE FROM settings WHERE name = ?", (NEEDS_PROGRAM,))
         write("COMMIT")
 
@@ -255,6 +262,15 @@ class Store:
         """Save a text under a name. Raises RunError."""
         with error_context(self.folder, "written"), self._writing:
             self._writer.execute("INSERT OR REPLACE INTO settings VALUES (?, ?)", (name, value))
+
+    def save_terms(self, terms: Mapping[str, str]) -> None:
+        """Save the terms of jobs, by their names. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.executemany("INSERT OR REPLACE INTO jobs VALUES (?, ?)", terms.items())
+
+    def terms(self) -> dict[str, str]:
+        """Return what `save_terms` has saved. Raises RunError."""
+        return dict(self._rows("SELECT name, terms FROM jobs"))
 
     def release_all(self) -> None:
         """Record that interfaces have no tasks. Raises RunError."""

@@ -52,6 +52,7 @@ class Ending:
         files: paths of the output files by their names in the task's folder.
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
+        is_local: whether it has failed for a reason on this computer, although its result may be whole.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
     """
 
@@ -72,6 +73,7 @@ class Ending:
     files: dict[str, Path] | None = None
     advice: str = ""
     is_repaired: bool = False
+    is_local: bool = False
     attempt: int = 0
 
     @property

@@ -332,8 +332,8 @@ class OnProject(Transport):
 
     def wait_for_cancellations(self, master: pymw.Master, later: pymw.Future[int]) -> None:
         """Another thread tells the project."""
-        table = master._interface._table
-        wait_for(lambda: table.name_of(later) and not table._cancelled)
+        table = master._interface.job_table
+        wait_for(lambda: (job := table.job_of(later)) and job.name and not table.cancelled())
 
     @pytest.mark.sample
     @shows("seconds", "memory", "disk", "deadline", "max_result", "max_error_results", "cores")

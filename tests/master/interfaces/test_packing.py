@@ -17,6 +17,7 @@ from typing import Any
 
 import pymw
 import pytest
+from pymw.interfaces import job_table
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob as Job
@@ -306,15 +307,16 @@ def test_a_job_s_arguments_stay_below_the_upload_limit() -> None:
 
 def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_a_job() -> None:
     group = Group(None, Options(), Sizes(may_stop=True))  # type: ignore[arg-type]
-    group.waiting.extend(SimpleNamespace(done=lambda: False, call=b"") for _ in range(150))  # type: ignore[misc]
+    table = job_table.JobTable()
+    table.wait([pymw.Future(None, None, b"", Options(), None) for _ in range(150)], group.lane)
 
     def jobs_after(seconds: float) -> int:
-        group._quiet_since = time.monotonic() - seconds
+        group.lane.quiet_since = time.monotonic() - seconds
         while taken := group.next(Limits(seconds=600, processors=2)):
-            job = object()
-            group.note_sent(job, taken.size)  # type: ignore[arg-type]
-            group.note_taken(job)  # type: ignore[arg-type]
-        return len(group.sent)
+            job = job_table.Job(taken.tasks[0], dict(enumerate(taken.tasks)), group.lane, taken.size)
+            table.enter(job)
+            table.take(job)
+        return group.lane.jobs
 
     assert [jobs_after(seconds) for seconds in (30, 90, 150, 300)] == [10, 30, 90, 150]
 
@@ -479,17 +481,23 @@ def test_a_run_keeps_each_value_and_finds_its_jobs_again(tmp_path: Path) -> None
     master.cancel()
 
 
-def replacing(interface: FakeVolunteer) -> Callable[[list[Task], list[Task]], None]:
-    def replace(old: list[Task], new: list[Task]) -> None:
-        for job in old:
-            interface.sent.pop(job, None)
-        interface.start(new)
+def repack(interface: FakeVolunteer, meanwhile: Callable[[list[job_table.Job]], bool] = bool) -> None:
+    """Replace jobs of a wrong size as the BOINC interface does, unless `meanwhile` says that this fails."""
+    for old, new in interface.packer.better_jobs():
+        if meanwhile(old):
+            interface.start([job.task for job in new])
+            interface.job_table.exchange(
+                old, {job: (interface.sent[job.task], frozenset()) for job in new}, ""
+            )
+            for job in [*old, *(job for job in new if not job.calls)]:
+                interface.cancel(job.task)
 
-    return replace
 
-
-def refuse(old: list[Task], new: list[Task]) -> None:
-    raise pymw.ProjectError("the network is down")
+def confirm_all(interface: FakeVolunteer) -> None:
+    table = interface.job_table
+    for task, name in list(interface.sent.items()):
+        table.name(table.job_of(task), name, frozenset())
+        table.confirm(table.job_of(task))
 
 
 def sent_calls(interface: FakeVolunteer) -> list[list[int]]:
@@ -500,7 +508,7 @@ def sent_calls(interface: FakeVolunteer) -> list[list[int]]:
 def wait_for_first_jobs(interface: FakeVolunteer, calls: int) -> None:
     """Wait until the packer has all calls, and has sent as many as it does without knowing their pace."""
     wait_for(lambda: len(interface.sent) == 10)
-    wait_for(lambda: sum(group.without_job() for group in interface.listener._all_groups()) == calls - 10)
+    wait_for(lambda: interface.job_table.count_waiting() == calls - 10)
 
 
 def finish_first(interface: FakeVolunteer, jobs: int) -> None:
@@ -528,20 +536,20 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
         finish_first(interface, 1)
         wait_for(lambda: sum(map(len, sent_calls(interface))) == 599, "all calls")
         assert {pickle.loads(job.call)[0][1] for job in interface.sent if isinstance(job, Job)} <= {None}
-        wait_for(lambda: interface.listener._starting is None)
+        confirm_all(interface)
         before = sent_calls(interface)
-        interface.repack(replacing(interface))
+        repack(interface)
         assert sent_calls(interface) == before, "the pace is the same"
 
         interface.seconds = later
         finish_first(interface, 11 if first < later else 50)
         before = sent_calls(interface)
-        interface.repack(replacing(interface))
+        repack(interface)
         after = sent_calls(interface)
         assert after[:10] == before[:10], "computers may be taking these"
         assert sorted(chain(*after)) == sorted(chain(*before))
         for _ in range(3):
-            interface.repack(replacing(interface))
+            repack(interface)
         after = sent_calls(interface)
         assert list(chain(*after)) == list(chain(*before))
         assert len(after[10]) == 1 if first < later else len(after[10]) > 10
@@ -549,7 +557,7 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
         interface.seconds = first
         finish_first(interface, 10 if first > later else 90)
         before = sent_calls(interface)
-        interface.repack(refuse)
+        repack(interface, lambda old: False)
         assert sent_calls(interface) == before
         interface.finish(master)
         assert list(mapped) == [x * x for x in range(600)]
@@ -568,17 +576,18 @@ def test_each_wanted_call_is_in_one_job_whatever_is_replaced(tmp_path: Path, see
         tasks = [many.submit(abs, x) for x in range(400)]
         wait_for_first_jobs(interface, 400)
         finish_first(interface, 1)
-        wait_for(lambda: sum(map(len, sent_calls(interface))) == 399 and interface.listener._starting is None)
+        wait_for(lambda: sum(map(len, sent_calls(interface))) == 399)
+        confirm_all(interface)
 
-        def replace(old: list[Task], new: list[Task]) -> None:
-            chance.choice(calls_of(old[0])).cancel()
-            chance.choice([refuse, replacing(interface)])(old, new)
+        def meanwhile(old: list[job_table.Job]) -> bool:
+            chance.choice(old[0].open_calls()).cancel()
+            return chance.random() < 0.5
 
         for _ in range(15):
             interface.seconds = chance.choice([0.1, 1, 100])
             finish_first(interface, chance.randrange(4))
             chance.choice(tasks).cancel()
-            interface.repack(replace)
+            repack(interface, meanwhile)
             wanted = sorted(chain(*sent_calls(interface)))
             wait_for(lambda wanted=wanted: wanted == [x for x, task in enumerate(tasks) if not task.done()])
             assert all(map(calls_of, interface.sent)), "a job without wanted calls is cancelled"
@@ -619,7 +628,9 @@ def _copy(job: Task) -> Task:
     """A copy of a job that outlives the program, as a project's does."""
     if not isinstance(job, Job):
         return pymw.Future(job.work, job.bundle, job.call, job.options, job.owner)
-    return Job(job.tasks, job.bundle, job.call)
+    copied = Job(job.group, dict(job.tasks), ())
+    copied.bundle, copied.call = job.bundle, job.call
+    return copied
 
 
 def test_a_function_that_compares_results_gets_the_values_of_each_call() -> None:

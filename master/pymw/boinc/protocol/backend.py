@@ -38,7 +38,7 @@ from pymw.system.files import error_context
 from pymw.tasks.agreement import BITWISE, PORTABLE, Agreement, kind_of
 
 UPLOAD_TITLE = "packages and files"  # of the progress bar
-_COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
+COPIES = 4  # of a result of the maximum size: the task's, the worker's, the checkpoint, the log
 _COPIES_OF_FILES = 2  # of the output files besides the originals, while they are compressed
 _DISK_STEP = 1 << 28  # bytes; less than this fits into the room for the task's own files
 _MARGIN = 100  # a client stops a task after this many times its estimated run time
@@ -115,7 +115,7 @@ class Job:
     def workunit(self, arguments: str, batch: str) -> Workunit:
         """Return the job as BOINC's workunit, given the name of its staged arguments file."""
         demand, operations = self.demand, UNKNOWN_FPOPS
-        outputs, disk = RESULT_AND_LOG, demand.disk + _COPIES * demand.max_nbytes
+        outputs, disk = RESULT_AND_LOG, demand.disk + COPIES * demand.max_nbytes
         if demand.sends_files:
             outputs, disk = (*outputs, output_files(demand.disk)), disk + _COPIES_OF_FILES * demand.disk
         if demand.runtime:
@@ -208,6 +208,7 @@ class FinishedJob:
         by: which computer did the work, and how long it took: host, boinc-platform, cpu, elapsed.
         disagreeing: the results, if too few of them agree.
         is_removed: whether it has succeeded, but the project no longer has its result.
+        is_unreachable: whether this program has given up fetching its outcome, which the project keeps.
     """
 
     name: str
@@ -221,6 +222,7 @@ class FinishedJob:
     disagreeing: tuple[Replica, ...] = ()
     files: Path | None = None
     is_removed: bool = False
+    is_unreachable: bool = False
 
 
 class Backend(

@@ -261,6 +261,7 @@ def ending_of(
         end = _disagreement(job, limit, read)
     else:
         end = _failed(job) if job.result is None else read_ending(job.result, job.log, limit, files)
+    end.is_local = end.is_local or job.is_unreachable
     if job.cancelled:  # by the project's owner: callers do not retry after this error
         end.error = results.failure(end)
     with suppress(KeyError, ValueError):

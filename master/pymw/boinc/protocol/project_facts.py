@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 from collections.abc import Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
@@ -117,6 +118,7 @@ class Facts:
         gpus: the values that the option gpu may have; "" is no card.
         gpu_memory: bytes that each task's card has at least; None if programs choose.
         layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
+        keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
     """
 
     app: str
@@ -132,6 +134,7 @@ class Facts:
     gpus: tuple[str, ...] = ("",)
     gpu_memory: int | None = None
     layer_apps: tuple[str, ...] = ()
+    keep_batches: float = 0.0
 
     @property
     def gpu(self) -> str:
@@ -142,7 +145,7 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {"gpus": ("",), "gpu_memory": None, "layer_apps": ()}
+        usual |= {"gpus": ("",), "gpu_memory": None, "layer_apps": (), "keep_batches": 0}
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -193,6 +196,9 @@ def parse(data: bytes) -> Facts:
     gpu_memory = content.get("gpu_memory")
     if not isinstance(gpu_memory, int | None):
         raise ValueError("has a gpu_memory that is not a number of bytes")
+    keep_batches = content.get("keep_batches", 0)
+    if not isinstance(keep_batches, int | float) or not 0 <= keep_batches <= sys.float_info.max:
+        raise ValueError("has a keep_batches that is not a number of days")
     return Facts(
         app=app,
         task_keys=tuple(keys),
@@ -207,6 +213,7 @@ def parse(data: bytes) -> Facts:
         gpus=gpus,
         gpu_memory=gpu_memory,
         layer_apps=_words("layer_apps", content.get("layer_apps", [])),
+        keep_batches=keep_batches,
     )
 
 

@@ -10,7 +10,6 @@ import re
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 from dataclasses import replace
 from functools import partial
@@ -61,6 +60,7 @@ from pymw.boinc.remote.rpc import Rpc
 from pymw.boinc.remote.submission import JOBS_IN_BATCH, Submission
 from pymw.errors import ProjectError, PyMWError
 from pymw.system.files import error_context
+from pymw.system.patience import DaemonExecutor
 from pymw.tasks import agreement as agreements
 from pymw.tasks.counts import FunctionCounts
 
@@ -108,7 +108,7 @@ class RemoteBackend(DescribedBackend):
             for retry_seconds in (_RETRY_SECONDS, _LAST_RETRY_SECONDS, 0.0)
         )
         self._rpc.interruption = self._interruption
-        self._executor = ThreadPoolExecutor(_CONNECTIONS, "pymw remote")
+        self._executor = DaemonExecutor(_CONNECTIONS, "pymw remote")
         self._folder = TemporaryFolder()
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
@@ -278,6 +278,12 @@ class RemoteBackend(DescribedBackend):
     def free_bytes(self) -> int | None:
         return self._news.free_bytes
 
+    def silent_seconds(self) -> float:
+        return self._http.silence.seconds()
+
+    def kept_days(self) -> float:
+        return self._facts.keep_batches
+
     def may_recover(self, error: PyMWError) -> bool:
         return isinstance(error, Unreachable) and time.monotonic() - self._last_answer < _GIVE_UP
 
@@ -430,7 +436,7 @@ class RemoteBackend(DescribedBackend):
     def close(self) -> None:
         """Close the connections, and remove downloaded files."""
         self._closing.set()
-        self._executor.shutdown(cancel_futures=True)
+        self._executor.shutdown(wait=False)  # a request on a silent network ends only by its timeout
         self._http.close()
         self._folder.remove()
 

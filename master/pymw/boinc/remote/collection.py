@@ -241,9 +241,9 @@ class Collection:
 
 def _unavailable(job: str, error: ProjectError) -> FinishedJob:
     reason = f"the job {job} has ended, but its output is unavailable: {error}"
-    return FinishedJob(
-        job, reason=reason, is_removed=isinstance(error, Rejected) and _NO_FILE in error.reason
-    )
+    is_removed = isinstance(error, Rejected) and _NO_FILE in error.reason
+    is_unreachable = isinstance(error, Unreachable)
+    return FinishedJob(job, reason=reason, is_removed=is_removed, is_unreachable=is_unreachable)
 
 
 def _by(fields: Fields) -> dict[str, str]:

@@ -6,6 +6,7 @@ import ipaddress
 import logging
 import os
 import ssl
+import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
@@ -66,11 +67,49 @@ class _Counted:
 
     parts: Iterable[bytes]
     advance: Advance
+    silence: Silence
 
     def __iter__(self) -> Iterator[bytes]:
         for part in self.parts:
             yield part
             self.advance(len(part))
+            self.silence.note_progress()
+
+
+class Silence:
+    """Measures for how long a project has left requests unanswered. Any thread may use it."""
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._requests = 0  # that are under way
+        self._since: float | None = None
+
+    def seconds(self) -> float:
+        """Return the time without any progress of a request; 0 if the last one has succeeded."""
+        since = self._since
+        return 0.0 if since is None else time.monotonic() - since
+
+    @contextmanager
+    def request(self) -> Iterator[None]:
+        """Enclose a request. The silence lasts if it raises Unreachable."""
+        with self._lock:
+            self._requests += 1
+            self._since = self._since or time.monotonic()
+        is_answered = True
+        try:
+            yield
+        except Unreachable:
+            is_answered = False
+            raise
+        finally:
+            with self._lock:
+                self._requests -= 1
+                if is_answered:
+                    self._since = time.monotonic() if self._requests else None
+
+    def note_progress(self) -> None:
+        """Record that a part of a request or of its answer has been transferred."""
+        self._since = time.monotonic()
 
 
 class HttpClient:
@@ -86,6 +125,7 @@ class HttpClient:
         """
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
+        self.silence = Silence()
         quiet_http.hide_own_requests()
         connections = httpx.HTTPTransport if is_loopback(host) else proxies.Transport
         transport = connections(
@@ -109,7 +149,7 @@ class HttpClient:
 
         Raises Unreachable, ProjectError.
         """
-        with self._request(method, path, body, headers) as response:
+        with self.silence.request(), self._request(method, path, body, headers) as response:
             return Reply(response.status_code, _media_type(response), b"".join(_read(response, _LARGEST)))
 
     def upload(
@@ -126,18 +166,19 @@ class HttpClient:
             form = httpx.Request("POST", "", files=parts)
             headers = {key: form.headers[key] for key in ("Content-Type", "Content-Length")}
             assert isinstance(form.stream, httpx.SyncByteStream)
-            return self.ask("POST", path, _Counted(form.stream, advance), headers)
+            return self.ask("POST", path, _Counted(form.stream, advance, self.silence), headers)
 
     def download(self, path: str, file: IO[bytes], max_nbytes: int) -> Reply:
         """Write one of the project's files into `file`. Raises Unreachable, ProjectError.
 
         The reply has a body only if the project did not send the file but, for example, an error message.
         """
-        with self._request("GET", path, None, None) as response:
+        with self.silence.request(), self._request("GET", path, None, None) as response:
             status, media_type = response.status_code, _media_type(response)
             if status != 200 or media_type != "application/octet-stream":
                 return Reply(status, media_type, b"".join(_read(response, _LARGEST)))
             for piece in _read(response, max_nbytes):
+                self.silence.note_progress()
                 file.write(piece)
             return Reply(status, media_type, b"")
 

@@ -135,8 +135,8 @@ class OutputFiles:
             folder = self._rename(place / "files", task) if names else self.folder
             end.files = {name: folder / name for name in names}
         except OSError as error:
-            reason = error.strerror or str(error)
-            return Ending(ending.LOST, message=f"the task's output files cannot be kept: {reason}")
+            message = f"the task's output files cannot be kept: {error.strerror or error}"
+            return Ending(ending.LOST, message=message, is_local=True)
         finally:
             if place is not None:
                 shutil.rmtree(place, ignore_errors=True)

@@ -6,9 +6,11 @@ the arguments of a task are a small file. Results are untrusted, so they are nev
     interface.py   answers the master, and runs the thread that collects results
     backends.py    opens the project
     jobs.py        makes the job of a task; blobs.py stages its large data
-    submitter.py   submits jobs, and replaces lost or outdated ones; copies.py copies overdue ones
+    submitter.py   submits jobs
+    replacer.py    makes jobs again if they are lost or outdated (terms.py), or overdue (copies.py)
     reporter.py    reports between the project and the master; collected.py frees results' files
-    job_table.py   records which job belongs to which task
+
+All of them, and the packer, share the one table of calls and jobs in interfaces/job_table.py.
 """
 
 from typing import Any

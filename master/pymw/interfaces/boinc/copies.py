@@ -103,6 +103,11 @@ class Copies:
         if wanted and len(self._backend.working(originals)) == len(originals):
             self._submit({name: tasks[name] for name in wanted}, most)
 
+    def originals(self, jobs: Iterable[FinishedJob]) -> list[str]:
+        """Return the names by which the interface knows these jobs."""
+        with self._lock:
+            return [self._originals.get(job.name, job.name) for job in jobs]
+
     def settle(self, jobs: Iterable[FinishedJob], tasks: Mapping[str, Task]) -> list[FinishedJob]:
         """Return the ends that decide their tasks, with the names of the originals."""
         decisive: dict[str, FinishedJob] = {}

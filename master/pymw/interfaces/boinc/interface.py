@@ -8,6 +8,7 @@ import time
 import uuid
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ from pymw import results
 from pymw.boinc.protocol.abilities import Overview
 from pymw.boinc.protocol.backend import (
     Backend,
+    FinishedJob,
     Unreachable,
     batch_of,
 )
@@ -27,15 +29,17 @@ from pymw.boinc.protocol.job_names import labelled
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
+from pymw.interfaces.abilities import LeftJob
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.boinc import backends, jobs
-from pymw.interfaces.boinc.job_table import Comparer, JobTable
 from pymw.interfaces.boinc.jobs import JobMaker
+from pymw.interfaces.boinc.replacer import Replacer
 from pymw.interfaces.boinc.reporter import Reporter
 from pymw.interfaces.boinc.submitter import Submitter
 from pymw.interfaces.held_tasks import HeldTasks
-from pymw.interfaces.packing.job import comparing
+from pymw.interfaces.job_table import Job
 from pymw.programs.code_bundle import CodeBundle
+from pymw.system import patience
 from pymw.tasks import agreement as agreements
 from pymw.tasks import dependence, ending
 from pymw.tasks.agreement import Agreement
@@ -53,6 +57,9 @@ _OF_SET_BOINC_ARGS = (
     *("target_nresults", "min_quorum", "max_total_results", "max_error_results"),
     *("max_nbytes", "delay_bound", "seconds", "memory", "disk", "cores"),
 )
+_ADOPTED_AT_ONCE = 100  # jobs whose results are fetched, and then saved
+_SILENCE = 20.0  # seconds without an answer of the project, after which closing no longer waits for it
+_LAST_CHANCE = 2.0  # seconds that each step of closing gets all the same: the network may be back
 _TURN_SECONDS = 10.0
 _JOBS_PER_SECOND = 10  # that end in a large project: a processor is free soon enough, and the server keeps up
 _JOBS_UNTIL_LATE = 8  # with several calls, that a computer can finish one after the other in time
@@ -108,10 +115,13 @@ class BOINCInterface(Interface):
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
         self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
         self._held = HeldTasks(self._start_held)
-        self._table = JobTable(self._comparer_of)
-        self._submitter = Submitter(self, self._backend, self._jobs, self._table, self._held, self._live)
-        self._copies = self._submitter.copies
-        self._reporter = Reporter(self, self._backend, self._jobs, self._table, self._copies)
+        self._table = self.job_table
+        self._submitter = Submitter(self, self._backend, self._jobs, self._held, self._live, self._note_name)
+        self._replacer = Replacer(self, self._backend, self._jobs, self._submitter)
+        self._copies = self._replacer.copies
+        self._reporter = Reporter(self, self._backend, self._jobs, self._copies)
+        self._reporting = threading.RLock()  # held while ends are reported: their files must not be removed
+        self._left_jobs: dict[str, LeftJob] = {}  # of the run's earlier programs
         self.origin: dict[str, Any] = _origin(project_home, custom_args, key, account)
         self._delays = Delays(self._backend.reasons)
         self._batches = {self._batch}
@@ -191,6 +201,9 @@ class BOINCInterface(Interface):
                 raise
         self._read = results.read_trusted if self.trusted else results.untrusted_reader(self.allow)
         self._record_batch()
+        if self.run_leftovers is not None:
+            self._left_jobs = self.run_leftovers.jobs()
+            self._table.expect({name: job.calls for name, job in self._left_jobs.items()})
         self._thread.start()
 
     def _record_batch(self) -> None:
@@ -208,16 +221,17 @@ class BOINCInterface(Interface):
     def room(self) -> int:
         """Return how many more jobs the project can have."""
         most = dependence.MOST_CALLS if self.has_run else _MAX_JOBS
-        return 0 if self._backend.is_full() else most - len(self._table) - len(self._held)
+        return 0 if self._backend.is_full() else most - self._table.count_submitted() - len(self._held)
 
     def dependence(self) -> Dependence:
+        has_jobs = self._table.count_submitted() > 0
         applies = {
             dependence.DISK_FULL: self._backend.is_full(),
-            dependence.PACKAGES: len(self._held),
-            dependence.COMPARES: self._table and self._table.comparers and self.compares_results(),
+            dependence.PACKAGES: len(self._held) or self._replacer.lacks_packages,
+            dependence.COMPARES: has_jobs and self._reporter.compares and self.compares_results(),
         }
         reasons = tuple(reason for reason, is_so in applies.items() if is_so)
-        return Dependence(len(self._held), reasons, self._table.latest_platforms())
+        return Dependence(self._table.count_unconfirmed(), reasons, self._submitter.platforms)
 
     def check(self, task: Task) -> None:
         """Raise InterfaceError if the task can never get its packages."""
@@ -237,8 +251,8 @@ class BOINCInterface(Interface):
             return self._jobs.environments.plan(bundle, options)
 
     def renew(self, tasks: list[Task]) -> None:
-        """Replace the waiting jobs of these tasks soon."""
-        self._table.add_outdated(tasks)
+        """Replace the waiting jobs of these tasks soon, if their terms have changed."""
+        self._table.doubt(filter(None, map(self._table.job_of, tasks)))
 
     def attended_platforms(self, options: Options) -> Collection[str]:
         return self._jobs.attended_platforms(options)
@@ -279,43 +293,96 @@ class BOINCInterface(Interface):
 
     def start(self, tasks: list[Task]) -> None:
         """Stage new code bundles, and submit a job for each task; wait while the network is down."""
+        if self.packer is not None:
+            self._submit(tasks)
+            return
+        jobs = [Job.own(task) for task in tasks]
+        for job in jobs:
+            self._table.enter(job)
+            if job.task.cancelled():  # before the table had it
+                self._table.remove(job.task)
+        try:
+            self._submit(tasks)
+        except Exception:
+            for job in jobs:
+                self._table.end(job, "it cannot be submitted")
+            raise
+
+    def _submit(self, tasks: list[Task]) -> None:
         end = time.monotonic() + _OUTAGE_SECONDS
         outages = WarnOnce()
         while self._table.error is None:
             try:
                 self._submitter.start(tasks)
-                return
             except Unreachable as error:  # the jobs that may have arrived are cancelled
+                if self._closing.is_set():
+                    raise
                 outages.warn(f"{error}; PyMW keeps trying", topic=type(error).__name__)
                 with self.preparation.stage(str(error), is_fixable=True):
                     if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
                         raise
+            else:
+                self._release_blobs()
+                return
         raise self._table.error
+
+    def _release_blobs(self) -> None:
+        """Let the project delete the large data of earlier rounds, if new data have come."""
+        if not self._jobs.blobs.has_new:
+            return
+        with self._submitter.making:
+            try:
+                self._jobs.blobs.release_unused({*self._copies.unfinished(), *self._table.in_project()})
+            except (PyMWError, OSError) as error:  # the next round tries again
+                log.info("the project cannot delete unused data now: %s", error)
 
     def _start_held(self, tasks: list[Task]) -> None:
         """Try again to submit tasks that wait for their packages. An error ends them."""
         try:
-            self.start(tasks)
+            self._submit(tasks)
         except Exception as error:
             for task in tasks:
-                self.cancel(task)
+                self._held.release(task)
             if not self._closing.is_set():
-                self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
+                self._submitter.refuse(list(filter(None, map(self._table.job_of, tasks))), error)
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Take over the jobs of an earlier program; report those that have ended at once."""
-        existing = self._backend.existing_jobs([name for _, name in tasks if name])
-        adopted = {name: task for task, name in tasks if name in existing}
+        named = [(task, name) for task, name in tasks if name]
         # Include the batches of unknown jobs: the earlier program may have been killed while submitting them.
-        self._batches.update(batch_of(name) for _, name in tasks if name)
-        self._table.add(adopted)  # also those of cancelled tasks: the run saves any values that they have
+        self._batches.update(batch_of(name) for _, name in named)
+        if self.packer is None:
+            for task, name in named:  # also cancelled ones: the run saves any values that they have
+                self._table.adopt(Job.own(task), name)
+        jobs = [job for task, _ in named if (job := self._table.job_of(task)) is not None]
+        missing = set[Task]()
+        try:
+            for start in range(0, len(jobs), _ADOPTED_AT_ONCE):
+                missing.update(self._adopt_some(jobs[start : start + _ADOPTED_AT_ONCE]))
+        except Exception:
+            for job in jobs:
+                self._table.end(job, "the project cannot be asked for it")
+            raise
+        return [task for task, _ in named if task not in missing]
+
+    def _adopt_some(self, jobs: list[Job]) -> list[Task]:
+        """Confirm jobs of an earlier program, and report those that have ended. Return the missing ones."""
+        if self._closing.is_set():
+            raise InterfaceError("the program is ending")
+        existing = self._backend.existing_jobs([job.name for job in jobs])
         # The thread that collects results has skipped the ends of these jobs.
         finished = self._backend.finished_jobs(sorted(existing))
-        for job in finished:
-            if job.is_removed:  # a copy of this run has collected it, so its task is computed again
-                self._table.cancel(adopted.pop(job.name))
-        self._reporter.report_ended(finished)
-        return list(adopted.values())
+        existing -= {each.name for each in finished if each.is_removed}  # a copy of the run has collected it
+        missing = []
+        for job in jobs:
+            if job.name in existing:
+                self._note_name(job.name, job.task)
+                left = self._left_jobs.get(job.name)
+                self._table.confirm(job, left.terms if left else frozenset())
+            elif self._table.end(job, "the project no longer has it"):
+                missing.append(job.task)
+        self._report_ended(finished)
+        return missing
 
     def cancel(self, task: Task) -> None:
         """Cancel a job. A volunteer's client learns of it at its next request.
@@ -323,14 +390,14 @@ class BOINCInterface(Interface):
         The project is told soon, about all cancelled jobs together: a program may cancel thousands at once.
         """
         self._held.release(task)
-        self._table.cancel(task)
+        self._table.remove(task)
 
     def progress(self, task: Task) -> float:
         """Return the progress on the computer that has done the most."""
-        return self._table.messages_of(task).progress
+        return self._reporter.messages_of(task).progress
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
-        names = {task: name for task in tasks if (name := self._table.name_of(task))}
+        names = {task: job.name for task in tasks if (job := self._table.job_of(task)) and job.name}
         reasons = self._delays.of(list(names.values()))
         return self._held.reasons(tasks) | {
             task: with_card(self._copies.explained(name, reasons[name]), task.options.card)
@@ -342,10 +409,10 @@ class BOINCInterface(Interface):
         return self._delays.fixable
 
     def records(self, task: Task) -> bytes:
-        return self._table.messages_of(task).records
+        return self._reporter.messages_of(task).records
 
     def output(self, task: Task) -> tuple[str, str]:
-        return self._table.messages_of(task).output
+        return self._reporter.messages_of(task).output
 
     def close(self) -> None:
         """Cancel unfinished jobs, and remove this program's batches from the project."""
@@ -357,20 +424,39 @@ class BOINCInterface(Interface):
         if self._closing.is_set():
             return
         self._closing.set()
+        try:
+            if threading.current_thread() is self._thread:  # in a callback of the program
+                self._wait_unless_silent(self._held.close)
+            else:
+                self._wait_unless_silent(self._end_threads)
+            with self._reporting:
+                left = set(wanted())
+            if not self._wait_unless_silent(partial(self._remove_all_except, left)):
+                log.warning("the project does not answer, so it keeps the tasks that are no longer needed")
+        finally:
+            self._backend.close()
+
+    def _end_threads(self) -> None:
         self._held.close()
         if self._thread.is_alive():
             self._thread.join()
-        left = wanted()
-        self._table.add_cancelled(self._table.tasks().keys() - set(left))
+
+    def _wait_unless_silent(self, step: Callable[[], None]) -> bool:
+        """Take a step of closing; return False if the project does not answer. Raises what it raises."""
+        earliest = time.monotonic() + _LAST_CHANCE
+        return patience.call(
+            step, lambda: time.monotonic() < earliest or self._backend.silent_seconds() < _SILENCE
+        )
+
+    def _remove_all_except(self, left: set[str]) -> None:
+        """Cancel this program's jobs and remove its batches, except for those that a later program needs."""
+        self._table.add_cancelled(self._table.submitted().keys() - left)
         self._table.add_cancelled(self._copies.unfinished())
-        try:
-            self._reporter.tell_cancelled()
-            needed = {batch_of(name) for name in left}
-            for batch in self._batches - needed:
-                self._backend.forget(batch)
-            self._remove_leftovers(needed)
-        finally:
-            self._backend.close()
+        self._reporter.tell_cancelled()
+        needed = {batch_of(name) for name in left}
+        for batch in self._batches - needed:
+            self._backend.forget(batch)
+        self._remove_leftovers(needed)
 
     def _remove_leftovers(self, needed: set[str]) -> None:
         """Remove the batches of the run's earlier programs from which this one has adopted nothing."""
@@ -393,7 +479,7 @@ class BOINCInterface(Interface):
 
     def get_status(self) -> dict[str, Any]:
         """Return how many jobs are open, and the project's own status."""
-        return {"jobs": len(self._table), **self._backend.status()}
+        return {"jobs": self._table.count_submitted(), **self._backend.status()}
 
     def _live(self, task: Task) -> Live | None:
         """Return the messages that a task should send: none for a map's calls, which have no futures."""
@@ -401,12 +487,14 @@ class BOINCInterface(Interface):
             return None
         return Live(self.message_seconds if self._backend.takes_messages else 0, task.options.live_output)
 
-    def _comparer_of(self, task: Task) -> Comparer | None:
-        """Return the user's function that compares a task's results; None if the project compares them."""
-        agreement = task.options.agreement or self._jobs.agreement
-        if not callable(agreement):
-            return None
-        return Comparer(comparing(agreement, task), self._jobs.limit(task.options))
+    def _note_name(self, name: str, task: Task) -> None:
+        self._reporter.note_name(name, task)
+
+    def _report_ended(self, jobs: Sequence[FinishedJob]) -> None:
+        """Report the ends of jobs, unless the program is leaving: then they stay for a later one."""
+        with self._reporting:
+            if not self._closing.is_set():
+                self._reporter.report_ended(jobs)
 
     # The thread that collects results.
 
@@ -419,9 +507,9 @@ class BOINCInterface(Interface):
                     self._reporter.tell_cancelled()
                     self._reporter.tell_agreements(self._batches)
                 if finished := self._backend.poll(_POLL_SECONDS):
-                    self._reporter.report_ended(finished)
-                    self._submitter.submit_better_jobs()
-                if time.monotonic() >= next_status:
+                    self._report_ended(finished)
+                    self._replacer.replace_wrong_sizes()
+                if time.monotonic() >= next_status and not self._closing.is_set():
                     open_jobs = self._follow_all_jobs()
                     next_status = time.monotonic() + _STATUS_SECONDS * max(1, open_jobs / _MAX_JOBS)
             except PyMWError as error:
@@ -430,6 +518,8 @@ class BOINCInterface(Interface):
                     return
                 self._closing.wait(_POLL_SECONDS)
             except Exception as cause:  # otherwise the program would wait forever
+                if self._closing.is_set():  # it has stopped waiting for this thread, and closed the backend
+                    return
                 log.exception("results cannot be collected")
                 failure = InterfaceError(f"results cannot be collected: {type(cause).__name__}: {cause}")
                 failure.__cause__ = cause
@@ -438,13 +528,11 @@ class BOINCInterface(Interface):
 
     def _follow_all_jobs(self) -> int:
         """Take the steps that look at every job; return the number of jobs."""
-        self._submitter.submit_lost()
         self._reporter.report_started()
-        self._submitter.submit_with_more_packages()
-        self._submitter.copy_overdue(self.max_copies)
         self._reporter.read_messages(self._batch, self._batches)
-        names = list(self._table.tasks())
-        self._submitter.submit_for_new_platforms(self._delays.look(names))
+        names = list(self._table.submitted())
+        self._replacer.replace_lost_and_outdated(self._delays.look(names))
+        self._replacer.copy_overdue(self.max_copies)
         self._reporter.tell_progress(self._batch, self._batches)
         self._reporter.advise(self._batch)
         self._reporter.tell_collected()
@@ -452,8 +540,9 @@ class BOINCInterface(Interface):
 
     def _fail(self, error: PyMWError) -> None:
         """End all tasks with an error, because the project has become unusable."""
-        tasks = self._table.fail(error)
-        self.listener.ended([(task, Ending(ending.REFUSED, error=error)) for task in tasks])
+        if not self._closing.is_set():
+            jobs = self._table.fail(error)
+            self.listener.ended([(job.task, Ending(ending.REFUSED, error=error)) for job in jobs])
 
 
 def _origin(

@@ -21,7 +21,7 @@ from pymw_worker.formats.bundle import SOURCE
 from pymw import results
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.abilities import Comparison
-from pymw.boinc.protocol.backend import Backend, Job, batch_of, data_name
+from pymw.boinc.protocol.backend import COPIES, Backend, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
@@ -52,6 +52,7 @@ _LAST = 20  # tasks that dominate the mean
 _HEAD_START = 1e-6  # of priority: before equal tasks, but not before more urgent ones
 
 log = logging.getLogger("pymw")
+_MOST_SPARE = 250_000_000  # bytes of values that a job with several calls may have beyond max_result
 _OVERHEAD = 1 << 20  # bytes of a result file besides its value
 # BOINC's own priority applies to the whole project, so it would take turns from other applications.
 _IGNORED_PRIORITY = (
@@ -310,11 +311,12 @@ class JobMaker:
         call = blob_files.completed(bundle, call)
         separate |= {file_name: file.name for file_name, file in staged_blobs.items()}
         data_names = [*(file.name for file in packed.large), *separate]
+        most_files, demand = demand.disk, self._with_room_for_values(task, demand)
         line = _command_line(name, plan.launchers_python(bundle.python), demand, task.options, data_names)
         for_worker = task.options.for_worker(
             agreement=agreements.to_text(agreement),
             live=live,
-            most=demand.disk,
+            most=most_files,
             keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             map_name=task.work.map_name,
         )
@@ -358,9 +360,28 @@ class JobMaker:
         self._parcels.clear()
         self.blobs.stage_again()
 
-    def limit(self, options: Options) -> int:
-        """Return the maximum size of a task's result file in bytes."""
-        return (options.max_result or self.demand.max_nbytes) + _OVERHEAD
+    def limit(self, task: Task) -> int:
+        """Return the maximum size of a job's result file in bytes."""
+        spare = _MOST_SPARE if self._may_have_many_values(task) else 0
+        return (task.options.max_result or self.demand.max_nbytes) + spare + _OVERHEAD
+
+    def _may_have_many_values(self, task: Task) -> bool:
+        """Return whether a job has several calls, and no program may be there to divide it if it fails."""
+        return isinstance(task, PackedJob) and not self.is_transient
+
+    def _with_room_for_values(self, task: Task, demand: Demand) -> Demand:
+        """Let max_result apply to each call of a run's job, as far as that needs no more disk space.
+
+        The job's size comes from earlier values, and later ones may be much larger.
+        """
+        if not self._may_have_many_values(task):
+            return demand
+        # A power of two, because a stock server keeps a template for each kind of job.
+        calls = 1 << len(calls_of(task)).bit_length()
+        spare = min((calls - 1) * demand.max_nbytes, demand.disk // COPIES, _MOST_SPARE)
+        return dataclasses.replace(
+            demand, max_nbytes=demand.max_nbytes + spare, disk=demand.disk - COPIES * spare
+        )
 
     def attended_platforms(self, options: Options) -> set[str]:
         """Return the platforms with computers to which such a task can be restricted. Raises PyMWError."""

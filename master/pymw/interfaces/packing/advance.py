@@ -8,13 +8,14 @@ reserve if the measurements have changed much.
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from itertools import islice
 
 from pymw.interfaces.base import Task
-from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, take_fitting
-from pymw.interfaces.packing.job import calls_of
+from pymw.interfaces.job_table import Job, JobTable, Stage
+from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, fitting
 
 PORTION = 200  # jobs that are made together; the program can stop between two portions
 
@@ -31,20 +32,21 @@ _MOST_REPLACED = 10 * PORTION  # jobs at a time
 
 
 class Reserve:
-    """The jobs of one group that are made in advance. Callers must hold the group's lock.
+    """The jobs of one group that are made in advance. Callers must hold the table's lock.
 
     Attributes:
         lacks_room: Whether the project's disk was the reason why the last waiting calls got no job.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, table: JobTable) -> None:
         self.lacks_room = False
-        self._outdated: deque[Task] = deque()
+        self._table = table
+        self._outdated: deque[Job] = deque()
         self._outdated_calls = 0
         self._last_review = 0.0
 
     def next(self, group: Group, limits: Limits) -> Calls | None:
-        """Take the calls for the next job in advance; None if it is too early, or if there is no room."""
+        """Return the calls for the next job in advance; None if it is too early, or if there is no room."""
         now = time.monotonic()
         if now < min(group.sizes.first_end + _MEASURING, group.made + _WITHOUT_VALUE):
             return None
@@ -54,47 +56,57 @@ class Reserve:
             return None
         # Jobs shrink towards the end, and the end is not in sight while calls keep arriving.
         is_arriving = now - group.last_call < _QUIET
-        if is_arriving and group.size(limits, len(group.waiting)) < group.sizes.largest(limits):
+        if is_arriving and group.size(limits, len(group.lane.waiting)) < group.sizes.largest(limits):
             return None
-        return group.take(limits)
+        return group.first_calls(limits)
 
-    def better(self, group: Group, limits: Limits) -> tuple[list[Task], list[Calls]]:
+    def better(self, group: Group, limits: Limits) -> tuple[list[Job], list[Calls]]:
         """Return a portion of the jobs that should be replaced, and the calls for each of the new ones."""
         if not self._outdated:
             self._review(group, limits)
-        size = group.size(limits, self._outdated_calls + len(group.waiting))
-        old, calls = self._take_outdated(group, size)
+        waiting = len(group.lane.waiting)
+        old, calls = self._take_outdated(group, group.size(limits, self._outdated_calls + waiting))
         new = []
         while calls:
-            size = group.size(limits, len(calls) + self._outdated_calls + len(group.waiting))
-            if fitting := take_fitting(calls, size, limits):
-                new.append(fitting)
+            size = group.size(limits, len(calls) + self._outdated_calls + waiting)
+            first = fitting(((call, math.inf) for call in calls), size, limits)
+            assert first is not None
+            new.append(first)
+            for _ in first.tasks:
+                calls.popleft()
         return old, new
 
-    def _take_outdated(self, group: Group, size: int) -> tuple[list[Task], deque[Task]]:
+    def _take_outdated(self, group: Group, size: int) -> tuple[list[Job], deque[Task]]:
         """Take jobs with enough calls for a portion of new jobs of this size; return these calls, too."""
-        old, calls = list[Task](), deque[Task]()
+        old, calls = list[Job](), deque[Task]()
         while self._outdated and len(calls) < size * PORTION and len(old) < max(size, _MOST_REPLACED):
             job = self._outdated.popleft()
-            self._outdated_calls -= len(calls_of(job))
-            if job in group.untaken:
+            self._outdated_calls -= len(job.calls)
+            if job in group.lane.untaken and self._may_replace(job):
                 old.append(job)
-                calls += calls_of(job)
+                calls += job.open_calls()
         return old, calls
+
+    def _may_replace(self, job: Job) -> bool:
+        """Return False for a job that would stay all the same, because a later program needs it."""
+        is_shared = self._table.has_unclaimed_calls(job) or len(job.open_calls()) < len(job.calls)
+        return job.stage is Stage.SENT and not is_shared
 
     def _review(self, group: Group, limits: Limits) -> None:
         """Find the first job of a wrong size. All later ones are outdated too, so that the order is kept."""
-        now = time.monotonic()
-        if now - self._last_review < max(_LEAST_PAUSE, _PAUSE_PER_JOB * len(group.untaken)):
+        now, lane = time.monotonic(), group.lane
+        if not group.sizes.pace.seconds:  # an earlier program has sized these jobs, and knew more
+            return
+        if now - self._last_review < max(_LEAST_PAUSE, _PAUSE_PER_JOB * len(lane.untaken)):
             return
         self._last_review = now
-        reserve = list(islice(group.untaken, limits.enough_jobs, None))
-        calls = sum(len(calls_of(job)) for job in reserve)
+        reserve = list(filter(self._may_replace, islice(lane.untaken, limits.enough_jobs, None)))
+        calls = sum(len(job.calls) for job in reserve)
         self._outdated_calls = 0
         for position, job in enumerate(reserve):
-            size, best = len(calls_of(job)), group.size(limits, calls + len(group.waiting))
+            size, best = len(job.calls), group.size(limits, calls + len(lane.waiting))
             # A job whose arguments have limited its size would not grow, so its plan counts.
-            if size >= _TOO_LONG * best or group.sent[job].planned * _TOO_SHORT <= min(best, calls):
+            if size >= _TOO_LONG * best or job.size.planned * _TOO_SHORT <= min(best, calls):
                 self._outdated, self._outdated_calls = deque(reserve[position:]), calls
                 return
             calls -= size

@@ -11,12 +11,13 @@ import math
 import statistics
 import time
 from collections import deque
+from collections.abc import Iterable
 from dataclasses import dataclass
-from itertools import islice
 from typing import NamedTuple
 
 from pymw.files import parcels
 from pymw.interfaces.base import Task
+from pymw.interfaces.job_table import JobSize, Lane
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blob_files
@@ -51,7 +52,6 @@ _LONG_CALLS = 60.0  # seconds
 _MORE_IF_LONG, _MOST_PERIODS = 3, 20
 _ARGUMENTS = 16 << 20  # maximum bytes in a job
 _FRAME, _CALL_FRAME = 16_384, 32  # bytes that a job's arguments file needs besides its calls, and for each
-_PIECES = 10  # jobs that replace a failed one
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -77,19 +77,6 @@ class Limits:
     def enough_jobs(self) -> int:
         """How many jobs must wait for a computer, so that every computer that asks gets work."""
         return _FOR_OTHERS + _UNTAKEN * self.processors
-
-
-class JobSize(NamedTuple):
-    """The size of a job.
-
-    Attributes:
-        planned: The calls that it should get; fewer may have been left, or have fitted.
-        nbytes: Of its arguments and files, without those that other jobs have too.
-    """
-
-    calls: int
-    planned: int
-    nbytes: int
 
 
 class Calls(NamedTuple):
@@ -196,36 +183,27 @@ class Sizes:
 
 
 class Group:
-    """The calls of one function. Callers must hold a lock.
+    """Chooses the calls for the jobs of one function with equal options. Callers must hold the table's lock.
 
     Attributes:
-        of_calls: The function's own bundle, which its calls have while they are not a job.
-        waiting: The calls that are not in a job yet; some may have been cancelled.
-        sent: The unfinished jobs.
-        untaken: The jobs that no computer has taken, oldest first.
+        lane: Its calls and jobs in the table.
         made, last_call: The time.monotonic() at which its first and its latest call have arrived.
         speed: The computers' speed, relative to a typical one.
     """
 
     def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
         """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
-        self.of_calls = bundle
         self.options = options
-        self.waiting: deque[Task] = deque()
-        self.sent: dict[Task, JobSize] = {}
-        self.untaken: dict[Task, None] = {}
+        self.lane = Lane()
         self.sizes = sizes
         self.speed = 1.0
-        self._failed: deque[list[Task]] = deque()  # calls of failed jobs, for smaller ones
-        self._sent_calls = self._sent_bytes = 0
         self.made = self.last_call = time.monotonic()
-        self._quiet_since = math.inf  # since when computers have had jobs, and have ended none
         self._has_begun = False
+        self._of_calls = bundle
         self._of_jobs: CodeBundle | None = None
 
-    def add(self, task: Task) -> None:
-        """Add a waiting call."""
-        self.waiting.append(task)
+    def note_arrival(self) -> None:
+        """Record that calls have just arrived."""
         self.last_call = time.monotonic()
 
     def filling_seconds(self) -> float:
@@ -235,43 +213,37 @@ class Group:
         until = min(self.last_call + min(_FILLING, self.sizes.cost / 4), self.made + _MAX_FILLING)
         return max(0.0, until - time.monotonic())
 
-    def without_job(self) -> int:
-        """Return the number of calls that are not in a job."""
-        return len(self.waiting) + sum(map(len, self._failed))
-
     def bundle(self) -> CodeBundle:
         """Return the bundle of all its jobs, so that a computer can serve them with one process."""
         if self._of_jobs is None:
-            self._of_jobs = several_calls.making_one_or_several(self.of_calls)
+            self._of_jobs = several_calls.making_one_or_several(self._of_calls)
         return self._of_jobs
 
     def next(self, limits: Limits) -> Calls | None:
-        """Take the calls for the next job; None if there are enough jobs. Call `note_sent` for the job."""
+        """Return the calls for the next job; None if there are enough jobs."""
         self._has_begun = True
         enough = limits.enough_jobs
-        if len(self.untaken) >= enough:
+        if len(self.lane.untaken) >= enough:
             return None
-        if not self.sizes.pace.seconds and len(self.sent) >= enough * self._growth_if_long():
+        if not self.sizes.pace.seconds and self.lane.jobs >= enough * self._growth_if_long():
             return None
-        return self.take(limits)
+        return self.first_calls(limits)
 
-    def take(self, limits: Limits) -> Calls | None:
-        """Take the calls for the next job, however many jobs there are; None if no call waits."""
-        while self._failed:
-            if tasks := [task for task in self._failed.popleft() if not task.done()]:
-                return Calls(tasks, JobSize(len(tasks), len(tasks), nbytes=0))  # as they are few
-        return take_fitting(self.waiting, self.size(limits, len(self.waiting)), limits)
+    def first_calls(self, limits: Limits) -> Calls | None:
+        """Return the calls for the next job, however many jobs there are; None if no call waits."""
+        waiting = self.lane.waiting
+        return fitting(waiting.items(), self.size(limits, len(waiting)), limits)
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""
-        return self.sizes.next(limits, calls, max(calls, len(self.waiting) + self._sent_calls))
+        return self.sizes.next(limits, calls, max(calls, len(self.lane.waiting) + self.lane.calls))
 
     def bytes_in_project(self) -> float:
         """Return the room that the unfinished jobs need for their data and their expected values."""
-        return self._sent_bytes + self._sent_calls * self.sizes.pace.size
+        return self.lane.nbytes + self.lane.calls * self.sizes.pace.size
 
     def _growth_if_long(self) -> int:
-        periods = max(0.0, time.monotonic() - self._quiet_since) / _LONG_CALLS
+        periods = max(0.0, time.monotonic() - self.lane.quiet_since) / _LONG_CALLS
         growth: int = _MORE_IF_LONG ** int(min(periods, _MOST_PERIODS))
         return growth
 
@@ -283,69 +255,28 @@ class Group:
         sizes = self.sizes
         return max(_PATIENCE * sizes.cost, 2 * calls * sizes.pace.seconds) if sizes.may_stop else None
 
-    def note_sent(self, job: Task, size: JobSize) -> None:
-        """Record a new job."""
-        self.sent[job] = size
-        self._sent_calls += size.calls
-        self._sent_bytes += size.nbytes
-        self.untaken[job] = None
 
-    def give_back(self, tasks: list[Task]) -> None:
-        """Return calls to the queue for which a job had no time."""
-        self.waiting.extendleft(reversed(tasks))
+def fitting(waiting: Iterable[tuple[Task, float]], planned: int, limits: Limits) -> Calls | None:
+    """Return the first calls, as far as they fit into a job, but at least one; None if there is none.
 
-    def note_taken(self, job: Task) -> None:
-        """Record that a computer has a job."""
-        self.untaken.pop(job, None)
-        self._quiet_since = min(self._quiet_since, time.monotonic())
-
-    def note_end(self, job: Task) -> None:
-        """Record that a job has ended, or is no longer needed."""
-        if size := self.sent.pop(job, None):
-            self._sent_calls -= size.calls
-            self._sent_bytes -= size.nbytes
-        self.untaken.pop(job, None)
-        self._quiet_since = time.monotonic()
-
-    def take_all(self) -> list[Task]:
-        """Take all calls that are not in a job."""
-        tasks = [*self.waiting, *(task for piece in self._failed for task in piece)]
-        self.waiting.clear()
-        self._failed.clear()
-        return tasks
-
-    def isolate(self, faulty: Task) -> None:
-        """Queue a call that has crashed for a separate job."""
-        self._failed.append([faulty])
-
-    def divide(self, tasks: list[Task], faulty: Task | None) -> None:
-        """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""
-        self.sizes.note_failure(len(tasks))
-        if faulty is not None:
-            self.isolate(faulty)
-            self.give_back([task for task in tasks if task is not faulty])
-            return
-        rest = iter(tasks)
-        while piece := list(islice(rest, -(-len(tasks) // _PIECES))):
-            self._failed.append(piece)
-
-
-def take_fitting(waiting: deque[Task], most: int, limits: Limits) -> Calls | None:
-    """Take the first calls, as far as they fit into a job, but at least one; None if none waits."""
+    Args:
+        waiting: Each call with the most calls that its job may have.
+        planned: The most calls for any job.
+    """
     nbytes = min(_ARGUMENTS, limits.max_input or _ARGUMENTS) - _FRAME
     taken: list[Task] = []
+    most_calls: float = planned
     size = taken_bytes = 0
     files, data = parcels.Load(), blob_files.Load()
-    while waiting and len(taken) < most:
-        task = waiting.popleft()
-        if task.done():
-            continue
+    for task, most_for_task in waiting:
+        most_calls = min(most_calls, most_for_task)
+        if len(taken) >= most_calls:
+            break
         size += len(task.call or b"") + _CALL_FRAME
         files.add(task.call)
         data.add(task.call)
         if taken and size + files.size + data.size > nbytes:
-            waiting.appendleft(task)
             break
         taken.append(task)
         taken_bytes = size + files.size + data.size
-    return Calls(taken, JobSize(len(taken), most, taken_bytes)) if taken else None
+    return Calls(taken, JobSize(len(taken), planned, taken_bytes)) if taken else None

@@ -1,11 +1,11 @@
-"""A job that makes the calls of several tasks, and reports how each of these ended."""
+"""The tasks that an interface gets in the place of a map's calls, and how each of these calls has ended."""
 
 from __future__ import annotations
 
 import base64
 import binascii
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
@@ -14,10 +14,11 @@ from pymw_worker.pickling import values
 from pymw_worker.wrappers.calls import CRASHED
 
 from pymw import results
+from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
-from pymw.programs.bundles.several_calls import SeveralCalls
-from pymw.programs.code_bundle import CodeBundle
+from pymw.interfaces.packing.calls_per_job import Group
+from pymw.programs.bundles.several_calls import SeveralCalls, pack_several
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -25,29 +26,71 @@ _TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
 _DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
 
 
-class PackedJob(Future[Any]):
-    """A task that makes the calls of several others.
+class GroupJob(Future[Any]):
+    """A task that makes one call of a group, with the bundle of all its jobs.
 
     Attributes:
-        tasks: Those that are still needed, by the number of their call.
+        tasks: The calls that still need it, by their positions. The table changes this dictionary.
+        made_calls: How many calls it has made, also those that are no longer needed; set by `endings`.
+    """
+
+    __slots__ = ("_arguments", "group", "made_calls", "tasks")
+
+    def __init__(self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes]) -> None:
+        """Take the `call` of each task; none for the job of an earlier program. Then call `complete`."""
+        first = next(iter(tasks.values()))
+        super().__init__(first.work, None, None, first.options, Owner())
+        self.group = group
+        self.tasks = tasks
+        self.made_calls = 1
+        self._arguments = arguments
+
+    def complete(self) -> None:
+        """Give it its bundle and its arguments, which may take long and need much memory."""
+        self.bundle = self.group.bundle()
+        if self._arguments:
+            self.call = self._joined_arguments()
+            self._arguments = ()
+
+    def _joined_arguments(self) -> bytes:
+        return self._arguments[0]
+
+    def endings(
+        self, end: Ending, read: Callable[[bytes], Any], to_keep: bool
+    ) -> list[tuple[Task, Ending]] | None:
+        """Return how the tasks with completed calls ended; None if the job has no value that tells it.
+
+        Args:
+            end: How the job ended.
+            read: Reads its value.
+            to_keep: Whether the values are needed as bytes, for a run.
+        """
+        return [(task, end) for task in self.tasks.values()]
+
+
+class PackedJob(GroupJob):
+    """A task that makes several calls of a group.
+
+    Attributes:
         each: The seconds of a call on a typical computer; 0 if unknown.
         is_adopted: Whether an earlier program has made it.
     """
 
-    __slots__ = ("each", "is_adopted", "tasks")
+    __slots__ = ("_survives", "each", "is_adopted")
 
     def __init__(
-        self,
-        tasks: Mapping[int, Task],
-        bundle: CodeBundle | None = None,
-        call: Any = None,
-        each: float = 0.0,
+        self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes], survives: bool = False
     ) -> None:
-        first = next(iter(tasks.values()))
-        super().__init__(first.work, bundle, call, first.options, Owner())
-        self.tasks = dict(tasks)
-        self.each = each
-        self.is_adopted = False
+        """With `survives`, the job continues with its next call after a crash."""
+        super().__init__(group, tasks, arguments)
+        self.each = group.sizes.pace.seconds * group.speed
+        self.is_adopted = not arguments
+        self._survives = survives
+
+    def _joined_arguments(self) -> bytes:
+        calls = list(self._arguments)
+        pickled = pack_several(self.group.bundle(), calls, self.group.time_limit(len(calls)), self._survives)
+        return parcels.joined(pickled, calls)
 
     def seconds(self, estimated: float | None) -> float | None:
         """Return its run time on a typical computer, as measured or from the user's estimate for a call."""
@@ -61,23 +104,17 @@ class PackedJob(Future[Any]):
     def endings(
         self, end: Ending, read: Callable[[bytes], Any], to_keep: bool
     ) -> list[tuple[Task, Ending]] | None:
-        """Return how the tasks with completed calls ended; None if the job has no value that tells it.
-
-        Args:
-            end: How the job ended.
-            read: Reads its value.
-            to_keep: Whether the values are needed as bytes, for a run.
-        """
         value, error = results.value_of(end, read)
         if error is not None or not _is_result(value):
             return None
         returned, failures = value[:2]
+        self.made_calls = len(returned)
         tracebacks = traces(end.traceback)
         common = replace(
             end, data=None, traceback="", stdout="", stderr="", facts=_shared(end, len(returned))
         )
         ends = []
-        for number, task in self.tasks.items():
+        for number, task in sorted(self.tasks.items()):
             if number >= len(returned):
                 continue
             if number in failures:
@@ -95,7 +132,7 @@ class PackedJob(Future[Any]):
 
 def calls_of(job: Task) -> list[Task]:
     """Return the tasks whose calls a job makes; a single task is its own job."""
-    return list(job.tasks.values()) if isinstance(job, PackedJob) else [job]
+    return list(job.tasks.values()) if isinstance(job, GroupJob) else [job]
 
 
 def comparing(agree: Callable[[Any, Any], bool], task: Task) -> Callable[[Any, Any], bool]:

@@ -1,7 +1,7 @@
 """Combines calls of a map into jobs, between a master and an interface where starting a job costs seconds.
 
 The master sees a separate task for each call. So each one fails, is cancelled, counted, retried and saved in
-a run separately. calls_per_job.py decides how many calls a job gets.
+a run separately. calls_per_job.py decides how many calls a job gets, and job_table.py records where each is.
 
 If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, not
 even after a crash, because only the program could send their remaining calls out again.
@@ -9,15 +9,14 @@ even after a crash, because only the program could send their remaining calls ou
 
 from __future__ import annotations
 
+import heapq
 import logging
 import math
 import re
-import threading
 import time
 import weakref
-from bisect import insort
-from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from pymw_packager.layers.plan import Plan
@@ -26,14 +25,13 @@ from pymw_worker.errors import Unloadable
 from pymw.boinc.protocol.backend import LimitExceeded
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import ArgumentError, InterfaceError, PyMWError, ResultsDisagree
+from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.files import parcels
-from pymw.interfaces.abilities import Replace
 from pymw.interfaces.base import Interface, Listener, Task
+from pymw.interfaces.job_table import Job, JobSize, Lane
 from pymw.interfaces.packing.advance import PORTION, Reserve
-from pymw.interfaces.packing.calls_per_job import Calls, Group, JobSize, Limits, Sizes
-from pymw.interfaces.packing.job import PackedJob, calls_of
-from pymw.programs.bundles import several_calls
+from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
+from pymw.interfaces.packing.job import GroupJob, PackedJob, calls_of
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.tasks import ending
@@ -46,6 +44,7 @@ _LEAST_PROCESSORS = 16  # assumed in all if the interface does not know: others 
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
+_PIECES = 10  # jobs that replace a failed one
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
 _UNPACKED = Reason("unpacked", "it goes into a later job, behind those that the project has")
 
@@ -55,8 +54,8 @@ log = logging.getLogger("pymw")
 class Packer(Interface):
     """An interface that passes its tasks to another one, and combines calls of a map into jobs.
 
-    It sends jobs in the master's thread, which asks for room or for work after each event. Only `_repack`
-    runs in the interface's.
+    It sends jobs in the master's thread, which asks for room or for work after each event. Only the jobs
+    that replace others are made in the interface's.
     """
 
     def __init__(self, interface: Interface, to_keep: bool) -> None:
@@ -69,19 +68,14 @@ class Packer(Interface):
         self.preparation = interface.preparation
         self.has_runtimes = interface.has_runtimes
         self.on_volunteers = interface.on_volunteers
-        # A map may be garbage-collected by a thread that holds the lock, and then cancels its calls.
-        self._lock = threading.RLock()
+        self._table = interface.job_table
+        self._lock = self._table.lock
         # By function, and the digest of its bundle. The groups of one list differ in their options.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
         self._groups = weakref.WeakKeyDictionary()
         self._reserves: weakref.WeakKeyDictionary[Group, Reserve] = weakref.WeakKeyDictionary()
-        self._starting: Group | None = None  # whose newest jobs the interface does not have yet
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
-        self._single: deque[Task] = deque()  # waiting for a separate job, the most urgent first
-        self._jobs: dict[Task, tuple[Task, int]] = {}  # by task: its job, and the number of its call
-        self._groups_of: dict[Task, Group] = {}  # by job
-        # By the interface's handle, while the interface has the job.
-        self._adopted: weakref.WeakValueDictionary[str, PackedJob] = weakref.WeakValueDictionary()
+        self._own_jobs = Lane()  # the tasks that wait for a job of their own
         self._computers: dict[str, int] = {}  # the number of processors of each
 
     # Called by the master.
@@ -92,25 +86,20 @@ class Packer(Interface):
             self._interface.hash_seed = self.hash_seed
         self._interface.function_counts = self.function_counts
         self._interface.run_leftovers = self.run_leftovers
-        if self._outlives:
-            self._interface.repack = self._repack
+        self._interface.packer = self
         self._interface.open(self)
 
     def room(self) -> int:
         """Return how many more tasks fit: more than jobs while a map is being submitted."""
         room = self._room()
         with self._lock:
-            waiting = [len(group.waiting) for group in self._all_groups()]
+            waiting = [len(group.lane.waiting) for group in self._all_groups()]
         return max(room, _TASKS - sum(waiting)) if room > 0 and waiting else room
 
     def start(self, tasks: list[Task]) -> None:
         """Start tasks, or let them wait until there are enough for a job."""
         with self._lock:
-            for task in tasks:
-                if _may_share(task):
-                    self._group(task).add(task)
-                else:
-                    insort(self._single, task, key=_urgency)
+            self._wait(tasks)
         self._send()
 
     def no_task(self) -> bool:
@@ -123,36 +112,42 @@ class Packer(Interface):
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Find jobs of an earlier program again, including those with several calls."""
-        single, members = [], dict[str, dict[int, Task]]()
+        calls_by_job: dict[str, dict[int, Task]] = {}
+        packed = set[str]()
         for task, handle in tasks:
-            job_handle, colon, number = handle.rpartition(":")
+            name, colon, position = handle.rpartition(":")
             if colon:
-                members.setdefault(job_handle, {})[int(number)] = task
-            else:
-                single.append((task, handle))
+                packed.add(name)
+                calls_by_job.setdefault(name, {})[int(position)] = task
+            elif handle:
+                calls_by_job[handle] = {0: task}
         with self._lock:
-            jobs = [(self._adopt(handle, calls), handle) for handle, calls in members.items()]
-        existing = set(self._interface.adopt([(job, handle) for job, handle in jobs if job] + single))
-        adopted = [task for task, _ in single if task in existing]
-        for job, handle in jobs:
-            if job is None or job in existing:
-                adopted += members[handle].values()
-            else:
-                with self._lock:
-                    self._adopted.pop(handle, None)
-                    self._forget(job)
-        return adopted
+            jobs = [self._adopt(name, calls, name in packed) for name, calls in calls_by_job.items()]
+        new = [job for job in jobs if job is not None]
+        without_handle = [(task, handle) for task, handle in tasks if not handle]
+        existing = set[Task]()
+        try:
+            for job in new:
+                _complete(job)
+            handles = [(job.task, job.name) for job in new]
+            existing.update(self._interface.adopt([*handles, *without_handle]))
+        finally:
+            for job in new:
+                if job.task not in existing:
+                    self._table.end(job, "the earlier program's job was not found")
+                    del calls_by_job[job.name]
+        found = [task for task, _ in without_handle if task in existing]
+        return found + [task for calls in calls_by_job.values() for task in calls.values()]
 
     def cancel(self, task: Task) -> None:
         """Stop a task; its job continues as long as one of its calls is needed."""
         with self._lock:
-            job, number = self._jobs.pop(task, (task, 0))
-            if isinstance(job, PackedJob):
-                job.tasks.pop(number, None)
-                if job.tasks:
-                    return
-            self._forget(job)
-        self._interface.cancel(job)
+            is_known = self._table.place_of(task) is not None
+            emptied = self._table.remove(task)
+        if emptied is not None:
+            self._interface.cancel(emptied.task)
+        elif not is_known:
+            self._interface.cancel(task)
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         return self._interface.plan(bundle, options)
@@ -161,19 +156,21 @@ class Packer(Interface):
         return self._interface.attended_platforms(options)
 
     def renew(self, tasks: list[Task]) -> None:
-        """Give jobs the new options of their calls. Later jobs take them by themselves."""
+        """Give jobs the new options of their calls, and let the other calls wait with their equals."""
         with self._lock:
-            options = {job: task.options for task in tasks if (job := self._job_of(task)) is not None}
-        for job, of_calls in options.items():
-            job.options = of_calls
+            options = {job.task: task.options for task in tasks if (job := self._job_of(task)) is not None}
+            self._wait([task for task in tasks if isinstance(self._table.place_of(task), Lane)])
+        for task, of_calls in options.items():
+            task.options = of_calls
         self._interface.renew(list(options))
 
     def dependence(self) -> Dependence | None:
         """Add the calls without a job to what the interface says."""
         of_jobs = self._interface.dependence()
         with self._lock:
-            calls = len(self._single) + sum(group.without_job() for group in self._all_groups())
-            lacks_room = any(each.lacks_room and group.waiting for group, each in self._reserves.items())
+            calls = self._table.count_waiting()
+            reserves = self._reserves.items()
+            lacks_room = any(reserve.lacks_room and group.lane.waiting for group, reserve in reserves)
         return of_jobs and of_jobs + Dependence(calls, (NO_ROOM,) if lacks_room else ())
 
     def close(self) -> None:
@@ -188,19 +185,25 @@ class Packer(Interface):
 
     def progress(self, task: Task) -> float:
         """Return the progress of the task's job."""
-        return self._interface.progress(self._jobs.get(task, (task, 0))[0])
+        job = self._job_of(task)
+        return 0.0 if job is None else self._interface.progress(job.task)
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
         """Return the reasons of the tasks' jobs. A call without a job waits as its group's last job does."""
         with self._lock:
-            jobs = {task: self._job_of(task) for task in tasks}
-            ahead = {task: self._job_ahead_of(task) for task, job in jobs.items() if job is None}
-        asked = dict.fromkeys([*jobs.values(), *ahead.values()])
-        of_jobs = self._interface.reasons([job for job in asked if job is not None])
+            places = {task: self._table.place_of(task) for task in tasks}
+            jobs = {task: place.task for task, place in places.items() if isinstance(place, Job)}
+            lanes = {place for place in places.values() if isinstance(place, Lane)} - {self._own_jobs}
+            ahead = {lane: next(reversed(lane.untaken)).task for lane in lanes if lane.untaken}
+        of_jobs = self._interface.reasons(list(dict.fromkeys([*jobs.values(), *ahead.values()])))
+        in_line = dict.fromkeys(lanes, _UNPACKED)
+        for lane, job in ahead.items():
+            if job in of_jobs and not of_jobs[job].is_running:
+                in_line[lane] = of_jobs[job]
         reasons = {task: of_jobs[job] for task, job in jobs.items() if job in of_jobs}
-        for task, job in ahead.items():
-            reason = of_jobs.get(job) if job else None
-            reasons[task] = _UNPACKED if reason is None or reason.is_running else reason
+        for task, place in places.items():
+            if isinstance(place, Lane) and place in in_line:
+                reasons[task] = in_line[place]
         return reasons
 
     def check(self, task: Task) -> None:
@@ -225,13 +228,12 @@ class Packer(Interface):
     def started(self, task: Task, worker: Any = None) -> bool:
         """Record that a computer has taken a job."""
         with self._lock:
-            group = self._groups_of.get(task)
-            if group is not None:
-                group.note_taken(task)
-                self._note_computer(worker, 0)
+            if (job := self._table.job_of(task)) is not None:
+                self._table.take(job)
             tasks = calls_of(task)
-        if isinstance(task, PackedJob):
-            task.run(worker)
+            if isinstance(task, GroupJob):
+                self._note_computer(worker, 0)
+                task.run(worker)
         wanted = [self.listener.started(each, worker) for each in tasks]
         self.listener.room_again()
         return any(wanted)
@@ -239,18 +241,10 @@ class Packer(Interface):
     def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:
         """Report how the tasks of these jobs ended; retry calls that failed together in smaller jobs."""
         ends: list[tuple[Task, Ending]] = []
-        for job, end in reports:
-            with self._lock:
-                group = self._groups_of.get(job)
-                tasks = calls_of(job)
-                for task in tasks:
-                    task.worker = job.worker
-                self._forget(job)
-            if group is None:
-                ends.append((job, end))
-            else:
-                job.bundle = group.of_calls  # a single call may come back, and join a group again
-                ends += self._endings(group, job, tasks, end)
+        for task, end in reports:
+            if (job := self._table.job_of(task)) is not None:
+                self._table.end(job, "its interface has reported its end")
+            ends += self._endings(task, end) if isinstance(task, GroupJob) else [(task, end)]
         self.listener.ended(ends)
 
     def room_again(self) -> None:
@@ -260,11 +254,38 @@ class Packer(Interface):
         """Save the interface's handle of a job for each of its tasks, with the number of the call."""
         noted = []
         for job, text in handles:
-            if isinstance(job, PackedJob):
+            if isinstance(job, PackedJob) and text:
                 noted += [(task, f"{text}:{number}") for number, task in job.tasks.copy().items()]
             else:
-                noted.append((job, text))
+                noted += [(task, text) for task in calls_of(job)]
         self.listener.note(noted)
+
+    def jobs_for(self, calls: list[Task]) -> list[Job]:
+        """Return as few jobs for these calls as their present options allow."""
+        jobs: list[Job] = []
+        with self._lock:
+            for group, tasks in self._by_group(calls, _may_share).items():
+                if group is None:
+                    jobs += map(Job.own, tasks)
+                elif job := self._new_job(group, Calls(tasks, _size_of(tasks))):
+                    jobs.append(job)
+        for job in jobs:
+            _complete(job)
+        return jobs
+
+    def better_jobs(self) -> Iterator[tuple[list[Job], list[Job]]]:
+        """Yield a portion of each group's jobs in advance whose sizes have turned out wrong, and new ones."""
+        with self._lock:
+            reserves = [(group, reserve) for group, reserve in self._reserves.items() if group.lane.untaken]
+        for group, reserve in reserves:
+            limits = self._limits(group.options)
+            with self._lock:
+                old, better = reserve.better(group, limits)
+                new = [job for calls in better if (job := self._new_job(group, calls))]
+            for job in new:
+                _complete(job)
+            if new:
+                yield old, new
 
     # Internal methods. Call them with the lock held, unless their docstring says otherwise.
 
@@ -273,19 +294,27 @@ class Packer(Interface):
             for groups in by_digest.values():
                 yield from groups
 
-    def _job_of(self, task: Task) -> Task | None:
-        """Return the job of a task; None for a call that has none yet."""
-        if task in self._jobs:
-            return self._jobs[task][0]
-        return None if not task.done() and _may_share(task) else task
+    def _job_of(self, task: Task) -> Job | None:
+        """With or without the lock: return the job of a task; None if it has none."""
+        place = self._table.place_of(task)
+        return place if isinstance(place, Job) else None
 
-    def _job_ahead_of(self, task: Task) -> Task | None:
-        """Return the newest waiting job with this call's function and options: other jobs may need less."""
-        bundle = task.bundle
-        for group in self._groups.get(task.work, {}).get(bundle.digest, []) if bundle else []:
-            if group.options.job_key == task.options.job_key:
-                return next(reversed(group.untaken), None)
-        return None
+    def _wait(self, tasks: list[Task]) -> None:
+        """Let tasks wait for jobs, each in the lane of its function and options."""
+        for group, calls in self._by_group(tasks, _may_share_any_worker).items():
+            self._table.wait(calls, group.lane if group else self._own_jobs)
+            if group:
+                group.note_arrival()
+
+    def _by_group(
+        self, tasks: list[Task], may_share: Callable[[Task], bool]
+    ) -> dict[Group | None, list[Task]]:
+        """Sort tasks into their groups. Those that need a job of their own have None."""
+        by_group: dict[Group | None, list[Task]] = {}
+        for task in tasks:
+            if not task.done():
+                by_group.setdefault(self._group(task) if may_share(task) else None, []).append(task)
+        return by_group
 
     def _group(self, task: Task) -> Group:
         """Return the group of tasks that this one may share a job with."""
@@ -298,7 +327,7 @@ class Packer(Interface):
         sizes = self._sizes_of(task.bundle.unbound_digest, may_stop)
         groups.append(Group(task.bundle, task.options, sizes))
         if self._outlives:
-            self._reserves[groups[-1]] = Reserve()
+            self._reserves[groups[-1]] = Reserve(self._table)
         return groups[-1]
 
     def _sizes_of(self, digest: str, may_stop: bool) -> Sizes:
@@ -314,46 +343,44 @@ class Packer(Interface):
         for name in re.findall(r"\d+", str(worker)):
             self._computers[name] = min(processors, _MAX_PROCESSORS) or self._computers.get(name, _PROCESSORS)
 
-    def _forget(self, job: Task) -> None:
-        """Forget a job that has ended, or is no longer needed."""
-        group = self._groups_of.pop(job, None)
-        if group is not None:
-            group.note_end(job)
-        for task in calls_of(job):
-            self._jobs.pop(task, None)
-
-    def _new_job(self, group: Group, calls: Calls) -> Task:
-        """Return a new job for these calls; a single task is its own job."""
-        tasks = dict(enumerate(calls.tasks))
-        job = PackedJob(tasks, each=group.sizes.pace.seconds * group.speed) if len(tasks) > 1 else tasks[0]
-        self._enter(group, job, calls.size)
-        return job
-
-    def _enter(self, group: Group, job: Task, size: JobSize) -> None:
-        """Record a job that the interface has or gets, and that no computer has taken."""
-        tasks = job.tasks if isinstance(job, PackedJob) else {0: job}
-        self._groups_of[job] = group
-        self._jobs.update((task, (job, number)) for number, task in tasks.items())
-        group.note_sent(job, size)
+    def _new_job(self, group: Group, calls: Calls) -> Job | None:
+        """Return a job for those of these calls that have not ended; None if all have."""
+        tasks: dict[int, Task] = {}
+        arguments: list[bytes] = []
+        for task in calls.tasks:
+            if (call := task.call) is not None:
+                tasks[len(arguments)] = task
+                arguments.append(call)
+            elif self._table.place_of(task) is group.lane:
+                self._table.remove(task)
+        if not tasks:
+            return None
+        if len(tasks) == 1:
+            return Job(GroupJob(group, tasks, arguments), tasks, group.lane, calls.size)
+        return Job(PackedJob(group, tasks, arguments, self._outlives), tasks, group.lane, calls.size)
 
     def _next_calls(self, group: Group, limits: Limits) -> Calls | None:
-        """Take the calls for a job that computers need soon, or else for one in advance."""
+        """Return the calls for a job that computers need soon, or else for one in advance."""
         calls = group.next(limits)
         if calls is None and group in self._reserves:
             return self._reserves[group].next(group, limits)
         return calls
 
-    def _adopt(self, handle: str, tasks: dict[int, Task]) -> PackedJob | None:
-        """Return a job of an earlier program; None if it was found before, and has got these tasks too."""
-        job = self._adopted.get(handle)
-        is_known = job is not None and job in self._groups_of
-        if job is None or not is_known:
-            job = self._adopted[handle] = PackedJob(tasks)
-            job.is_adopted = True
-            self._groups_of[job] = self._group(job.tasks[min(tasks)])
-        job.tasks.update(tasks)
-        self._jobs.update((task, (job, number)) for number, task in tasks.items())
-        return None if is_known else job
+    def _adopt(self, name: str, calls: dict[int, Task], is_packed: bool) -> Job | None:
+        """Enter a job of an earlier program; None if it was found before, and has got these calls too."""
+        known = self._table.named(name)
+        if known is not None and is_packed:
+            self._table.claim(known, calls)
+            return None
+        first = next(iter(calls.values()))
+        if is_packed or _may_share(first):
+            group, tasks = self._group(first), dict(calls)
+            task = PackedJob(group, tasks, ()) if is_packed else GroupJob(group, tasks, ())
+            job = Job(task, tasks, group.lane, _size_of(list(tasks.values())))
+        else:
+            job = Job.own(first)
+        self._table.adopt(job, name)
+        return job
 
     def _send(self) -> bool:
         """Without the lock: give the interface a suitable number of jobs.
@@ -381,7 +408,7 @@ class Packer(Interface):
         ready, waits = [], []
         with self._lock:
             for group in self._all_groups():
-                if not group.without_job():
+                if not group.lane.waiting:
                     continue
                 if seconds := group.filling_seconds():
                     waits.append(seconds)
@@ -391,62 +418,28 @@ class Packer(Interface):
 
     def _send_single(self, room: int) -> int:
         """Without the lock: start at most `room` tasks that need separate jobs; return their number."""
+        jobs = []
         with self._lock:
-            taken = [self._single.popleft() for _ in range(min(room, len(self._single)))]
-        tasks = [task for task in taken if not task.done()]
-        if tasks:
-            self._start(None, tasks)
-        return len(tasks)
+            for task in heapq.nsmallest(room, self._own_jobs.waiting, key=_urgency):
+                if task.done():
+                    self._table.remove(task)
+                else:
+                    jobs.append(Job.own(task))
+                    self._table.enter(jobs[-1])
+        self._start(jobs)
+        return len(jobs)
 
     def _send_group(self, group: Group, room: int) -> int:
         """Without the lock: start at most `room` jobs with a group's calls; return their number."""
         limits = self._limits(group.options)
-        jobs: list[Task] = []
+        jobs: list[Job] = []
         with self._lock:
             while len(jobs) < room and (calls := self._next_calls(group, limits)):
-                jobs.append(self._new_job(group, calls))
-            self._starting = group if jobs else None
-        if jobs:
-            self._start(group, jobs)
-            self._starting = None
+                if job := self._new_job(group, calls):
+                    self._table.enter(job)
+                    jobs.append(job)
+        self._start(jobs)
         return len(jobs)
-
-    def _repack(self, replace: Replace) -> None:
-        """Without the lock: exchange a portion of the jobs in advance whose sizes have turned out wrong."""
-        with self._lock:
-            reserves = [(group, reserve) for group, reserve in self._reserves.items() if group.untaken]
-        for group, reserve in reserves:
-            limits = self._limits(group.options)
-            with self._lock:
-                if group is self._starting:
-                    continue
-                outdated, better = reserve.better(group, limits)
-                old = {job: group.sent[job] for job in outdated if job in group.sent}
-                for job in old:
-                    self._forget(job)
-                    job.bundle = group.of_calls
-                new = [self._new_job(group, calls) for calls in better]
-            if old:
-                self._exchange(group, old, new, replace)
-
-    def _exchange(self, group: Group, old: dict[Task, JobSize], new: list[Task], replace: Replace) -> None:
-        """Without the lock: give the interface new jobs in the place of old ones, or else keep these."""
-        try:
-            for job in new:
-                self._complete(group, job)
-            replace(list(old), new)
-        except (PyMWError, OSError) as error:
-            log.info("waiting jobs cannot be replaced by better ones now: %s", error)
-            with self._lock:
-                for job in new:
-                    self._forget(job)
-                for job, size in old.items():
-                    job.bundle = group.bundle()
-                    self._enter(group, job, size)
-            new = list(old)
-        for task in [task for job in new for task in calls_of(job) if task.cancelled()]:
-            self.cancel(task)  # the interface has not had its job then
-        self._cancel_empty(new)
 
     def _limits(self, options: Options) -> Limits:
         """Without the lock: return what the interface allows for jobs with these options."""
@@ -469,80 +462,58 @@ class Packer(Interface):
         except InterfaceError as error:
             end = Ending(ending.REFUSED, error=error)
             with self._lock:
-                tasks = [*self._single, *(task for group in self._all_groups() for task in group.take_all())]
-                self._single.clear()
+                lanes = [self._own_jobs, *(group.lane for group in self._all_groups())]
+                tasks = [task for lane in lanes for task in lane.waiting]
+                for task in tasks:
+                    self._table.remove(task)
             self.listener.ended([(task, end) for task in tasks])
             raise
 
-    def _start(self, group: Group | None, jobs: list[Task]) -> None:
-        """Without the lock: start these jobs; those with several calls need their group."""
-        batch: list[Task] = []
+    def _start(self, jobs: list[Job]) -> None:
+        """Without the lock: give the interface these jobs, in batches whose files fit into memory."""
+        batch: list[Job] = []
         size = 0
         for job in jobs:
             if size > _FILES_AT_ONCE:
-                self._start_batch(group, batch)
+                self._start_batch(batch)
                 batch, size = [], 0
             batch.append(job)
-            size += sum(parcel.size for task in calls_of(job) for parcel in parcels.of(task.call))
-        self._start_batch(group, batch)
+            size += sum(parcel.size for task in job.open_calls() for parcel in parcels.of(task.call))
+        if batch:
+            self._start_batch(batch)
 
-    def _start_batch(self, group: Group | None, jobs: list[Task]) -> None:
+    def _start_batch(self, jobs: list[Job]) -> None:
         """Without the lock: give the interface these jobs together."""
         try:
-            if group is not None:
-                for job in jobs:
-                    self._complete(group, job)
-            self._interface.start(jobs)
+            for job in jobs:
+                _complete(job)
+            self._interface.start([job.task for job in jobs])
         except Exception as error:
-            self.ended([(job, Ending(ending.REFUSED, error=error)) for job in jobs])
+            unfinished = [job for job in jobs if self._table.job_of(job.task) is job]
+            self.ended([(job.task, Ending(ending.REFUSED, error=error)) for job in unfinished])
             return
-        self._cancel_empty(jobs)
-
-    def _cancel_empty(self, jobs: list[Task]) -> None:
-        """Without the lock: cancel the jobs whose calls were cancelled before the interface received them."""
         for job in jobs:
-            if isinstance(job, PackedJob) and not job.tasks:
-                self._interface.cancel(job)
+            # Its calls were cancelled before the interface had it.
+            if not job.calls and self._table.job_of(job.task) is None:
+                self._interface.cancel(job.task)
 
-    def _complete(self, group: Group, job: Task) -> None:
-        """Without the lock: give a job its group's bundle, and the arguments of its calls."""
-        code = job.bundle = group.bundle()
-        if isinstance(job, PackedJob):
-            calls = self._number(job)
-            pickled = several_calls.pack_several(code, calls, group.time_limit(len(calls)), self._outlives)
-            job.call = parcels.joined(pickled, calls)
-
-    def _number(self, job: PackedJob) -> list[bytes]:
-        """Without the lock: return the job's calls, and number its tasks: some may have been cancelled."""
-        calls: list[bytes] = []
-        with self._lock:
-            tasks, job.tasks = job.tasks, {}
-            for task in tasks.values():
-                if (call := task.call) is None:
-                    self._jobs.pop(task, None)
-                else:
-                    job.tasks[len(calls)] = task
-                    self._jobs[task] = job, len(calls)
-                    calls.append(call)
-        return calls
-
-    def _endings(
-        self, group: Group, job: Task, tasks: list[Task], end: Ending
-    ) -> Iterable[tuple[Task, Ending]]:
+    def _endings(self, job: GroupJob, end: Ending) -> Iterable[tuple[Task, Ending]]:
         """Without the lock: return how a job's tasks ended, except those that go into other jobs."""
-        size = len(end.data or b"")
-        ends = job.endings(end, self.read, self._to_keep) if isinstance(job, PackedJob) else [(job, end)]
+        group, tasks, size = job.group, calls_of(job), len(end.data or b"")
+        for task in tasks:
+            task.worker = job.worker
+        ends = job.endings(end, self.read, self._to_keep)
         with self._lock:
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:
                 if ends and end.status in (ending.VALUE, ending.EXCEPTION):
-                    _note_measurements(group, end, len(ends), size)
+                    _note_measurements(group, end, job.made_calls, size)
                 if len(ends) < len(tasks):
                     computed = {task for task, _ in ends}
-                    group.give_back([task for task in tasks if task not in computed])
-                return _without_crashes(group, ends) if _is_own_packed(job) else ends
+                    self._table.wait_again([task for task in tasks if task not in computed], group.lane)
+                return self._without_crashes(job, ends)
             if _concerns_all_calls(end):
-                return [(task, end) for task in tasks]
+                return [(task, replace(end)) for task in tasks]
             level = logging.INFO if group.sizes.has_failed else logging.WARNING
             log.log(
                 level,
@@ -550,28 +521,44 @@ class Packer(Interface):
                 len(tasks),
                 end.message or end.error,
             )
-            group.divide(tasks, job.faulty(end) if isinstance(job, PackedJob) else None)
+            self._divide(group, tasks, job.faulty(end) if isinstance(job, PackedJob) else None)
         return []
+
+    def _without_crashes(self, job: GroupJob, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
+        """Return the ends except crashes: these calls get separate jobs, which the project tries elsewhere.
+
+        A crash in an earlier program's job counts at once, because its user has come back for the results.
+        """
+        if not isinstance(job, PackedJob) or job.is_adopted:
+            return ends
+        for task, end in ends:
+            if end.status == ending.DIED:
+                log.info("a call has crashed, retrying it in a separate job: %s", end.message)
+                self._table.wait_again([task], job.group.lane, most_calls=1)
+        return [(task, end) for task, end in ends if end.status != ending.DIED]
+
+    def _divide(self, group: Group, tasks: list[Task], faulty: Task | None) -> None:
+        """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""
+        group.sizes.note_failure(len(tasks))
+        if faulty is None:
+            self._table.wait_again(tasks, group.lane, most_calls=math.ceil(len(tasks) / _PIECES))
+        else:
+            self._table.wait_again([task for task in tasks if task is not faulty], group.lane)
+            self._table.wait_again([faulty], group.lane, most_calls=1)
 
 
 def _urgency(waiting: Task | Group) -> float:
     return -waiting.options.priority
 
 
-def _is_own_packed(job: Task) -> bool:
-    return isinstance(job, PackedJob) and not job.is_adopted
+def _complete(job: Job) -> None:
+    if isinstance(job.task, GroupJob):
+        job.task.complete()
 
 
-def _without_crashes(group: Group, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
-    """Return the ends except crashes: these calls get separate jobs, which the project tries elsewhere.
-
-    A crash in an earlier program's job counts at once, because its user has come back for the results.
-    """
-    for task, end in ends:
-        if end.status == ending.DIED:
-            log.info("a call has crashed, retrying it in a separate job: %s", end.message)
-            group.isolate(task)
-    return [(task, end) for task, end in ends if end.status != ending.DIED]
+def _size_of(calls: list[Task]) -> JobSize:
+    """Return the size of a job whose calls were not chosen by a plan."""
+    return JobSize(len(calls), len(calls), sum(len(task.call or b"") for task in calls))
 
 
 def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> None:
@@ -585,6 +572,8 @@ def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> No
 
 def _concerns_all_calls(end: Ending) -> bool:
     """Return whether a job has failed for a reason that smaller jobs would have, too."""
+    if end.is_local:
+        return True
     if isinstance(end.error, LimitExceeded):
         return not end.error.is_about_arguments
     if end.error is not None:
@@ -597,11 +586,16 @@ def _concerns_all_calls(end: Ending) -> bool:
 def _may_share(task: Task) -> bool:
     """Return whether a task may share a job with others.
 
-    False if an option applies to each call, if it must run on a certain worker, or if it has failed before.
+    False if an option applies to each call, or if it has failed before.
     """
-    if task.worker is not None or task.attempts - task.repairs > 1:
+    if task.attempts - task.repairs > 1:
         return False
     return task.work.shares_jobs and task.options.may_share_job
+
+
+def _may_share_any_worker(task: Task) -> bool:
+    """Return the same for a task that has not started: its `worker` is then the one that must run it."""
+    return task.worker is None and _may_share(task)
 
 
 def _number(end: Ending, fact: str, default: float = 0.0) -> float:

@@ -67,6 +67,11 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     yield from (f"waiting: {reason}" for reason in project["waits"])
     if project["failed"]:
         yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."
+    if days := project["keep_batches"]:
+        yield (
+            f"Collect the values within {days:g} {'day' if days == 1 else 'days'} after they are computed: "
+            "then the project may delete them, by its setting keep_batches."
+        )
 
 
 def _needs(facts: dict[str, Any]) -> Iterator[str]:

@@ -36,6 +36,7 @@ class AtProject:
         running, waiting: Computers have them, or not yet.
         seconds_left: An estimate; None if there is none.
         waits: Why none is computed, or what the user should fix.
+        keep_batches: The days after which the project deletes values that nobody collects; 0 for never.
         problem: Why the project could not be asked; the numbers are then 0.
     """
 
@@ -45,6 +46,7 @@ class AtProject:
     waiting: int = 0
     seconds_left: int | None = None
     waits: list[str] = field(default_factory=list)
+    keep_batches: float = 0.0
     problem: str = ""
 
 
@@ -94,6 +96,7 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         failed=calls[JobState.FAILED],
         running=calls[JobState.TAKEN],
         waiting=calls[JobState.UNSENT],
+        keep_batches=backend.kept_days(),
     )
     taken = [job for job in left.calls if states.get(job) is JobState.TAKEN]
     unsent = [job for job in left.calls if states.get(job) is JobState.UNSENT]

@@ -249,6 +249,7 @@ class RemoteHandler:
             runtimes=("", WASI),
             gpus=app_versions.gpus(self._layout, versions),
             targets=app_versions.targets(db, self._layout),
+            keep_batches=self._settings.keep_batches,
         ).text()
 
 

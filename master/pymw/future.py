@@ -285,7 +285,7 @@ class Future(concurrent.futures.Future[T]):
             with interrupts.delayed:  # or it would be cancelled, but count as open for ever
                 is_new = self._end(CANCELLED, None, None, Ending(ending.LOST, finished=time.time()), states)
                 if is_new:
-                    self.owner.abandon(self)
+                    self.owner.note_cancelled(self)
         finally:
             if is_new:
                 self._call_back()
@@ -412,8 +412,12 @@ class Owner:
 
     shows_output = False
 
-    def abandon(self, task: Future[Any]) -> None:
+    def note_cancelled(self, task: Future[Any]) -> None:
         """Stop working on a task that was cancelled."""
+
+    def is_promised(self, task: Future[Any]) -> bool:
+        """Return whether only the user may cancel a task, because its project was to finish it."""
+        return False
 
     def progress(self, task: Future[Any]) -> float:
         """Return how much of a running task is done, 0 to 1."""

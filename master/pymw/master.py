@@ -142,8 +142,8 @@ class Master(concurrent.futures.Executor):
             return Dispatcher(interface, match, OutputFiles(self._files_to or Path(FOLDER)))
         runs = interrupts.import_module("pymw.runs.run")  # SQLite is only for runs
         dispatcher: Dispatcher = runs.RunDispatcher(interface, match, self._run, self._files_to)
-        if dispatcher.can_detach:
-            leaving.watch_program_end(dispatcher.sources)
+        if dispatcher.marks is not None:
+            leaving.watch_program_end(dispatcher.sources, dispatcher.marks)
         return dispatcher
 
     def options(self, **changes: Unpack[TaskOptions]) -> Master:
@@ -173,9 +173,12 @@ class Master(concurrent.futures.Executor):
             RuntimeError: The master is closed.
             RunError: The run cannot be used any more.
         """
-        task: Future[T] = self._create(fn, args, kwargs, self._options)
-        self._add(task)
+        task: Future[T] = self._add(self._create(fn, args, kwargs, self._options))
+        self._dispatcher.note_single_call(task)
         return task
+
+    def _submit_for_map(self, fn: Callable[..., Any], /, *args: Any) -> Future[Any]:
+        return self._add(self._create(fn, args, {}, self._options))
 
     def _create(
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
@@ -253,8 +256,9 @@ class Master(concurrent.futures.Executor):
         for warning in options.complaints(kind, Support.WARNS):
             self._warnings.warn(warning, show=warn)
 
-    def _add(self, task: Future[Any]) -> None:
-        self._dispatcher.add(task)
+    def _add(self, task: Future[Any]) -> Future[Any]:
+        """Submit a task; return it, or the unfinished task of an interrupted map that it repeats."""
+        return self._dispatcher.add(task)
 
     def map(
         self,
@@ -305,6 +309,7 @@ class Master(concurrent.futures.Executor):
             and errors == "raise"
             and not buffersize
             and self._sees_each_call()
+            and not self._dispatcher.can_detach  # the standard map would cancel promised calls after Ctrl-C
         ):
             return concurrent.futures.Executor.map(self, fn, *iterables, timeout=timeout)
         self._expect_files(fn, iterables, star=False)
@@ -366,7 +371,7 @@ class Master(concurrent.futures.Executor):
             stops = not (returns_errors or chunking.learns)
             many = self.for_many_calls(shares_jobs=is_automatic)
             tasks = many._task_maker(fn, chunking.in_chunks, stops, returns_errors)
-        calls = Map(tasks, source, chunking, self._maps, self._dispatcher.can_detach, ordered)
+        calls = Map(tasks, source, chunking, self._maps, self._dispatcher.marks, ordered)
         self.add_source(calls)
         self._dispatcher.width.follow(calls.use_new_room)
         values = calls.start(end, at_once)
@@ -395,7 +400,7 @@ class Master(concurrent.futures.Executor):
                 # With files=True, calls share a task only if they run in the program's folder.
                 work = self._functions.get(chunk, self._options.without_named_files)
                 pack = partial(self._interface.pack_one, work)
-        return Tasks(partial(Master.submit, self), fn, chunk, pack, self._interface.read, returns_errors)
+        return Tasks(self._submit_for_map, fn, chunk, pack, self._interface.read, returns_errors)
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
         """Return the same master for many calls of one function, as `map` submits them.
@@ -478,6 +483,8 @@ class Master(concurrent.futures.Executor):
                 stack.callback(task.stop)
             for mapping in list(self._maps):
                 stack.callback(mapping.stop)
+            if (marks := self._dispatcher.marks) is not None:
+                stack.callback(marks.cancel, marks.current())
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Wait for all tasks, or cancel them, then close the interface.
@@ -486,12 +493,11 @@ class Master(concurrent.futures.Executor):
         """
         if cancel_futures:
             self.cancel()
+        if self._dispatcher.marks is not None:
+            leaving.by_closing(self._dispatcher.marks)
         if wait or cancel_futures:
             try:
-                if any(mapping.is_interrupted for mapping in list(self._maps)):
-                    leaving.wait_except_for_interrupted(list(self._maps), self._dispatcher)
-                else:
-                    self.wait()
+                self.wait()
             finally:
                 self._close()
         else:
@@ -503,12 +509,13 @@ class Master(concurrent.futures.Executor):
         """Close the interface without waiting. Volunteers' jobs of a run continue, other tasks are stopped.
 
         The same program, started again, finds the jobs and their values. The end of the program and an
-        exception in the `with` block do this as well, but any exception except Ctrl-C first withdraws those
-        calls of maps that no computer has taken. `cancel` withdraws all jobs.
+        exception in the `with` block do this as well. Until the program has said that you may stop it, any
+        exception except Ctrl-C first withdraws the calls of maps that no computer has taken. `cancel` stops
+        all jobs.
         """
         if self._dispatcher.can_detach:
             for mapping in list(self._maps):
-                mapping.leave()
+                mapping.end_submission()
         else:
             self.cancel()
         self._close()
@@ -524,7 +531,7 @@ class Master(concurrent.futures.Executor):
             self.shutdown()
             return
         try:
-            if self._dispatcher.can_detach:
-                leaving.by_exception(self._dispatcher.sources, error)
+            if self._dispatcher.marks is not None:
+                leaving.by_exception(self._dispatcher.sources, self._dispatcher.marks, error)
         finally:
             self.detach()

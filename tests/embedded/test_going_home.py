@@ -94,19 +94,35 @@ def by_executor(project: Project, run: Path):
 
 
 @pytest.mark.parametrize("begin", [by_map, by_pool, *more(by_chunks, by_executor)])
-@pytest.mark.parametrize(("kind", "left"), [(KeyboardInterrupt, CALLS), (NameError, 0)])
-def test_without_any_value_all_calls_are_handed_over_and_only_ctrl_c_leaves_them(
-    begin, kind, left, project: Project, run: Path, caplog
+@pytest.mark.parametrize("kind", [KeyboardInterrupt, NameError])
+def test_without_any_value_all_calls_are_handed_over_and_stay_after_any_exception(
+    begin, kind, project: Project, run: Path, caplog
 ) -> None:
     master, _values = begin(project, run)
     with ended_by(kind, master):
         wait_for(lambda: PROMISE in caplog.text, "the promise")
         assert open_calls(project) == CALLS
-    assert open_calls(project) == left
+    assert open_calls(project) == CALLS
     assert caplog.text.count(PROMISE) == 1 and f"all {CALLS} unfinished calls" in caplog.text
+    assert f"{CALLS} tasks of the run {run} continue without this program" in caplog.text
+    assert "for the next start" not in caplog.text and "has withdrawn" not in caplog.text
+
+
+@pytest.fixture
+def before_the_promise(monkeypatch: pytest.MonkeyPatch, short_waits: None) -> None:
+    """A test that ends its program in the second before the promise must not depend on its own speed."""
+    monkeypatch.setattr("pymw.runs.promise._STEADY", 3600)
+
+
+@pytest.mark.usefixtures("before_the_promise")
+@pytest.mark.parametrize("begin", [by_map, by_pool, *more(by_chunks, by_executor)])
+@pytest.mark.parametrize(("kind", "left"), [(KeyboardInterrupt, CALLS), (NameError, 0)])
+def test_before_the_promise_only_ctrl_c_leaves_the_calls(begin, kind, left, project, run, caplog) -> None:
+    master, _values = begin(project, run)
+    with ended_by(kind, master):
+        wait_for(lambda: open_calls(project) == CALLS)
+    assert open_calls(project) == left
     assert ("continue without this program" in caplog.text) == bool(left)
-    assert "for the next start" not in caplog.text
-    assert (f"has withdrawn {CALLS} tasks" in caplog.text) == (not left)
 
 
 @pytest.mark.parametrize("is_watched", [False, True])
@@ -121,7 +137,7 @@ def test_a_start_that_only_collects_repeats_the_promise_only_on_a_terminal(
     monkeypatch.setattr("pymw.runs.promise.is_terminal", lambda stream: looks.append(stream) or is_watched)
     with ended_by(KeyboardInterrupt, opened(project, run)) as master:
         master.submit(square, 1)
-        wait_for(lambda: len(looks) > 1, "two occasions for the promise")
+        wait_for(lambda: len(looks) > 1 or PROMISE in caplog.text, "two occasions for the promise")
     assert (PROMISE in caplog.text) == is_watched
 
 
@@ -206,7 +222,6 @@ def ctrl_c_while_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
         raise KeyboardInterrupt
 
     monkeypatch.setattr(Map, "_wait_for", interrupt)
-    monkeypatch.setattr("pymw.maps.mapping._BREAK_DELAY", 0)
 
 
 @pytest.mark.usefixtures("ctrl_c_while_waiting")
@@ -233,6 +248,7 @@ def test_an_exit_in_the_handler_of_ctrl_c_leaves_the_calls(begin, project: Proje
 
 
 @pytest.mark.parametrize("way", ["map_async", *more("imap")])
+@pytest.mark.usefixtures("before_the_promise")
 @pytest.mark.parametrize("waits_again", [False, True])
 def test_a_pool_whose_last_wait_ends_by_ctrl_c_leaves_its_calls(way, waits_again, project, run, monkeypatch):
     def interrupt(*_: object) -> None:
@@ -259,7 +275,8 @@ def test_the_rule_holds_without_a_with_block(
     ending: str, is_left: bool, project: Project, run: Path, new_client: NewClient, tmp_path: Path
 ) -> None:
     program = f"""
-    import pymw
+    import pymw, pymw.runs.promise
+    pymw.runs.promise._STEADY = 3600  # it ends before the promise, however slow this computer is
     master = pymw.Master("boinc", {str(project.folder)!r}, run={str(run)!r}, portable=True)
     def square(x):
         return x * x
@@ -277,6 +294,7 @@ def test_the_rule_holds_without_a_with_block(
     assert open_calls(project) == (5 - computed if is_left else 0)
 
 
+@pytest.mark.usefixtures("before_the_promise")
 def test_terminating_a_pool_withdraws_its_calls(project: Project, run: Path, caplog) -> None:
     with pymw.Pool(interface="boinc", project=project.folder, run=run, portable=True) as pool:
         pool.imap(square, range(5))

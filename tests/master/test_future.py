@@ -72,7 +72,7 @@ def test_cancel_asks_the_owner_once_to_stop_a_running_task() -> None:
     class Asked(Owner):
         tasks: list[object] = []  # noqa: RUF012
 
-        def abandon(self, task: object) -> None:
+        def note_cancelled(self, task: object) -> None:
             self.tasks.append(task)
 
     one: Future[int] = Future(WORK, None, (), OPTIONS, Asked())

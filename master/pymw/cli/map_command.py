@@ -204,10 +204,11 @@ class _Tasks:
         return Dependence(left, (dependence.TOO_MANY,) if len(self._open) + left > _MAX_TASKS else ())
 
     def withdraw(self) -> None:
-        """Give up the calls that no computer has taken."""
+        """Submit no more, and cancel the calls that no computer has taken, unless they are promised."""
         self._total = self.submitted
         for task in self._unfinished.copy():
-            task.stop((PENDING,))
+            if not task.owner.is_promised(task):
+                task.stop((PENDING,))
 
     def run(self, calls: Iterable[Call], total: int | None) -> None:
         """Run all calls, whose number may be unknown. Raises ArgumentError, RunError, OSError."""

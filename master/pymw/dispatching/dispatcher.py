@@ -37,6 +37,7 @@ from typing import TYPE_CHECKING, Any
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
+from pymw.dispatching.marks import Marks
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
@@ -150,8 +151,8 @@ class Dispatcher(Owner):
 
     # Called by the master.
 
-    def add(self, task: Task) -> None:
-        """Queue a task. Raises RuntimeError if the dispatcher is closed."""
+    def add(self, task: Task) -> Task:
+        """Queue a task, and return the one that makes its call. Raises RuntimeError after `close`."""
         work = task.work  # an Executor's task drops it when it has ended, which may be at once
         with interrupts.delayed, self._lock:
             if not self.is_open:
@@ -163,6 +164,10 @@ class Dispatcher(Owner):
             self._tell()
         if self._refused.get(work) is not None:
             self._hold_back([work])
+        return task
+
+    def note_single_call(self, task: Task) -> None:
+        """Note that the program has submitted a task by itself, and not as part of a map."""
 
     def _count_new(self, function: str) -> None:
         """Count a submitted task. Call it with the lock held."""
@@ -267,28 +272,41 @@ class Dispatcher(Owner):
     @property
     def can_detach(self) -> bool:
         """Return whether work continues after `close`, for a later program; only in a run."""
-        return False
+        return self.marks is not None
+
+    @property
+    def marks(self) -> Marks | None:
+        """Return the calls of loops that the program has left; None unless they can outlive it."""
+        return None
+
+    def withdraw(self, task: Task, error: BaseException, end: Ending) -> None:
+        """End a task with an error that is not its own. The work on a promised one continues."""
+        if self.is_promised(task):
+            self._remove(task)
+        else:
+            self._cancel_work(task)
+        self.settle([(task, None, error, end)])
 
     # Called by futures.
 
-    def abandon(self, task: Task) -> None:
-        self.drop(task)
+    def note_cancelled(self, task: Task) -> None:
+        self._cancel_work(task)
         self._count({(task.work.name, "cancelled"): 1})
 
-    def drop(self, task: Task) -> None:
-        """Remove a settled task from the queue or the interface."""
-        with self._lock:
-            running = task in self._running
-            self._running.discard(task)
-            self._queue.remove(task)
-        if running:
+    def _cancel_work(self, task: Task) -> None:
+        """Remove a task from the queue or the interface."""
+        if self._remove(task):
             self._interface.cancel(task)
         if task.options.outputs:
             self._files.drop(task)
 
-    def postpone(self, task: Task) -> None:
-        """Take back a task whose value only a later program may need."""
-        self.drop(task)
+    def _remove(self, task: Task) -> bool:
+        """Wait for a task no longer; return whether the interface has it."""
+        with self._lock:
+            is_running = task in self._running
+            self._running.discard(task)
+            self._queue.remove(task)
+        return is_running
 
     def place(self, task: Task) -> Path:
         return self._files.place(task)
@@ -431,9 +449,8 @@ class Dispatcher(Owner):
         for task in self.tasks():
             if task.work in refused:
                 error = self._refused[task.work]
-                self.postpone(task)
                 skipped = f"not computed, because another value of this function was refused: {error}"
-                self.settle([(task, None, UntrustedResult(skipped), Ending(ending.REFUSED, error=error))])
+                self.withdraw(task, UntrustedResult(skipped), Ending(ending.REFUSED, error=error))
 
     @property
     def _read(self) -> Callable[[bytes], Any]:

@@ -25,7 +25,7 @@ class TaskSource(Protocol):
         """Return the calls that it has not submitted, and why it does not submit them now."""
 
     def withdraw(self) -> None:
-        """Submit no more, and cancel the tasks that no computer has taken."""
+        """Submit no more, and cancel the tasks that no computer has taken, unless they are promised."""
 
 
 class TaskSources:

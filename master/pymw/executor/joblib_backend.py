@@ -24,6 +24,7 @@ from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBacken
 from pymw.errors import FunctionError
 from pymw.executor import broken_pool
 from pymw.executor.blocks import Block
+from pymw.executor.joblib_call import ParallelCall
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
@@ -88,6 +89,14 @@ class _Pool(Executor):
             self._callers[name] = self._functions.get(named, self._options)
         return self._callers[name].function
 
+    def begin_call(self, parallel: Any) -> ParallelCall | None:
+        """Follow a call of Parallel if its tasks can outlive the program."""
+        if self._dispatcher.marks is None:
+            return None
+        call = ParallelCall(parallel, self._dispatcher.marks)
+        self.add_source(call)
+        return call
+
     def serves(self, *wanted: Any) -> bool:
         """Return whether a new one with these arguments would be the same."""
         try:
@@ -111,6 +120,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)
         self._executor: _Pool | None = None
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
+        self._call: ParallelCall | None = None
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Return how many calls run at once."""
@@ -148,6 +158,16 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._executor = _executor(number if self._has_workers else None, threads, {**self._options, **first})
         return number
 
+    def start_call(self) -> None:
+        """Begin a Parallel call."""
+        assert self._executor is not None
+        self._call = self._executor.begin_call(self.parallel)
+
+    def compute_batch_size(self) -> int:
+        """Return the number of calls for the next task."""
+        # Saved values arrive at once, so the next start would form other batches, and compute them again.
+        return 1 if self._call is not None else int(super().compute_batch_size())
+
     def submit(
         self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None
     ) -> AnyFuture[Any]:
@@ -156,6 +176,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self.block.is_used = True
         futures = self._executor.submit_batch(func)
         self._futures.update(futures)
+        if self._call is not None:
+            self._call.note(futures)
         future = futures[0] if len(futures) == 1 else _joined(futures)
         if callback is not None:
             future.add_done_callback(callback)
@@ -176,7 +198,12 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
         """Stop the running tasks: their values are no longer needed."""
-        for future in list(self._futures):  # and not those of other calls on the same executor
+        futures = list(self._futures)  # and not those of other calls on the same executor
+        if self._call is not None:
+            self._call.abort(futures)
+            self._futures.clear()
+            return
+        for future in futures:
             future.stop()
 
 

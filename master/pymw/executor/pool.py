@@ -183,9 +183,14 @@ class Pool(multiprocessing.pool.Pool):
         result = MapResult[T](self, self._handler, callback, error_callback)
         if is_async:
             feeder.start(result, first_here=True)
-        else:
+            return result
+        try:
             with self._handler.noting_ctrl_c():
                 feeder.run(result)
+            result.wait()
+        except BaseException as error:
+            feeder.mark(error)
+            raise
         return result
 
     def imap(  # type: ignore[override]
@@ -228,7 +233,10 @@ class Pool(multiprocessing.pool.Pool):
         self._handler.stop()
 
     def terminate(self) -> None:
-        """Stop all calls at once. Their results raise BrokenProcessPool, and no more callbacks are called."""
+        """Stop all calls at once. Their results raise BrokenProcessPool, and no more callbacks are called.
+
+        Volunteers still finish the calls of a run once the program has said that you may stop it.
+        """
         if self._state != TERMINATE:
             self._state = TERMINATE
             self._handler.stop()

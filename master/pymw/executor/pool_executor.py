@@ -63,7 +63,7 @@ class PoolExecutor(Executor):
             with suppress(FunctionError):
                 work = many._functions.get(tasks.chunk or self._as_sent(fn, self._options), self._options)
                 self._interface.prepare(work, ([],) if tasks.chunk else (), {})
-        feeder = Feeder(tasks, calls, length, chunksize, self._dispatcher.width, self.can_detach)
+        feeder = Feeder(tasks, calls, length, chunksize, self._dispatcher.width, self._dispatcher.marks)
         self._dispatcher.width.follow(feeder.use_new_room)
         if self.can_detach:  # each task's end looks at all sources, and a program may have thousands of maps
             self.add_source(feeder)

@@ -286,13 +286,15 @@ class Executor(Master, ProcessPoolExecutor):
         super().shutdown(wait)
 
     def kill_workers(self) -> None:
-        """Stop all tasks, which raise BrokenProcessPool, and shut down, as Python 3.14's pool does."""
+        """Stop all tasks, which raise BrokenProcessPool, and shut down, as Python 3.14's pool does.
+
+        Volunteers still finish the calls of a run once the program has said that you may stop it.
+        """
         for mapping in list(self._maps):
-            mapping.leave()
+            mapping.end_submission()
         error = InterfaceError("the program has killed the executor's workers")
         for task in reversed(self._dispatcher.tasks()):  # or a waiting one would take the place of another
-            self._dispatcher.postpone(task)
-            self._dispatcher.settle([(task, None, error, Ending(ending.REFUSED, finished=time.time()))])
+            self._dispatcher.withdraw(task, error, Ending(ending.REFUSED, finished=time.time()))
         self._close()
 
     terminate_workers = kill_workers

@@ -21,6 +21,7 @@ from functools import partial
 from itertools import islice
 from typing import Protocol
 
+from pymw.dispatching.marks import Marks, Series
 from pymw.maps.chunking import BYTES_AT_ONCE, Arguments, Chunking
 from pymw.maps.map_piece import Outcomes, Piece, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
@@ -53,14 +54,14 @@ class Feeder:
         length: int | None,
         chunksize: int,
         width: Callable[[], int],
-        can_detach: bool,
+        marks: Marks | None,
     ) -> None:
         """Prepare tasks of `chunksize` calls, which may be MEASURED.
 
         Args:
             length: The number of calls; None if it is unknown.
             width: Returns how many tasks run at once now; 0 if unknown.
-            can_detach: Whether the tasks outlive the program, so that as many as possible are submitted.
+            marks: None unless the tasks outlive the program. Then as many as possible are submitted.
         """
         self._tasks = tasks
         self._calls = iter(calls)
@@ -68,7 +69,8 @@ class Feeder:
         self._taken = 0  # calls
         self._width = width
         self._chunking = Chunking(chunksize, width, None, eager=False)
-        self._most_bytes = BYTES_AT_ONCE if can_detach else _MAX_BYTES
+        self._most_bytes = _MAX_BYTES if marks is None else BYTES_AT_ONCE
+        self._series = None if marks is None else Series(marks)
         self._submitted = 0  # pieces
         self._is_over = self._is_withdrawn = False
         self._changed = interrupts.Condition(threading.RLock())
@@ -119,12 +121,22 @@ class Feeder:
         return Dependence(left, () if self._has_room() else (dependence.TOO_LARGE,))
 
     def withdraw(self) -> None:
-        """Submit no more, and cancel the calls that no computer has taken."""
+        """Submit no more, and cancel the calls that no computer has taken, unless they are promised."""
         with self._changed:
             self._is_withdrawn = True
             pieces = list(self._unfinished)
         for piece in reversed(pieces):
             piece.withdraw()
+
+    def mark(self, error: BaseException) -> None:
+        """Note that an exception has ended the program's wait for the whole map: it may repeat the map."""
+        if self._series is None:
+            return
+        unsubmitted = self.dependence()
+        with self._changed:
+            self._is_withdrawn = True
+            unfinished = [task for piece in self._unfinished for task in piece.tasks()]
+        self._series.mark(unfinished, error, unsubmitted)
 
     def use_new_room(self) -> None:
         """Submit calls for workers that have come."""
@@ -158,6 +170,7 @@ class Feeder:
             if self._left is not None:
                 self._left -= len(calls)
             if not calls:
+                self._cancel_earlier()
                 return
             piece = Piece(self._tasks, calls, first, partial(self._pass_on, receiver, number))
         except BaseException as error:
@@ -173,7 +186,15 @@ class Feeder:
                 self._chunking.begin(0)
                 self._unfinished_bytes += _bytes_of(piece)
             self._submitted += 1
+            if self._series is not None:
+                self._series.note(piece.tasks())
             piece.listen()
+        self._cancel_earlier()
+
+    def _cancel_earlier(self) -> None:
+        """Cancel the marked calls of earlier maps, once this one has taken over those that it repeats."""
+        if self._series is not None and (self._is_over or self._left is None or not self._has_room()):
+            self._series.cancel_earlier(self._is_over)
 
     def _packed(self, call: Arguments) -> object:
         return call if are_atoms(call) else self._tasks.pack(call)

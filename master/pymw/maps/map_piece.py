@@ -176,9 +176,10 @@ class Piece:
         return [future for future in self._futures if isinstance(future, Future)]
 
     def withdraw(self) -> None:
-        """Cancel the tasks that no worker has."""
+        """Cancel the tasks that no worker has, unless they are promised."""
         for task in self.tasks():
-            task.stop((PENDING,))
+            if not task.owner.is_promised(task):
+                task.stop((PENDING,))
 
     def result_size(self) -> int:
         """Return the approximate size of the values in bytes."""

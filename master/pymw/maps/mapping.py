@@ -13,15 +13,13 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any
 
+from pymw.dispatching.marks import Mark, Marks, Series
 from pymw.errors import NotFinished
-from pymw.future import Future
 from pymw.maps.chunking import BYTES_AT_ONCE, MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
 from pymw.system import interrupts
 from pymw.tasks import dependence
 from pymw.tasks.dependence import Dependence
-
-_BREAK_DELAY = 2.0  # seconds in which a program that ends closes its master
 
 
 class Submission(Enum):
@@ -35,7 +33,7 @@ class Submission(Enum):
 class Reading(Enum):
     """What the program does with the iterator of a map's values.
 
-    NOT_RETURNED -> UNREAD -> BEGUN -> LEFT or INTERRUPTED
+    NOT_RETURNED -> UNREAD -> BEGUN
                            -> DROPPED
     """
 
@@ -43,8 +41,6 @@ class Reading(Enum):
     UNREAD = auto()
     DROPPED = auto()  # it was collected as garbage before its first value: all calls are still made
     BEGUN = auto()
-    LEFT = auto()  # before its end, and the map waits to see whether the program ends, too
-    INTERRUPTED = auto()  # by Ctrl-C, and its tasks outlive the program: they stay unless the program goes on
 
 
 class Map:
@@ -61,7 +57,7 @@ class Map:
         source: CallSource,
         chunking: Chunking,
         unfinished: set[Map],
-        can_detach: bool = False,
+        marks: Marks | None = None,
         ordered: bool = True,
     ) -> None:
         """Prepare the calls.
@@ -70,16 +66,17 @@ class Map:
             tasks: Makes tasks of the calls.
             source: The calls.
             chunking: Decides how many calls form a task, and how many tasks run ahead.
-            unfinished: The set that holds this map while it has more to submit or to stop.
-            can_detach: Whether tasks may continue when the program ends.
+            unfinished: The set that holds this map while it has more to submit.
+            marks: Gets the calls if the program leaves the map; None if they cannot outlive the program.
             ordered: Whether values come in the order of the calls; otherwise as they end.
         """
         self._tasks = tasks
         self._source = source
         self._chunking = chunking
         self._unfinished = unfinished
-        self._can_detach = can_detach
-        chunking.hands_over = can_detach and source.any_thread
+        self._marks = marks
+        self._series = None if marks is None else Series(marks)
+        chunking.hands_over = marks is not None and source.any_thread
         self._ordered = ordered
         self._pieces: dict[Piece, None] = {}  # not read yet
         self._turns: deque[Piece] = deque()  # the same in the order of reading, as far as that is known
@@ -103,26 +100,13 @@ class Map:
     @property
     def _has_reader(self) -> bool:
         """Whether the program has asked for a value."""
-        return self._reading in (Reading.BEGUN, Reading.LEFT, Reading.INTERRUPTED)
-
-    @property
-    def is_left(self) -> bool:
-        """Whether the program has just left its loop over the values, perhaps by an exception."""
-        return self._reading is Reading.LEFT
-
-    @property
-    def is_interrupted(self) -> bool:
-        """Whether Ctrl-C has ended the map for the program, while its tasks continue in a project."""
-        return self._reading is Reading.INTERRUPTED and not self._tasks.is_stopped
+        return self._reading is Reading.BEGUN
 
     def start(self, end: float | None, at_once: bool = False) -> Iterator[Any]:
         """Submit the first calls, or all that fit into memory, and return the values.
 
         Waiting for a value raises TimeoutError after `end`. Raises what is wrong with these calls.
         """
-        for earlier in list(self._unfinished) if self._can_detach else ():
-            if earlier.is_interrupted:  # as in a notebook, whose cell is run again
-                earlier.stop()
         if self._chunking.buffersize is None and not self._source.endless:
             self._unfinished.add(self)
         try:
@@ -132,12 +116,13 @@ class Map:
             if self._error is not None:
                 raise self._error
         except BaseException as error:  # the values will not be read
-            if self._can_detach and isinstance(error, KeyboardInterrupt):
-                self._keep_tasks(Reading.INTERRUPTED)
-            else:
+            if self._marks is None:
                 self.stop()
+            else:
+                self._marks.withdraw([self._mark(error)])
             raise
         self._reading = Reading.UNREAD
+        self._cancel_earlier()
         values = self._values(end)
         self._reader = weakref.ref(values, self._drop)
         return values
@@ -147,8 +132,6 @@ class Map:
 
         While the values are being read, calls of a possibly endless iterable are submitted only as needed.
         """
-        if self.is_left or self.is_interrupted:
-            self.stop()
         self._chunking.is_free = True
         try:
             while self._is_to_finish():
@@ -181,7 +164,7 @@ class Map:
         if self._source.any_thread:
             self._feed()
 
-    def leave(self) -> None:
+    def end_submission(self) -> None:
         """Submit no more."""
         with self._lock:
             self._submission = Submission.STOPPED
@@ -190,28 +173,26 @@ class Map:
     def stop(self) -> None:
         """Submit no more, and cancel the calls whose values were not read."""
         with interrupts.delayed:
-            with self._lock:
-                self._submission = Submission.STOPPED
-                self._unfinished.discard(self)
-                pieces = [*self._pieces, *([self._awaited] if self._awaited else [])]
-                self._changed.notify_all()
-            self._tasks.is_stopped = True
-            for piece in pieces:
+            for piece in self._stop_submitting():
                 piece.cancel()
 
+    def _stop_submitting(self) -> list[Piece]:
+        """Submit no more; return the pieces whose values were not read."""
+        with self._lock:
+            self._submission = Submission.STOPPED
+            self._tasks.is_stopped = True
+            self._unfinished.discard(self)
+            self._changed.notify_all()
+            return [*self._pieces, *([self._awaited] if self._awaited else [])]
+
     def withdraw(self) -> None:
-        """Submit no more, and cancel the calls that no computer has taken."""
-        self.leave()
+        """Submit no more, and cancel the calls that no computer has taken, unless they are promised."""
+        self.end_submission()
         self._tasks.is_stopped = True
         with self._lock:
             pieces = list(self._running)
         for piece in reversed(pieces):  # or later calls would be handed over in the place of earlier ones
             piece.withdraw()
-
-    def unfinished_tasks(self) -> list[Future[Any]]:
-        """Return the submitted tasks whose pieces have not ended."""
-        with self._lock:
-            return [task for piece in self._running for task in piece.tasks()]
 
     def dependence(self) -> Dependence:
         """Return the calls that are not submitted, and why they are not submitted now."""
@@ -306,8 +287,16 @@ class Map:
                 self._let_go()
             self._changed.notify_all()
         if piece is not None:
+            if self._series is not None:
+                self._series.note(piece.tasks())
             piece.listen()
+        self._cancel_earlier()
         return piece
+
+    def _cancel_earlier(self) -> None:
+        """Cancel the marked calls of earlier loops, once this map has taken over those that it repeats."""
+        if self._series is not None and self._reading is not Reading.NOT_RETURNED:
+            self._series.cancel_earlier(self._submission is Submission.COMPLETE)
 
     def _note_end(self, piece: Piece) -> None:
         """Note that all calls of a piece have ended."""
@@ -333,7 +322,7 @@ class Map:
 
     def _values(self, end: float | None) -> Iterator[Any]:
         self._reading = Reading.BEGUN
-        how = Reading.LEFT
+        raised: BaseException | None = None
         try:
             while (values := self._next(end)) is not None:
                 if len(values) == 1:
@@ -341,35 +330,32 @@ class Map:
                     continue
                 # Each leaves the list before it is handed out, so that only the reader keeps it.
                 yield from map(list.pop, repeat(values, len(values)))
-        except KeyboardInterrupt:
-            how = Reading.INTERRUPTED
+        except GeneratorExit:
+            raise
+        except BaseException as error:
+            raised = error
             raise
         finally:
             with interrupts.delayed:
                 interrupts.delayed.finalizer()
-                self._end_reading(how)
+                self._end_reading(raised)
+                del raised  # its traceback refers to this frame
 
-    def _end_reading(self, how: Reading) -> None:
-        """Cancel the calls whose values were not read.
-
-        Python does not tell whether the reader has left its loop by `break`, or by a Ctrl-C that ends the
-        program, after which tasks should continue if they can. So this waits a little to find out.
-        """
+    def _end_reading(self, error: BaseException | None) -> None:
+        """Cancel the calls whose values were not read; only mark them if they can outlive the program."""
         self._reader = None  # it refers to this object: together they would keep the master open
-        if not self._can_detach or not (self._pieces or self._awaited):
+        if self._series is not None and (self._pieces or self._awaited or error is not None):
+            self._mark(error)
+        else:
             self.stop()
-            return
-        self._keep_tasks(how)
-        if how is Reading.LEFT:
-            timer = threading.Timer(_BREAK_DELAY, self.stop)
-            timer.daemon = True
-            timer.start()
 
-    def _keep_tasks(self, how: Reading) -> None:
-        """Submit no more, and leave it to the master what becomes of the tasks."""
-        self._reading = how
-        self.leave()
-        self._unfinished.add(self)
+    def _mark(self, error: BaseException | None) -> Mark:
+        """Submit no more, and leave it to the program's next step what becomes of the calls."""
+        assert self._series is not None
+        unsubmitted = self.dependence()
+        with interrupts.delayed:
+            unread = [task for piece in self._stop_submitting() for task in piece.tasks()]
+            return self._series.mark(unread, error, unsubmitted)
 
     def _next(self, end: float | None) -> list[Any] | None:
         """Return the values of the next piece, the last one first.

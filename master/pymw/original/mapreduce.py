@@ -82,7 +82,7 @@ class _Steps(Owner):
         self._steps: list[PyMW_Task] = []
         self._steps_expected = expected
 
-    def abandon(self, task: Any) -> None:
+    def note_cancelled(self, task: Any) -> None:
         for step in self._steps:
             step.cancel()
 
@@ -109,7 +109,7 @@ class _Steps(Owner):
         end.stderr = "".join(step.stderr for step in self._steps)
         end.traceback = next((step.traceback for step in self._steps if step.traceback), "")
         whole.settle(value, error, end)
-        self.abandon(whole)  # the other steps, after a failure
+        self.note_cancelled(whole)  # the other steps, after a failure
 
 
 def split(data: list[Any], number: int) -> list[list[Any]]:

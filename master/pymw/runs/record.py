@@ -14,6 +14,7 @@ from typing import Any
 from pymw_worker import outputs, text
 
 from pymw.dispatching.dispatcher import Settled
+from pymw.dispatching.marks import Identity
 from pymw.files.file_names import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
@@ -88,6 +89,9 @@ class TaskRecord:
 
     Attributes:
         key: 16 bytes that identify the task in the run.
+        identity: What the key is made of; None for a task of `pymw retry`.
+        is_promised: Whether the user may rely on the project to finish it: only `cancel` ends its job.
+        is_repeated: Whether this program has submitted it before, in a loop that it has left.
         submitted: Unix time of submission.
         function: The id of its function.
         number: The task's id; 0 until it has one.
@@ -97,10 +101,24 @@ class TaskRecord:
         has_value: Whether the run has a value of it that cannot be used now, but must not be lost.
     """
 
-    __slots__ = ("arguments", "function", "handed", "handle", "has_value", "key", "number", "submitted")
+    __slots__ = (
+        "arguments",
+        "function",
+        "handed",
+        "handle",
+        "has_value",
+        "identity",
+        "is_promised",
+        "is_repeated",
+        "key",
+        "number",
+        "submitted",
+    )
 
     def __init__(self, key: bytes, submitted: float, function: int, arguments: bytes) -> None:
         self.key = key
+        self.identity: Identity | None = None
+        self.is_promised = self.is_repeated = False
         self.submitted = submitted
         self.function = function
         self.number = 0

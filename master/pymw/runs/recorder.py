@@ -6,6 +6,7 @@ each one costs. New tasks are written when there is nothing more urgent.
 
 from __future__ import annotations
 
+import math
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -85,7 +86,7 @@ class Recorder:
         """
         with self._lock:
             self._batch.handed += tasks
-            self._wait()
+            self._wait(self._round)
 
     def note(self, handles: list[tuple[TaskRecord, str]]) -> None:
         """Write the interface's handles; wait until they are on the disk. Raises RunError."""
@@ -93,17 +94,16 @@ class Recorder:
             return
         with self._lock:
             self._batch.rows[Change.HANDLE] += [(text, record.number) for record, text in handles]
-            self._wait()
+            self._wait(self._round)
 
     def flush(self) -> None:
         """Wait until all events so far are on the disk; return at once in `kept`. Raises RunError."""
         if threading.current_thread() is self._thread:
             return
         with self._lock:
-            if self._batch:
-                self._wait()
-            else:  # the last one may still be in progress
-                self._written.wait_for(lambda: self._done >= self._round - 1 or self.error)
+            # The last batch may still be in progress, and new tasks are written a portion at a time.
+            rounds = max(bool(self._batch), math.ceil(len(self._new) / _NEW_AT_ONCE))
+            self._wait(self._round - 1 + rounds)
 
     def end(self, settled: list[tuple[TaskRecord, Settled]]) -> bool:
         """Write how tasks ended, and call `kept` later; return False if writing has become impossible."""
@@ -122,9 +122,8 @@ class Recorder:
         if threading.current_thread() is not self._thread:
             self._thread.join()
 
-    def _wait(self) -> None:
-        """With the lock held: wait until the batch that is being filled is on the disk."""
-        mine = self._round
+    def _wait(self, mine: int) -> None:
+        """With the lock held: wait until the batch with this number is on the disk."""
         self._change.notify()
         self._written.wait_for(lambda: self._done >= mine or self.error)
         if self._done < mine and self.error:

@@ -6,6 +6,9 @@ before it: so a restarted program finds each of its tasks, and ten equal calls a
 At the next start, a task returns its saved value. It runs again if it has failed, if that value cannot be
 loaded any more, or if its output files are missing. If a project still has an unfinished task, the program
 waits for that job instead. Unfinished tasks that the program no longer submits are removed from the run.
+
+With a project, only a job's own end is saved as a task's end. A task that fails for a reason on this computer
+raises its error, but stays handed over in the run: so its job and its result stay in the project.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ import json
 import logging
 import threading
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from os import PathLike
@@ -24,9 +28,9 @@ from typing import Any
 from pymw_packager.warn_once import WarnOnce
 
 from pymw import results, terminal
-from pymw.boinc.protocol.backend import Unreachable
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
-from pymw.errors import ArgumentError, RunError, UntrustedResult, ValueLost
+from pymw.dispatching.marks import Marks
+from pymw.errors import ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
 from pymw.files import originals, parcels
 from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.output_files import OutputFiles
@@ -78,11 +82,13 @@ class RunDispatcher(Dispatcher):
         self._adopts = type(interface).adopt is not Interface.adopt
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
         self._is_leaving = self._has_retries = False
-        self._promise = promise.Promise(self._store)
-        self._adopting: frozenset[Task] = frozenset()  # tasks whose jobs the interface is looking for
+        self._promise = promise.Promise(self._store, self._bind)
+        self._cancelled_promised = 0
+        self._cancelled_earlier: list[Task] = []  # whose jobs of an earlier program have not been adopted
+        self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
+        self._calls = Marks(self._note_marks)
         self._warnings = WarnOnce()
         self._naming = threading.Lock()
-        self._equal: dict[bytes, int] = {}  # how often each call was submitted
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
         self._new_names: set[str] = set()  # of those that the run did not have
@@ -141,11 +147,11 @@ class RunDispatcher(Dispatcher):
         with self._naming:
             if (task.options.outputs or implied_of(task)) and not self._has_files:
                 self._prepare_files()
-            # Counting only equal calls keeps the keys independent of the order of submission.
-            equal_calls = self._equal.get(call_key, 0)
-            self._equal[call_key] = equal_calls + 1
-        task.key = hashlib.sha256(call_key + equal_calls.to_bytes(8, "big")).digest()[:_SIZE]
+        identity, is_repeated = self._calls.identify(call_key)
+        task.key = hashlib.sha256(call_key + identity.ordinal.to_bytes(8, "big")).digest()[:_SIZE]
         task.record = TaskRecord(task.key, task.submitted, function, call)
+        if self._adopts:  # only marks need it
+            task.record.identity, task.record.is_repeated = identity, is_repeated
 
     def _prepare_files(self) -> None:
         """Find the folder for output files, and remove the leftovers of killed programs."""
@@ -193,29 +199,89 @@ class RunDispatcher(Dispatcher):
         if calls := sum(count for function, count in left.items() if function not in in_use):
             log.warning("%s", promise.outdated(self._store.folder, new.shown_name, calls))
 
-    def add(self, task: Task) -> None:
-        """Queue a task, unless its value is saved already. Raises RuntimeError if closed; RunError."""
+    def add(self, task: Task) -> Task:
+        """Queue a task, unless its value is saved already; return it, or the marked task that it repeats.
+
+        Raises RuntimeError if closed; RunError.
+        """
         if self._recorder.error and not self._closing:
             raise RunError(str(self._recorder.error))
         self._has_retries = self._has_retries or bool(task.options.retries)
         record = task.record
-        stored = None if self._store.empty or self._closing else self._store.find(record.key)
+        if record.is_repeated and self.is_open and (marked := self._calls.take_over(record.identity)):
+            return self._take_over(marked, task.options)
+        stored = self._find(record)
         if stored is None:
             self._check_late(task)
             self._add_new(task, record)
-            return
+            return task
         record.number, record.arguments = stored.number, None
         if stored.state in (store.FINISHED, store.FAILED) and self._give_back(task, stored):
-            return
+            return task
         if stored.state != store.HANDED:
             self._check_late(task)
         if stored.state == store.HANDED:
             record.handed, record.handle = True, stored.handle or ""
+            record.is_promised = self._adopts and bool(record.handle)
         elif stored.state == store.FAILED:
             self._recorder.write((Change.AGAIN, (stored.number,)))
         else:
             record.has_value = stored.state == store.FINISHED
-        super().add(task)
+        return super().add(task)
+
+    def _find(self, record: TaskRecord) -> StoredTask | None:
+        """Return the run's row for a task, if it has one. Raises RunError."""
+        if self._closing or (self._store.empty and not record.is_repeated):
+            return None
+        if record.is_repeated and self._is_stale:
+            self._is_stale = False
+            self._recorder.flush()
+        return self._store.find(record.key)
+
+    def _take_over(self, marked: Task, options: Options) -> Task:
+        """Let a marked task serve a repeated call, with that call's options."""
+        marked.record.is_repeated = True
+        if marked.options == options:
+            return marked
+        with self._lock:
+            is_queued = self._queue.remove(marked)  # the queue finds it by its priority
+            marked.options = options
+            if is_queued:
+                self._queue.put(marked)
+        if self._repairer:
+            self._repairer.complete([marked])
+        self._interface.renew([marked])
+        return marked
+
+    def note_single_call(self, task: Task) -> None:
+        self._promise.may_get_more = True
+        if not task.record.is_repeated:
+            self._calls.cancel(self._calls.current())
+
+    def _note_marks(self) -> None:
+        with self._lock:
+            self._is_stale = True
+            self._idle.notify_all()
+
+    def wait(self, timeout: float | None = None) -> bool:
+        """Wait until all tasks except the marked ones are settled; return False if the timeout ends first."""
+        with self._lock:
+            return self._idle.wait_for(
+                lambda: self._open <= self._calls.count() and (self._ended or not self._cancelled_earlier),
+                timeout,
+            )
+
+    def _count(self, ended: Mapping[tuple[str, str], int]) -> None:
+        super()._count(ended)
+        if self._calls.count():
+            with self._lock:
+                self._idle.notify_all()
+
+    def settle(self, settled: list[Settled]) -> None:
+        if self._calls.count():
+            for task, *_ in settled:
+                self._calls.unmark(task)
+        super().settle(settled)
 
     def _check_late(self, task: Task) -> None:
         """Raise InterfaceError if a task can never run: `identify` could not know that it must."""
@@ -278,9 +344,9 @@ class RunDispatcher(Dispatcher):
         self._store.forget()
 
     @property
-    def can_detach(self) -> bool:
-        """Return whether the interface can find its work again."""
-        return self._adopts
+    def marks(self) -> Marks | None:
+        """Return the marks if the interface can find its work again."""
+        return self._calls if self._adopts else None
 
     def _close_interface(self) -> None:
         """Leave work that outlives the program where it is, and tell the user."""
@@ -291,11 +357,14 @@ class RunDispatcher(Dispatcher):
         """Return the interface's handles of its unfinished work, including that of earlier programs."""
         with suppress(RunError):  # the last known handles stay valid
             self._recorder.flush()
+            if self._adopts:  # the project is about to delete the results that the run has
+                self._store.sync()
         left = self._store.handles()
         of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks() or Dependence()
         if self.is_program:
             self._promise.save(of_maps, of_tasks)
-            self._promise.take_back(self.counts["cancelled"])
+        if self._cancelled_promised:
+            log.warning("%s", promise.taken_back(self._store.folder, self._cancelled_promised))
         # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
         waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
         needs = of_maps + replace(of_tasks, calls=waiting)
@@ -304,7 +373,7 @@ class RunDispatcher(Dispatcher):
         return list(left.values())
 
     def _dependence_of_maps(self) -> Dependence:
-        return sum((source.dependence() for source in self.sources), Dependence())
+        return sum((source.dependence() for source in self.sources), self._calls.dependence())
 
     def _dependence_of_tasks(self) -> Dependence | None:
         """Return what the submitted tasks need the program for; None if the interface cannot tell."""
@@ -321,30 +390,59 @@ class RunDispatcher(Dispatcher):
 
     def _rest(self, wakeups: int) -> None:
         """Look at the promise first: only now is no task on its way to the interface."""
-        if self._adopts and self.is_program and not self._closing and self._promise.is_due():
-            # In the order in which calls move, so that none is missed.
-            of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks()
-            if of_tasks is not None:
-                self._promise.look(of_maps, of_tasks, self.counts["submitted"], self._open)
+        if self._cancelled_earlier:
+            self._adopt_cancelled()
+        if self._adopts and self.is_program and self._promise.is_due():
+            self._look_at_promise()
         super()._rest(wakeups)
+
+    def _look_at_promise(self) -> None:
+        with self._lock:
+            counts = promise.Counts(self.counts["submitted"], self.counts["cancelled"], self._open)
+        # In the order in which calls move, so that none is missed.
+        of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks()
+        if of_tasks is not None and not (self._closing or self._calls.may_be_cancelled_by_closing()):
+            self._promise.look(of_maps, of_tasks, counts)
+
+    def _bind(self, counts: promise.Counts) -> bool:
+        """Make all unfinished tasks promised; return False if some have come or gone since the counts."""
+        with self._lock:
+            is_same = (self.counts["submitted"], self.counts["cancelled"]) == counts[:2] and not self._closing
+            for task in self.tasks() if is_same else ():
+                task.record.is_promised = True
+        return is_same
 
     # Called by futures and the interface.
 
-    def abandon(self, task: Task) -> None:
-        """Stop working on a cancelled task. The same program started again runs it."""
-        if task in self._adopting:  # its job may have finished: `announce` saves the value, or drops it
-            self._count({(task.work.name, "cancelled"): 1})
-            return
-        super().abandon(task)
-        record = task.record
-        if task.attempts and not (self._is_leaving if self._adopts else record.handle):
-            self._recorder.write((Change.RELEASE, (record.number,)))
+    def is_promised(self, task: Task) -> bool:
+        return bool(task.record.is_promised)
 
-    def postpone(self, task: Task) -> None:
-        """Take back a task. The same program started again runs it."""
-        super().postpone(task)
-        if task.attempts:
-            self._recorder.write((Change.RELEASE, (task.record.number,)))
+    def note_cancelled(self, task: Task) -> None:
+        """Stop working on a cancelled task. The same program started again runs it."""
+        self._calls.unmark(task)
+        record = task.record
+        with self._lock:
+            # Its job may have finished, and a night's values must not be lost: `_adopt` saves them first.
+            is_earlier = self._adopts and record.handed and not self._is_leaving
+            if is_earlier and self._queue.remove(task):
+                self._cancelled_earlier.append(task)
+                self._tell()
+        if self._adopts and self._is_leaving:
+            self._remove(task)
+        elif not is_earlier:
+            self._cancel_work(task)
+        self._count({(task.work.name, "cancelled"): 1})
+
+    def _cancel_work(self, task: Task) -> None:
+        super()._cancel_work(task)
+        record = task.record
+        # An interface that cannot adopt knows nothing of the job that an earlier program has left.
+        if (task.attempts or record.handle) and (self._adopts or not record.handle):
+            self._recorder.write((Change.RELEASE, (record.number,)))
+        self._is_stale = True
+        with self._lock:
+            self._cancelled_promised += record.is_promised
+            record.is_promised = False
 
     def note(self, handles: list[tuple[Task, str]]) -> None:
         """Save the interface's handles of tasks; they are on the disk when this returns."""
@@ -354,12 +452,7 @@ class RunDispatcher(Dispatcher):
 
     def announce(self, tasks: list[Task]) -> list[Task]:
         """Record that these tasks go to the interface; return those that it does not have already."""
-        earlier = []
-        for task in tasks:
-            record = task.record
-            if record.handed:
-                earlier.append((task, record.handle))
-                record.handed = False  # another attempt counts as another start
+        earlier = [task for task in tasks if task.record.handed]
         # The others are recorded as handed over already, and may have ended by now.
         adopted = self._adopt(earlier) if earlier else set()
         fresh = [task for task in tasks if task not in adopted and not task.cancelled()]
@@ -368,28 +461,48 @@ class RunDispatcher(Dispatcher):
             self._promise.note_hand_over()
         return fresh
 
-    def _adopt(self, earlier: list[tuple[Task, str]]) -> set[Task]:
+    def _adopt(self, earlier: list[Task]) -> set[Task]:
         """Return the tasks that the interface has found again. It reports finished ones, even if cancelled.
 
         A program may leave its map at the first value, and that must not discard the work of a night.
         """
-        self._adopting = frozenset(task for task, _ in earlier)
         try:
-            return set(self._interface.adopt(earlier))
+            adopted = set(self._interface.adopt([(task, task.record.handle) for task in earlier]))
         finally:
-            tasks, self._adopting = self._adopting, frozenset()
             with self._lock:
-                cancelled = [task for task in tasks if task.cancelled() and task in self._running]
-            if not self._is_leaving:
-                for task in cancelled:
-                    self.postpone(task)
+                for task in earlier:
+                    task.record.handed = False  # another attempt counts as another start
+                cancelled = [task for task in earlier if task.cancelled() and task in self._running]
+        for task in cancelled if not self._is_leaving else ():
+            self._cancel_work(task)
+        for task in earlier:
+            task.record.is_promised = task.record.is_promised and task in adopted
+        return adopted
+
+    def _adopt_cancelled(self) -> None:
+        """Find an earlier program's jobs of cancelled tasks: save their values, or else cancel them."""
+        with self._lock:
+            tasks = list(self._cancelled_earlier)
+            self._running.update(tasks)
+        try:
+            self._adopt(tasks)
+        except (PyMWError, OSError) as error:  # then they stay, and the program's last message says so
+            log.info("the jobs of cancelled tasks cannot be found now: %s", error)
+        finally:
+            with self._lock:
+                self._running.difference_update(tasks)
+                del self._cancelled_earlier[: len(tasks)]
+                self._idle.notify_all()
+
+    def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
+        """Compute nothing again whose result the project still has."""
+        return not (self._adopts and end.is_local) and super()._try_again(task, end, error)
 
     def keep(self, settled: list[Settled]) -> None:
         """Save how tasks have ended; they are settled after that."""
-        if not self._closing and any(map(_is_cut_off, settled)):
-            # The project may have finished them meanwhile, so the next start must ask it.
-            self.settle([ended for ended in settled if _is_cut_off(ended)])
-            settled = [ended for ended in settled if not _is_cut_off(ended)]
+        if self._adopts and any(map(_has_failed_here, settled)):
+            self.settle([ended for ended in settled if _has_failed_here(ended)])
+            settled = [ended for ended in settled if not _has_failed_here(ended)]
         for task, _, error, end in settled:
             end.started = end.started or task.started
             if error is None and self._has_nested_pickles(task):
@@ -429,13 +542,13 @@ class RunDispatcher(Dispatcher):
         for task in self.tasks():
             self.settle([_failed(task, error)])
             if not self._adopts:
-                self.drop(task)
+                self._cancel_work(task)
 
 
-def _is_cut_off(settled: Settled) -> bool:
-    """Return whether a task has failed only because the program has given up reaching its project."""
+def _has_failed_here(settled: Settled) -> bool:
+    """Return whether a task has failed for a reason that is not its job's, such as a full disk here."""
     *_, end = settled
-    return isinstance(end.error, Unreachable)
+    return end.is_local or end.status == ending.REFUSED
 
 
 def _failed(task: Task, reason: RunError) -> Settled:

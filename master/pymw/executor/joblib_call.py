@@ -1,0 +1,58 @@
+"""One call of joblib's Parallel in a run whose tasks can outlive the program.
+
+joblib submits further calls only as earlier ones end, and gives up all of them after any exception. So this
+tells the promise what joblib still holds, and treats joblib's abort like a map that is left.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+from pymw.dispatching.marks import Marks, Series
+from pymw.future import Future
+from pymw.tasks.dependence import Dependence
+
+_HOLDS_CALLS = 'joblib hands over only a few calls at a time (pre_dispatch="all" hands over all)'
+
+
+class ParallelCall:
+    """A source of tasks, as a map is. It lives as long as its backend refers to it."""
+
+    def __init__(self, parallel: Any, marks: Marks) -> None:
+        self._parallel = parallel
+        self._marks = marks
+        self._series = Series(marks)
+        self._is_aborted = False
+
+    def note(self, tasks: list[Future[Any]]) -> None:
+        """Record the tasks of a batch."""
+        self._series.note(tasks)
+
+    def abort(self, tasks: list[Future[Any]]) -> None:
+        """Mark the unfinished tasks, and withdraw those that are not promised, except after Ctrl-C."""
+        self._is_aborted = True
+        _, error, _ = sys.exc_info()
+        unfinished = [task for task in tasks if not task.done()]
+        is_break = isinstance(error, GeneratorExit)
+        mark = self._series.mark(unfinished, None if is_break else error, Dependence())
+        self._marks.withdraw([mark])
+
+    def tasks_to_come(self) -> int | None:
+        """Return 0: joblib reads its calls from a generator."""
+        return 0
+
+    def dependence(self) -> Dependence:
+        """Return the reason if joblib has stopped reading its calls before their end."""
+        parallel = self._parallel
+        # joblib offers no public way to ask. If a later release lacks these names, nothing is promised.
+        may_have_more = getattr(parallel, "_original_iterator", True) is not None
+        dispatched = getattr(parallel, "n_dispatched_tasks", 0)
+        is_held_back = dispatched >= getattr(parallel, "_pre_dispatch_amount", 0)
+        has_all = dispatched == getattr(parallel, "n_tasks", None)
+        if self._is_aborted or has_all or not (may_have_more and is_held_back):
+            return Dependence()
+        return Dependence(0, (_HOLDS_CALLS,))
+
+    def withdraw(self) -> None:
+        """Do nothing: joblib has aborted the call before its exception has reached the program."""

@@ -1,0 +1,411 @@
+"""After "you may now stop this program", the calls stay with the project, whatever happens next."""
+
+from __future__ import annotations
+
+import random
+import time
+from contextlib import ExitStack
+
+import pytest
+from pymw.cli.main import main
+
+from tests.embedded.night import LARGE, LINUX, PROMISE, SOON, WINDOWS, Night
+from tests.embedded.volunteering import work_on_all
+from tests.layers.index import as_only_index
+from tests.support.soak import more
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+STAY = "continue without this program"
+WAYS_TO_LEAVE = ["SIGINT", "SIGTERM", "SIGKILL", "typo", "sys.exit()", "master.detach(); sys.exit()"]
+
+
+@pytest.fixture
+def night(tmp_path, packages, monkeypatch):
+    index = as_only_index(tmp_path, monkeypatch)
+    for name in ("shared", "other"):
+        index.add(name)
+    with ExitStack() as stack:
+        made = Night(tmp_path, monkeypatch, stack)
+        for platform in (LINUX, WINDOWS):
+            made.project.add_version(packages.get(platform, "none"))
+        made.client.ask()
+        made.back_up()
+        yield made
+
+
+def go_home(night, calls=40, **options):
+    """Leave the calls to the project, most of them in jobs of several."""
+    night.submit(calls)
+    night.start(**options)
+    night.promise()
+    night.leave("SIGINT")
+    assert any(job.is_packed for job in night.open_jobs()) or calls < 10
+    return night.open_calls()
+
+
+class Machine:
+    """Takes random steps of a night. Those that wait for the program need the network and a disk."""
+
+    def __init__(self, night, seed):
+        self.night, self.chance = night, random.Random(seed)
+        self.is_disk_full = self.has_cancelled = False
+
+    def steps(self):
+        night = self.night
+        steps = [night.take, night.finish, night.finish, night.fail, night.back_up, night.restore]
+        if night.process is None:
+            return [*steps, *[self.come_back] * 4, self.come_back_with_a_typo, self.add_platform]
+        steps += [self.leave, self.leave, self.fill_disk, self.stall_and_leave]
+        if not (self.is_disk_full or self.has_cancelled):
+            steps += [self.submit, self.submit, night.hand_over, night.hand_over, self.stall, self.cancel]
+        return steps
+
+    def come_back(self):
+        changes = [{}, {"memory": self.chance.choice([2e8, 3e8])}, {"environment": "requirements.txt"}]
+        self.night.require(*self.chance.choice([["shared"], ["shared", "other"]]))
+        self.is_disk_full = self.has_cancelled = False
+        self.night.start(**self.chance.choice(changes))
+
+    def come_back_with_a_typo(self):
+        self.night.start(
+            "with opened() as master:\n  maps = [master.map(square, xs) for xs in CALLS]\n  typo"
+        )
+        self.night.wait()
+
+    def add_platform(self):
+        windows = self.night.new_client(WINDOWS)
+        windows.ask(0)
+
+    def submit(self):
+        promises = self.night.said(PROMISE)
+        self.night.submit(self.chance.choice([3, 8]))
+        if self.chance.random() < 0.5:
+            self.night.promise(promises + 1)
+
+    def cancel(self):
+        self.night.hand_over()
+        self.night.cancel()
+        self.has_cancelled = True
+
+    def fill_disk(self):
+        self.is_disk_full = True
+        self.night.fill_disk()
+
+    def stall(self):
+        self.night.network.flows.clear()
+        self.night.finish()
+        self.night.submit(2)
+        self.night.network.flows.set()
+
+    def stall_and_leave(self):
+        self.night.network.flows.clear()
+        self.night.leave("SIGKILL")
+        self.night.network.flows.set()
+
+    def leave(self):
+        self.night.leave(self.chance.choice(WAYS_TO_LEAVE))
+
+
+@pytest.mark.parametrize("seed", [0, 1, *more(*range(2, 30))])
+def test_no_call_and_no_result_is_lost_whatever_happens(night, seed):
+    go_home(night)
+    machine = Machine(night, seed)
+    for _ in range(25):
+        step = machine.chance.choice(machine.steps())
+        print(step.__name__)
+        step()
+        night.check()
+    night.kill()
+    night.collect()
+    night.check()
+
+
+IN_THE_BODY = """
+with opened() as master:
+    for value in master.map(square, CALLS[0]):
+        say("in the body")
+        time.sleep(600)
+"""
+
+
+def test_ctrl_c_in_the_loop_s_body_leaves_the_calls_although_the_network_stalls(night):
+    night.submit(40)
+    night.start(IN_THE_BODY)
+    night.promise()
+    night.hear("in the body")
+    night.network.flows.clear()
+    wait_for(lambda: night.network.swallowed, "a request that stalls", SOON)
+    night.process.send_signal(2)
+    time.sleep(6)  # the stall is the input of this test
+    night.network.flows.set()
+    night.wait()
+    night.check()
+    assert night.said(f"{len(night.open_calls())} tasks of the run") and night.said("pymw cancel")
+
+
+def test_ctrl_c_ends_the_program_although_the_network_has_fallen_silent(night):
+    night.submit(5)
+    night.start()
+    night.promise()
+    night.network.flows.clear()
+    wait_for(lambda: night.network.swallowed, "a request that stalls", SOON)
+    night.process.send_signal(2)
+    wait_for(
+        lambda: night.process.poll() is not None, "the end, before any request's timeout", 55, night.tell
+    )
+    night.wait()
+    assert night.said(STAY) and night.open_calls() == [0, 1, 2, 3, 4]
+
+
+JOBLIB = """
+import joblib
+with joblib.parallel_config("pymw", **OPTIONS):
+    joblib.Parallel({})(joblib.delayed(abs)(x) for x in CALLS[0])
+"""
+ENDINGS = {
+    "joblib": ("SIGINT", JOBLIB.format("")),
+    "terminate": (
+        "SIGTERM",
+        """
+        pool = pymw.Pool(interface="boinc", **OPTIONS)
+        signal.signal(signal.SIGTERM, lambda *_: (pool.terminate(), sys.exit(1)))
+        pool.map(square, CALLS[0])
+        """,
+    ),
+    "exit": (
+        "SIGINT",
+        """
+        signal.signal(signal.SIGINT, lambda *_: sys.exit(1))
+        with opened() as master:
+            list(master.map(square, CALLS[0]))
+        """,
+    ),
+    "exit without with": (
+        "SIGTERM",
+        """
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+        list(opened().map(square, CALLS[0]))
+        """,
+    ),
+    "finally": (
+        "SIGINT",
+        """
+        master = opened()
+        try:
+            list(master.map(square, CALLS[0]))
+        finally:
+            master.shutdown()
+        """,
+    ),
+    "kill_workers": (
+        "SIGINT",
+        """
+        executor = pymw.Executor(interface="boinc", **OPTIONS)
+        try:
+            list(executor.map(square, CALLS[0]))
+        except KeyboardInterrupt:
+            executor.kill_workers()
+        """,
+    ),
+    "own submit": (
+        "SIGINT",
+        """
+        class Counting(pymw.Executor):
+            def submit(self, *arguments):
+                return super().submit(*arguments)
+        with Counting(interface="boinc", **OPTIONS) as executor:
+            list(executor.map(square, CALLS[0]))
+        """,
+    ),
+}
+
+
+@pytest.mark.parametrize("ending", [*list(ENDINGS)[:3], *more(*list(ENDINGS)[3:])])
+def test_however_the_program_ends_it_withdraws_no_promised_call(night, ending):
+    signal, body = ENDINGS[ending]
+    night.submit(5)
+    night.start(body)
+    night.promise()
+    night.leave(signal)
+    assert night.open_calls() == [0, 1, 2, 3, 4]
+    assert night.said("5 tasks of the run") and night.said("pymw cancel"), night.tell()
+
+
+def test_joblib_with_few_jobs_at_a_time_gets_no_promise(night):
+    night.submit(60)
+    night.start(JOBLIB.format("n_jobs=8"))
+    night.hear("finishes only while this program is running: joblib")
+    assert len(night.open_calls()) == 16 and not night.said(PROMISE)
+
+
+def test_the_promise_says_when_more_calls_may_come_and_is_said_again(night):
+    night.start()
+    night.order("master.submit(square, 1)")
+    night.hear("the unfinished call of the run")
+    assert night.said("If the program has no more calls to submit")
+    night.order("master.map(square, [2, 3])")
+    night.hear("all 3 unfinished calls")
+    assert night.said("If the program has no more") == 1 and night.open_calls() == [1, 2, 3]
+
+
+@pytest.mark.parametrize("mistake", ["typo", "next(values) / 0", *more("master.map(square, 5)")])
+def test_a_mistake_at_the_next_start_cancels_nothing(night, mistake):
+    left = go_home(night)
+    night.start(f"with opened() as master:\n    values = master.map(square, CALLS[0])\n    {mistake}")
+    assert night.wait() == 1
+    assert night.open_calls() == left and night.said(f"{len(left)} tasks of the run")
+
+
+def test_a_program_that_cancels_some_calls_of_a_job_leaves_the_others(night):
+    left = go_home(night)
+    job = next(job for job in night.open_jobs() if job.is_packed)
+    night.start(f"with opened() as master:\n    master.map(square, {job.calls[:1]})\n    master.cancel()")
+    assert night.wait() == 0 and night.open_calls() == left
+
+
+def test_the_calls_of_an_earlier_start_get_new_jobs_after_a_restore(night):
+    left = go_home(night)
+    night.start()
+    night.hand_over()
+    night.order("[master.status() for _ in range(2)]")
+    night.restore()
+    wait_for(lambda: night.open_calls() == left, "all calls again", SOON, night.tell)
+
+
+@pytest.mark.parametrize("change", ["memory", "package", "platform"])
+def test_new_options_packages_and_platforms_replace_only_unstarted_jobs(night, change):
+    night.require("shared")
+    left = go_home(night, **{"memory": 4e9} if change == "memory" else {"environment": "requirements.txt"})
+    first_layers = night.open_jobs()[0].spec["inputs"][2:]
+    night.take()
+    taken = {task.workunit for task in night.client.tasks.values()} & {job.name for job in night.jobs()}
+    if change == "platform":
+        night.new_client(WINDOWS).ask(0)
+    if change == "package":
+        night.require("shared", "other")
+    night.start(memory=2e8 if change == "memory" else None)
+    has_change = {
+        "memory": lambda job: job.spec["memory_bound"] == 2e8,
+        "package": lambda job: job.spec["inputs"][2:] != first_layers,
+        "platform": lambda job: WINDOWS in job.spec["platforms"],
+    }[change]
+
+    def unchanged():
+        return {job.name for job in night.open_jobs() if not has_change(job)}
+
+    wait_for(lambda: unchanged() == taken, "only the started jobs to stay", SOON, night.tell)
+    assert taken and night.open_calls() == left
+    night.leave("SIGINT")
+    night.collect()
+    assert set(night.computed.values()) == {1}
+
+
+def test_a_start_with_the_same_options_replaces_no_job(night):
+    go_home(night)
+    night.submit(1)
+    night.start()
+    night.promise()
+    assert all(job.is_open or job.has_result for job in night.jobs())
+
+
+def test_a_full_disk_in_the_morning_loses_no_result(night):
+    go_home(night)
+    night.start()
+    night.fill_disk()
+    night.finish_all()
+    night.hear("cannot be written")
+    night.leave("typo")
+    night.check()
+    night.collect()
+    assert set(night.computed.values()) == {1}
+
+
+WITH_FILES = """
+def write(x):
+    open("out.txt", "w").write(str(x))
+with opened() as master:
+    futures = [master.options(outputs=["out.txt"], retries=1).submit(write, x) for x in (1, 2)]
+    say("texts", [future.exception() or future.files["out.txt"].read_text() for future in futures])
+"""
+
+
+@pytest.mark.parametrize("fault", ["not mounted", *more("in the way")])
+def test_results_stay_in_the_project_until_their_files_are_saved(night, tmp_path, fault):
+    night.start(WITH_FILES, files_to=str(tmp_path / "disk" / "files"), portable=True)
+    wait_for(lambda: len(night.open_jobs()) == 2, "the jobs", SOON, night.tell)
+    night.leave("SIGINT")
+    while work_on_all(night.project, night.client, tmp_path, 0):
+        pass
+    (tmp_path / "disk").rename(tmp_path / "unmounted")
+    obstacle = tmp_path / "disk" if fault == "not mounted" else tmp_path / "disk/files/sweep/write-1"
+    obstacle.parent.mkdir(parents=True, exist_ok=True)
+    obstacle.touch()
+    night.start(WITH_FILES)
+    night.wait()
+    assert night.said("Not a directory") and not night.saved(state=3), night.tell()
+    obstacle.unlink()
+    night.start(WITH_FILES)
+    night.wait()
+    assert night.said("texts ['1', '2']"), night.tell()
+
+
+def test_ctrl_c_while_the_morning_s_values_download_loses_none(night):
+    go_home(night)
+    night.finish_all()
+    night.network.stalled_file = b"get_output"
+    night.start()
+    night.leave("SIGINT")
+    night.network.may_download.set()
+    night.check()
+    night.collect()
+    assert set(night.computed.values()) == {1}
+
+
+def test_later_calls_may_return_larger_values(night):
+    night.maps.append([*range(20), *range(9 * LARGE, 9 * LARGE + 20)])
+    night.start(max_result=20_000)
+    night.promise()
+    night.leave("SIGINT")
+    night.finish_all()
+    night.start()
+    wait_for(lambda: night.saved() == night.calls(), "the values, without any new job", SOON, night.tell)
+
+
+NOTEBOOK = """
+master = opened()
+try:
+    for value in master.map(square, CALLS[0]):
+        say("has", value)
+        {body}
+except KeyboardInterrupt as error:
+    sys.last_value = error  # as IPython does
+    say("interrupted")
+say("values", list(master.map(square, CALLS[0])))
+master.shutdown()
+"""
+
+
+@pytest.mark.parametrize("body", ["pass", "time.sleep(600)"], ids=["waiting", "in the body"])
+def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
+    night.submit(6)
+    night.start(NOTEBOOK.format(body=body))
+    night.promise()
+    night.finish()
+    night.hear("has 0")
+    night.process.send_signal(2)
+    night.hear("interrupted")
+    wait_for(lambda: not night.finish() and night.said("values [0, 1, 4, 9, 16, 25]"), "", SOON, night.tell)
+    assert night.wait() == 0 and night.computed == dict.fromkeys(range(6), 1)
+
+
+@pytest.mark.parametrize("way", ["url", "directory"])
+def test_status_says_when_the_project_deletes_the_values(night, way, capsys):
+    place = {"project": str(night.project.folder)} if way == "directory" else {}
+    night.submit(2)
+    night.start(**place)
+    night.hand_over()
+    night.leave("SIGINT")
+    assert main(["status", str(night.run)]) == 0
+    assert "within 365 days after they are computed" in capsys.readouterr().out

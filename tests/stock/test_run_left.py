@@ -1,8 +1,12 @@
 """A stock server finishes a run whose program is away, and `pymw status` sees how far it is."""
 
+from contextlib import closing
+
 import pymw
 import pytest
+from pymw.cli import main as commands
 from pymw.runs import at_project
+from pymw_server.stock.database import Database
 
 from tests.master.interfaces.tasks import same
 from tests.stock.served_project import served
@@ -34,3 +38,29 @@ def test_the_next_start_has_all_values(served, tmp_path, caplog, monkeypatch):
     served.active = 0
     with pymw.Master("boinc", project=served.home.folder, run=run) as master:
         assert list(master.map(same, range(CALLS), timeout=120)) == list(range(CALLS))
+
+
+def test_status_advises_a_start_for_the_last_calls_and_that_ends_the_run(
+    served, tmp_path, monkeypatch, capsys
+):
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.copies._SLACK", 0.0)
+    with closing(Database(served.home.database)) as database:
+        database.change(
+            "REPLACE INTO host (id, rpc_time) VALUES (1, UNIX_TIMESTAMP()), (2, UNIX_TIMESTAMP())"
+        )
+    served.active, run = 1, tmp_path / "sweep"
+    master = pymw.Master("boinc", project=served.home.folder, run=run)
+    try:
+        assert list(master.map(same, ["first"], timeout=120)) == ["first"]
+        served.suspended = {1}  # as if it were switched off with its next job
+        master.map(same, ["last"])
+        wait_for(lambda: "computer 1 has it" in master.why(), "the last call", 60, master.why)
+    finally:
+        master.detach()
+    assert commands.main(["status", str(run)]) == 0
+    status = capsys.readouterr().out
+    assert "Start the program" in status and "About" not in status
+    served.active = 2
+    with pymw.Master("boinc", project=served.home.folder, run=run) as master:
+        assert list(master.map(same, ["first", "last"], timeout=120)) == ["first", "last"]

@@ -247,6 +247,9 @@ class Leftovers(Protocol):
     def jobs(self) -> dict[str, LeftJob]:
         """Return the unfinished jobs of earlier programs, by their names. Raises RunError."""
 
+    def call_seconds(self) -> dict[str, float]:
+        """Return the mean run time of the calls that have finished, by function. Raises RunError."""
+
     def wanted(self) -> Collection[str]:
         """Return the handles that a later program would `adopt`, even after a power failure now.
 

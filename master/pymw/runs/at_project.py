@@ -21,6 +21,10 @@ from pymw.runs.run_folder import error_context
 
 _PATIENCE = 30.0  # seconds: a network may swallow requests without refusing them
 _SAMPLE = 20  # jobs whose reasons are asked for
+_LAST_CALLS = (
+    "the last calls are on computers, and a stock server waits for one that is switched off until the "
+    "deadline, by default a week. Start the program, which gives overdue calls to other computers"
+)
 
 _HANDLES = f"SELECT handle FROM newest WHERE state = {store.HANDED} AND handle > '' ORDER BY number"
 _SECONDS_EACH = f"SELECT AVG(elapsed) FROM newest WHERE state = {store.FINISHED}"
@@ -106,7 +110,9 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         reason.kind: reason.text for reason in reasons.values() if reason.is_fixable or not is_computed
     }
     counts.waits = list(telling.values())
-    if is_computed:
+    if taken and not unsent and not backend.is_embedded:
+        counts.waits.append(_LAST_CALLS)  # any estimate could be wrong by a week
+    elif is_computed:
         processors = min(len(taken), backend.processors() or len(taken))
         counts.seconds_left = _seconds_left(counts, left, processors)
     return counts

@@ -41,6 +41,10 @@ class StoredLeftovers:
         # Releases before 1.6.0 have saved no terms, so their waiting jobs count as outdated.
         return {name: LeftJob(count, frozenset(terms.get(name, "").split())) for name, count in calls.items()}
 
+    def call_seconds(self) -> dict[str, float]:
+        """Return the mean run time of the calls that have finished, by function. Raises RunError."""
+        return self._store.call_seconds()
+
     def wanted(self) -> list[str]:
         """Return the handles of tasks whose ends are not safely on the disk. Raises RunError."""
         handles = self._store.left()

@@ -272,6 +272,11 @@ class Store:
         """Return what `save_terms` has saved. Raises RunError."""
         return dict(self._rows("SELECT name, terms FROM jobs"))
 
+    def call_seconds(self) -> dict[str, float]:
+        """Return the mean run time of the finished tasks, by their functions' names. Raises RunError."""
+        finished = f"tasks JOIN functions ON function = id WHERE state = {FINISHED} AND elapsed IS NOT NULL"
+        return dict(self._rows(f"SELECT name, AVG(elapsed) FROM {finished} GROUP BY name"))
+
     def release_all(self) -> None:
         """Record that interfaces have no tasks. Raises RunError."""
         with error_context(self.folder, "written"):

@@ -85,6 +85,12 @@ class Copies:
         self._idle_from: dict[str, float] = {}  # by computer: when it seems to have run out of jobs
         self._next_try = 0.0
 
+    def note_earlier(self, call_seconds: Mapping[str, float]) -> None:
+        """Learn the run times that a run has saved, by function: only its overdue jobs may be left."""
+        with self._lock:
+            for function, seconds in call_seconds.items():
+                self._times[function].note(1, seconds, 0.0)
+
     def look(self, tasks: Mapping[str, Task], most: int) -> None:
         """Keep up to `most` copies of overdue jobs. `tasks` has all unfinished ones by their originals.
 

@@ -203,6 +203,8 @@ class BOINCInterface(Interface):
         self._record_batch()
         if self.run_leftovers is not None:
             self._left_jobs = self.run_leftovers.jobs()
+            if self._left_jobs and not self._backend.is_embedded:
+                self._copies.note_earlier(self.run_leftovers.call_seconds())
             self._table.expect({name: job.calls for name, job in self._left_jobs.items()})
         self._thread.start()
 

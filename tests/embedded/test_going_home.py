@@ -235,6 +235,64 @@ def test_a_program_that_catches_ctrl_c_leaves_its_calls_unless_it_maps_again(pro
     assert open_calls(project) == 5
 
 
+def draw(_: int) -> int:
+    return 0
+
+
+def test_a_break_only_marks_calls_until_the_program_submits_others(
+    project, run, new_client, tmp_path
+) -> None:
+    with opened(project, run) as master:
+        values = master.map(square, range(5))
+        wait_for(lambda: open_calls(project) == 5)
+        work_on_all(project, new_client(), tmp_path, 0)
+        next(values)
+        del values
+        assert master.wait(30) and master.status()["cancelled"] == 0
+        other = master.submit(square, 9)
+        wait_for(lambda: open_calls(project) == 1 and master.status()["cancelled"])
+        other.cancel()
+
+
+@pytest.mark.parametrize(("calls", "new_tasks"), [(1, 1), (2, 1)], ids=["read to its end", "left by break"])
+def test_a_value_that_was_read_is_computed_anew_unless_an_exception_has_ended_its_map(
+    calls, new_tasks, project, run, new_client, tmp_path
+) -> None:
+    with opened(project, run) as master:
+        values = master.map(draw, [0] * calls)
+        wait_for(lambda: open_calls(project) == calls)
+        client = new_client()
+        while work_on_all(project, client, tmp_path, 0):
+            pass
+        assert master.wait(30) and next(values) == 0
+        del values
+        master.map(draw, [0] * calls)
+        wait_for(lambda: open_calls(project) == new_tasks and master.status()["finished"] == 2 * calls - 1)
+        master.cancel()
+
+
+def test_closing_after_a_break_cancels_promised_calls_and_says_so(project, run, new_client, tmp_path, caplog):
+    with opened(project, run) as master:
+        values = master.map(square, range(5))
+        wait_for(lambda: PROMISE in caplog.text, "the promise")
+        computed = work_on_all(project, new_client(), tmp_path, 0)
+        wait_for(lambda: master.status()["finished"] == computed)
+        next(values)
+        del values
+    assert open_calls(project) == 0 and f"has withdrawn {5 - computed} tasks" in caplog.text
+
+
+def test_a_cancel_reaches_the_job_of_an_earlier_start_at_once(project: Project, run: Path) -> None:
+    with ended_by(KeyboardInterrupt, opened(project, run)) as master:
+        master.map(square, range(5))
+        wait_for(lambda: open_calls(project) == 5)
+    with ended_by(NameError, opened(project, run)) as master:
+        for number in (0, 1):
+            master.submit(square, number).cancel()
+        wait_for(lambda: open_calls(project) == 3)
+    assert open_calls(project) == 3
+
+
 @pytest.mark.parametrize("begin", [by_map, *more(by_pool, by_executor)])
 def test_an_exit_in_the_handler_of_ctrl_c_leaves_the_calls(begin, project: Project, run: Path) -> None:
     master, _values = begin(project, run)

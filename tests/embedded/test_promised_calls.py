@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import random
+import sqlite3
 import time
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 
 import pytest
 from pymw.cli.main import main
@@ -308,6 +309,20 @@ def test_a_start_with_the_same_options_replaces_no_job(night):
     night.start()
     night.promise()
     assert all(job.is_open or job.has_result for job in night.jobs())
+
+
+def test_a_run_that_an_earlier_release_has_left_is_finished(night):
+    left = go_home(night)
+    with closing(sqlite3.connect(night.run / "run.sqlite")) as db:
+        db.execute("DROP TABLE jobs")  # it has saved no terms
+    night.finish()
+    old = {job.name for job in night.open_jobs()}
+    night.start()
+    wait_for(lambda: old.isdisjoint(job.name for job in night.open_jobs()), "new jobs", SOON, night.tell)
+    assert night.open_calls() == left[1:]
+    night.leave("SIGINT")
+    night.collect()
+    assert set(night.computed.values()) == {1}
 
 
 def test_a_full_disk_in_the_morning_loses_no_result(night):

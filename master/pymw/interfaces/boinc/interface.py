@@ -31,7 +31,7 @@ from pymw.errors import InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
 from pymw.interfaces.abilities import LeftJob
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.boinc import backends, jobs
+from pymw.interfaces.boinc import backends, signing_key
 from pymw.interfaces.boinc.jobs import JobMaker
 from pymw.interfaces.boinc.replacer import Replacer
 from pymw.interfaces.boinc.reporter import Reporter
@@ -108,7 +108,7 @@ class BOINCInterface(Interface):
         """
         self._backend: Backend = backends.open_backend(project_home, custom_app_dir, account)
         try:
-            task_key = jobs.load_key(self._backend, user_path(key) if key else None)
+            task_key = signing_key.load_key(self._backend, user_path(key) if key else None)
         except BaseException:
             self._backend.close()
             raise

@@ -32,7 +32,6 @@ from pymw.interfaces import environments
 from pymw.interfaces.base import Task
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
-from pymw.interfaces.boinc.signing_key import load_key as load_key  # noqa: PLC0414
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads

@@ -45,9 +45,6 @@ class Pool(multiprocessing.pool.Pool):
         ...     print(pool.apply_async(pow, (2, 10)).get())
         [1, 2, 3]
         1024
-
-    Attributes:
-        size: The number of processes now. Libraries use it to decide how many calls they make at once.
     """
 
     # The base class is for isinstance. Its threads and queues do not exist, so its __init__ is not called.
@@ -95,7 +92,7 @@ class Pool(multiprocessing.pool.Pool):
 
     @property
     def size(self) -> int:
-        """The number of processes now. Some libraries tell programs to set it."""
+        """The number of processes now. Libraries use it to decide how many calls they make at once."""
         return self._executor._max_workers
 
     @size.setter

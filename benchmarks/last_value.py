@@ -10,6 +10,7 @@ that a paused call makes no progress, and a small machine can play all computers
 """
 
 import argparse
+import multiprocessing
 import os
 import random
 import statistics
@@ -49,6 +50,20 @@ def maps(rounds: list[list[float]], pool: Pool) -> str:
     if len(took) < 3:
         return ""
     return f"first round {took[0]:.1f} s, median of the others {statistics.median(took[1:]):.2f} s"
+
+
+def sweep(durations: list[float], pool: Pool) -> str:
+    """Map the durations on computers that are ready, and then on a multiprocessing.Pool of the same width."""
+    pool.map(time.sleep, [1.0] * 2 * WIDTH)  # another function, so that nothing is known of the sweep's calls
+    started = time.monotonic()
+    assert pool.map(work, durations) == durations
+    took = time.monotonic() - started
+    with multiprocessing.get_context("spawn").Pool(WIDTH) as processes:
+        processes.map(work, [1.0] * WIDTH, chunksize=1)
+        started = time.monotonic()
+        processes.map(work, durations)
+        in_pool = time.monotonic() - started
+    return f"the sweep {took:.1f} s, in a Pool {in_pool:.1f} s, ideal {sum(durations) / WIDTH:.1f} s"
 
 
 def submits(durations: list[float], pool: Pool) -> str:
@@ -92,11 +107,15 @@ class Row(NamedTuple):
 
 
 _MAP = partial(maps, [[5.0] * 400])
+_GROWING = [seconds for seconds in (0.05, 0.2, 0.8, 3.2) for _ in range(54)]
 _AFTER_ACCIDENT = ACCIDENT + (2000 - WIDTH * ACCIDENT) / (WIDTH - PROCESSORS)
 ROWS = {
     "rounds": Row(partial(maps, [[1.0] * 32] * 20), 640 / WIDTH),
     "short": Row(partial(maps, [[0.2] * 2000] * 2), 800 / WIDTH),
     "skewed": Row(partial(maps, [_skewed()]), 120),
+    "growing": Row(partial(sweep, _GROWING), 0),
+    "shrinking": Row(partial(sweep, _GROWING[::-1]), 0),
+    "shuffled": Row(partial(sweep, random.Random(1).sample(_GROWING, len(_GROWING))), 0),
     "map": Row(_MAP, 2000 / WIDTH),
     "submit": Row(partial(submits, [5.0] * 400), 2000 / WIDTH),
     "suspended": Row(_MAP, _AFTER_ACCIDENT, "suspend"),

@@ -69,7 +69,7 @@ class Relay(Owner):
 
     # Called by its tasks.
 
-    def abandon(self, task: Task) -> None:
+    def note_cancelled(self, task: Task) -> None:
         with self._change:  # first, or its thread could still start it after `cancel`
             self._change.notify_all()
         self.interface.cancel(task)

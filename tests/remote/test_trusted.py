@@ -21,6 +21,21 @@ def test_a_closed_project_returns_any_value_to_a_master_that_trusts_it(tmp_path,
             assert type(master.submit(functools.partial, max, 3).exception(120)) is pymw.UntrustedResult
 
 
+class Front:
+    """A user's interface of the original's kind, which passes its tasks on."""
+
+    def __init__(self, behind):
+        self.execute_task, self._cleanup = behind.execute_task, behind.close
+
+
+def test_values_are_not_unpickled_if_a_user_s_interface_passes_tasks_to_volunteers(site):
+    with pymw.Master(Front(pymw.BOINCInterface(site.url))) as master:
+        assert master.submit(divmod, 7, 2).result(120) == (3, 1)
+        assert master.submit(print).result(120) is None
+        assert type(master.submit(divmod, 7, 0).exception(120)) is ZeroDivisionError
+        assert type(master.submit(functools.partial, max, 3).exception(120)) is pymw.UntrustedResult
+
+
 def test_a_project_that_anybody_can_join_is_not_trusted(idle, monkeypatch):
     monkeypatch.setenv(VARIABLE, idle.key)
     for project in (idle.url, idle.project.folder):

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
+from pymw import results
 from pymw.future import Attempt
 from pymw.interfaces.base import Interface
 from pymw.interfaces.original.attempt_members import AttemptMembers, LaterAttempt
@@ -25,14 +27,19 @@ class Execution:
     """
 
     def __init__(
-        self, attempt: Attempt, worker: Any, report: Callable[[Attempt, Ending | None], None]
+        self,
+        attempt: Attempt,
+        worker: Any,
+        front: Interface,
+        report: Callable[[Attempt, Ending | None], None],
     ) -> None:
-        """Call `report` whenever the user's interface says that the attempt has ended."""
+        """Call `report` whenever the user's interface, which `front` adapts, says that it has ended."""
         assert isinstance(attempt.task, PyMW_Task)
         self.attempt = attempt
         self.worker = worker
         self.task: AttemptMembers = attempt.task if attempt.number == 1 else LaterAttempt(attempt.task)
         self.passed: PassedTask | None = None
+        self._front = front
         self._report = report
         self._lock = threading.Lock()
         self._is_given_up = False
@@ -49,7 +56,7 @@ class Execution:
         assert isinstance(task, PyMW_Task)
         if task._unsendable is not None and not interface.in_process:
             raise task._unsendable
-        relay = relay_of(interface)
+        relay = relay_of(interface, self._front)
         passed = PassedTask(self.attempt, task._arguments if interface.in_process else task.call, relay)
         with self._lock:
             is_wanted = not (self._is_given_up or task.done())
@@ -57,7 +64,15 @@ class Execution:
         end = relay.run(passed, worker) if is_wanted else None
         if end is not None and passed.worker is not None:
             task.worker = passed.worker
+        if end is not None and self.is_read_behind:
+            end = _without_pickles(end, interface)
         self.end(end)
+
+    @property
+    def is_read_behind(self) -> bool:
+        """Whether volunteers have the attempt, although the master would unpickle any value."""
+        behind = self.passed and self.passed.relay.interface
+        return bool(behind and behind.on_volunteers and behind is not getattr(self._front, "given", None))
 
     def give_up(self) -> None:
         """Keep the attempt from being passed on; if it has been, stop it."""
@@ -65,3 +80,9 @@ class Execution:
             self._is_given_up = True
         if self.passed is not None:
             self.passed.stop()
+
+
+def _without_pickles(end: Ending, interface: Interface) -> Ending:
+    """Return an ending with the value or exception that the interface has read, and without reports."""
+    value, error = results.value_of(end, interface.read)
+    return replace(end, value=value, error=error, data=None, records=b"")

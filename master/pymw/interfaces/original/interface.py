@@ -86,7 +86,7 @@ class OriginalInterface(Interface):
                 worker = task.worker if task.worker in workers else workers[0]
                 with contextlib.suppress(Exception):
                     self.given.reserve_worker(worker)
-                execution = self._busy[task.attempt] = Execution(task.attempt, worker, self._report)
+                execution = self._busy[task.attempt] = Execution(task.attempt, worker, self, self._report)
             threading.Thread(
                 target=self._execute, args=(execution,), name=f"pymw {task}", daemon=True
             ).start()
@@ -124,8 +124,10 @@ class OriginalInterface(Interface):
         return 0.0 if passed is None else passed.relay.interface.progress(passed)
 
     def records(self, task: Task) -> bytes:
-        passed = self._passed(task)
-        return b"" if passed is None else passed.relay.interface.records(passed)
+        execution = self._busy.get(task.attempt)
+        if execution is None or execution.passed is None or execution.is_read_behind:
+            return b""
+        return execution.passed.relay.interface.records(execution.passed)
 
     def output(self, task: Task) -> tuple[str, str]:
         passed = self._passed(task)

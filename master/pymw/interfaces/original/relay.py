@@ -100,11 +100,15 @@ class Relay(Owner):
         """Do nothing: a run knows tasks through the master that executes them."""
 
 
-def relay_of(interface: Interface) -> Relay:
-    """Return the interface's listener, after opening the interface if it has none. Raises InterfaceError."""
+def relay_of(interface: Interface, front: Interface) -> Relay:
+    """Return the interface's listener, after opening the interface if it has none. Raises InterfaceError.
+
+    `front` is the master's own interface, which knows which values the program accepts.
+    """
     # The threads of the first tasks come at once. A second listener would get the first one's reports.
     with vars(interface).setdefault("_opening", threading.Lock()):
         if not hasattr(interface, "listener"):
+            interface.allow, interface.trusted = interface.allow + front.allow, front.trusted
             interface.open(Relay(interface))
             program_end.add_cleanup(interface.close)
     listener = interface.listener

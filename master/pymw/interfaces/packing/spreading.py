@@ -42,5 +42,5 @@ def _strided(calls: Sequence[Task]) -> list[Task]:
 
 def _shared_data(task: Task) -> list[object]:
     call = task.call
-    data = (*parcels.of(call), *blobs.of(call))
+    data: list[parcels.Parcel | blobs.Blob] = [*parcels.of(call), *blobs.of(call)]
     return [each for each in data if each.is_shared]

@@ -36,6 +36,12 @@ def test_rows_fit_the_terminal_and_keep_all_words(monkeypatch: pytest.MonkeyPatc
     assert ("#####-----" in rows[0]) == (columns >= 30)
 
 
+def test_the_rows_below_a_bar_use_the_whole_width(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pymw.dispatching.bar_rows.USUAL_SIZE", os.terminal_size((40, 24)))
+    rows = BarRows(io.StringIO()).of("50% 5/10, 3 running, 1 failed, 0:00:07, about 7 s left", 0.5, "tasks")
+    assert rows == ["tasks #####----- 50% 5/10, 3 running, 1", "failed, 0:00:07, about 7 s left"]
+
+
 def test_a_notebook_has_a_bar_below_its_cell_which_stays_at_the_end() -> None:
     shown = []
 

@@ -34,8 +34,9 @@ class BarRows:
             return textwrap.wrap(start + words, self._width)
         # The bar's width does not follow the words, which change all the time.
         width = min(_WIDEST_BAR, max(_NARROWEST_BAR, self._width // 4))
-        first, *others = textwrap.wrap(words, room - width) or [""]
-        return [f"{start}{self._bar(fraction, width)} {first}", *others]
+        indent = " " * (len(start) + width + 1)  # only the first row has the bar
+        first, *others = textwrap.wrap(words, self._width, initial_indent=indent) or [""]
+        return [f"{start}{self._bar(fraction, width)} {first.lstrip()}", *others]
 
     def _bar(self, fraction: float, width: int) -> str:
         filled = int(width * min(1.0, max(0.0, fraction)))

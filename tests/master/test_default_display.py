@@ -66,7 +66,7 @@ def one_call(interface, while_waiting=lambda: None, make=pymw.Master, **options)
 PROGRAM = """
 import os, time, pymw
 def work():
-    print("from the task \\x1b[2J")
+    print("from the task \\x1b[6n")
     while not os.path.exists({go!r}):
         time.sleep(0.05)
     return 42
@@ -100,7 +100,7 @@ def test_a_real_terminal_gets_the_bar_and_the_output_and_a_file_gets_only_the_pr
         process.kill()
         os.close(user)
         os.close(program)
-    assert shown.count(b"[work] from the task \\x1b[2J\r\n") == 1 and b"own line" not in shown
+    assert shown.count(b"[work] from the task \\x1b[6n\r\n") == 1 and b"own line" not in shown
     assert shown.rindex(b"\x1b[J") > shown.rindex(b"/1"), "the bar is erased at the end"
     assert re.fullmatch(r"(own line\n)+42\n", values.read_text())
 
@@ -282,6 +282,33 @@ def test_the_lines_are_those_of_a_real_terminal():
         emulator = Emulator(columns=90, rows=21)
         emulator.feed(text.replace("\n", "\r\n").encode())
         assert printed_lines.of(text, 90) == emulator.lines(), repr(text)
+
+
+def test_a_task_that_redraws_the_screen_leaves_its_last_picture_below_its_earlier_lines():
+    chance = random.Random(3)
+    codes = ["H", "3H", "2;5H", ";4f", "H\x1b[2J", "2J\x1b[H", "H\x1b[J", "2A", "K"]
+    pieces = ["ab", "c", "def ", "\n", "\n", "\r", *(f"\x1b[{code}" for code in codes)]
+    for _ in range(200):
+        text = "\x1b[H" + "".join(chance.choices(pieces, k=20))
+        emulator = Emulator(columns=90, rows=24)
+        emulator.feed(text.replace("\n", "\r\n").encode())
+        for warning in ("careful", "careful\n"):
+            assert printed_lines.of(warning + text, 90) == ["careful", *emulator.lines()], repr(text)
+
+
+@pytest.mark.parametrize(("save", "restore"), [("\x1b7", "\x1b8"), ("\x1b[s", "\x1b[u")])
+def test_a_bar_that_is_drawn_with_tput_leaves_its_last_state(save, restore):
+    steps = "".join(f"{restore}\x1b[1m{step}%\x1b(B\x1b[m\nstep {step}\n" for step in range(101))
+    assert printed_lines.of(f"careful\ndone: {save}{steps}", 90) == ["careful", "done: 100%", "step 100"]
+
+
+def test_no_order_of_codes_takes_the_cursor_off_the_lines():
+    chance = random.Random(4)
+    codes = ["H", "0;0H", "999999999;999999999H", "2J", "J", "9A", "9B", "s", "u"]
+    pieces = ["x", "\n", *(f"\x1b[{code}" for code in codes)]
+    for _ in range(500):
+        lines = printed_lines.of("".join(chance.choices(pieces, k=30)), 90)
+        assert len(lines) <= 80 and all(len(line) <= 90 for line in lines)
 
 
 def test_hostile_codes_make_no_long_lines_and_no_new_ones():

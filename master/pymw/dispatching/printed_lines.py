@@ -12,11 +12,15 @@ _CODE = re.compile(
     r"""(?P<control>[\n\r\x08])
     | \x1b\[(?P<number>[0-9]{0,9})(?P<command>[A-GK])  # moves the cursor, or erases in its row
     | \x1b\[0?(?P<erase_below>J)
-    | \x1b\[[0-9;:]*m | \x1b\[\?[0-9;]*[hl]  # colours and modes
+    | \x1b\[(?P<clear>[23])J
+    | \x1b\[(?P<row>[0-9]{0,9})(?:;(?P<column>[0-9]{0,9}))?[Hf]
+    | (?P<save>\x1b7|\x1b\[s) | (?P<restore>\x1b8|\x1b\[u)  # the cursor's place
+    | \x1b\[[0-9;:]*m | \x1b\(B | \x1b\[\?[0-9;]*[hl]  # colours, the usual font, and modes
     | \x1b\][^\x07\x1b\n]*(?:\x07|\x1b\\)  # titles and links
     """,
     re.VERBOSE,
 )
+_SCREEN_ROWS = 50  # to which a task can move the cursor without having printed them
 
 
 def of(printed: str, longest: int) -> list[str]:
@@ -28,6 +32,14 @@ def of(printed: str, longest: int) -> list[str]:
         position = code.end()
         if action := code["control"] or code["command"] or code["erase_below"]:
             page.obey(action, int(code["number"] or 0))
+        elif code["row"] is not None:
+            page.move_on_screen(int(code["row"] or 1), int(code["column"] or 1))
+        elif code["clear"]:
+            page.clear_screen()
+        elif code["save"]:
+            page.save_cursor()
+        elif code["restore"]:
+            page.restore_cursor()
     page.write(printed[position:])
     lines = [line.rstrip(" ") for line in page.lines]
     while lines and not lines[-1]:
@@ -36,12 +48,17 @@ def of(printed: str, longest: int) -> list[str]:
 
 
 class _Page:
-    """Lines of text, and a cursor that cannot leave them."""
+    """Lines of text, and a cursor that cannot leave them.
+
+    A task that draws on the whole screen gets one below its earlier lines, which may have a warning.
+    """
 
     def __init__(self, longest: int) -> None:
         self.lines = [""]
         self._longest = longest
         self._row = self._column = 0
+        self._top: int | None = None  # the screen's first row
+        self._saved = (0, 0)
 
     def write(self, text: str) -> None:
         """Write over what is at the cursor."""
@@ -59,7 +76,7 @@ class _Page:
             if self._row == len(self.lines):
                 self.lines.append("")
         elif action in "AF":
-            self._row = max(0, self._row - steps)
+            self._row = max(self._top or 0, self._row - steps)
         elif action in "BE":
             self._row = min(len(self.lines) - 1, self._row + steps)
         elif action in "\x08D":
@@ -74,6 +91,31 @@ class _Page:
                 del self.lines[self._row + 1 :]
         if action in "\n\rEF":
             self._column = 0
+
+    def move_on_screen(self, row: int, column: int) -> None:
+        """Move the cursor to a row and a column, which count from 1."""
+        self._row = self._screen_top() + min(max(row, 1), _SCREEN_ROWS) - 1
+        self._column = min(max(column - 1, 0), self._longest)
+        self.lines += [""] * (self._row + 1 - len(self.lines))
+
+    def clear_screen(self) -> None:
+        """Erase the screen, and begin at its top."""
+        del self.lines[self._screen_top() :]
+        self.move_on_screen(1, 1)
+
+    def save_cursor(self) -> None:
+        """Remember where the cursor is."""
+        self._saved = (self._row, self._column)
+
+    def restore_cursor(self) -> None:
+        """Move the cursor back to where it was saved, as far as that row is still there."""
+        row, self._column = self._saved
+        self._row = min(max(row, self._top or 0), len(self.lines) - 1)
+
+    def _screen_top(self) -> int:
+        if self._top is None:
+            self._top = len(self.lines) if self.lines[-1] else len(self.lines) - 1
+        return self._top
 
     def _erase(self, part: int) -> None:
         """Erase the cursor's row: to the right (0), to the left (1), or all of it."""

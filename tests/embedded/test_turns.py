@@ -373,6 +373,15 @@ def test_the_reason_names_what_is_ahead(bench: Bench) -> None:
     assert "this program's tasks with a higher priority and tasks of the" in bench.why("mine_2").text
 
 
+def test_a_program_whose_tasks_fit_no_computer_is_not_ahead(bench: Bench) -> None:
+    bench.ask(bench.client(), wants_work=False)
+    bench.submit("pymw_huge_0123456789ab", 3, memory_bound=1e15)
+    bench.submit("mine")
+    assert bench.why("mine_1").text == "a computer gets it when it has room for it"
+    bench.submit("pymw_huge_0123456789ab")
+    assert bench.why("mine_1").text == "it waits for its turn, behind tasks of the program huge"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("waiting", [3000, *more(100_000)])
 def test_a_request_costs_no_more_with_a_long_queue(tmp_path: Path, waiting: int) -> None:

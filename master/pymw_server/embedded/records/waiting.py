@@ -173,7 +173,7 @@ def of_workunits(
 ) -> dict[str, Reason]:
     """Return why workunits have not ended, by name; those that have are left out."""
     situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
-    with_work = cache(partial(programs.with_work, db, now=now))
+    with_work = cache(partial(programs.with_work, db, now=now, fits=partial(_fits, db, now=now)))
     for name in names:
         row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
         if row is not None:
@@ -292,6 +292,11 @@ def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
                 return f"{' or '.join(workunit.platforms)}, for which its packages were prepared"
             return f"a {platform_names.in_words(workunit.platforms)} computer"
     return workload.unmet(db, workunit, now - app_versions.KNOWN_SECONDS)
+
+
+def _fits(db: sqlite3.Connection, job: str, now: float) -> bool:
+    """Return whether a known computer has what a workunit needs, given its column `job`."""
+    return not _unmet(db, jobs.read(job), now)
 
 
 def _wrong_clocks(results: Sequence[sqlite3.Row]) -> list[int]:

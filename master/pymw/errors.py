@@ -35,7 +35,6 @@ from __future__ import annotations
 import concurrent.futures
 import pickle
 import sys
-import warnings
 from typing import TYPE_CHECKING
 
 from pymw.terminal import visible
@@ -212,14 +211,3 @@ class RemoteTraceback(Exception):
 
     def __str__(self) -> str:
         return f"\n{visible(self.text.rstrip())}"
-
-
-_OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server", "contextlib")  # which runs our `with` blocks
-
-
-def warn(message: str) -> None:
-    """Warn about the program's use of pymw, at the line that caused it; once for each line."""
-    level, frame = 1, sys._getframe()
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] in _OUR_PACKAGES:
-        level, frame = level + 1, frame.f_back
-    warnings.warn(message, UserWarning, level)

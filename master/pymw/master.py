@@ -18,7 +18,7 @@ from pymw.boinc.protocol import job_names
 from pymw.dispatching import displays
 from pymw.dispatching.dispatcher import Dispatcher, Match
 from pymw.dispatching.time_left import TaskSource
-from pymw.errors import FunctionError, warn
+from pymw.errors import FunctionError
 from pymw.files.named_files import ModulesNeedValues, NamedFiles, calls_of_map
 from pymw.files.returning import implied_outputs
 from pymw.files.returning.output_files import FOLDER, OutputFiles
@@ -36,6 +36,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
+from pymw.system.thread_warnings import warn
 from pymw.tasks import checks
 from pymw.tasks.declarations import Support
 from pymw.tasks.options import Options, TaskOptions

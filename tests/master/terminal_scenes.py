@@ -111,6 +111,22 @@ def silent(master):
     yield from values_of(master)
 
 
+def square(number, options, go):
+    wait_for_file(go)
+    go.with_name(f"called-{number}").touch()
+    return number * number
+
+
+def changing(master):
+    """Cause a warning in the thread that submits a map's later calls."""
+    options = []
+    values = master.map(square, range(CALLS), [options] * CALLS, [Path("go").resolve()] * CALLS)
+    options.append("changed")
+    Path("submitted").touch()
+    wait_for_file(Path(f"called-{CALLS - 1}"))  # a thread that reads values may submit, too
+    yield from values
+
+
 if __name__ == "__main__":
     scene, display, interface = sys.argv[1:]
     random.seed(1)

@@ -92,6 +92,19 @@ def test_a_paused_terminal_does_not_stop_a_silent_program(tmp_path, display, int
         assert terminal.received.count(b"UserWarning: draw draws from") == 1
 
 
+def test_a_warning_about_a_map_does_not_stop_it_in_a_paused_terminal(tmp_path):
+    with Terminal() as terminal:
+        terminal.type(PAUSE)
+        start(terminal, tmp_path, "changing", "on")
+        terminal.until((tmp_path / "submitted").exists)
+        (tmp_path / "go").touch()
+        terminal.until((tmp_path / "values").exists)
+        assert b"Warning" not in terminal.received, "the terminal was not paused"
+        terminal.type(RESUME)
+        assert terminal.finish() == 0
+        assert terminal.received.count(b"UserWarning: the program has changed argument 2") == 1
+
+
 def test_ctrl_c_ends_a_program_and_erases_the_bar(tmp_path):
     with Terminal() as terminal:
         start(terminal, tmp_path, "printing", "on")

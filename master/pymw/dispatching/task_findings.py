@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import logging
 import re
-import warnings
 from collections.abc import Hashable
 from functools import partial
 from types import FunctionType
@@ -17,8 +15,6 @@ from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
 from pymw.system import thread_warnings
 from pymw.tasks.ending import Ending
-
-log = logging.getLogger("pymw")
 
 LOADED_MODULES = "modules"  # the fact with the modules that a task of a run may have imported by name
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
@@ -101,11 +97,4 @@ class TaskFindings:
             called = partials.wrapped.get(called, called)  # without a pool's initializer
         code = getattr(called, "__code__", None)
         file, line = (code.co_filename, code.co_firstlineno) if code else ("pymw", 0)
-        thread_warnings.give(partial(_warn_at, file, line, message))
-
-
-def _warn_at(file: str, line: int, message: str) -> None:
-    try:
-        warnings.warn_explicit(message, UserWarning, file, line)
-    except UserWarning:  # the program has made warnings errors, but nothing could catch one here
-        log.warning("%s", message)
+        thread_warnings.give(partial(thread_warnings.warn_at, message, file, line))

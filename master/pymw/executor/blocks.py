@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pymw import errors
 from pymw.interfaces import registry
+from pymw.system import thread_warnings
 
 
 @dataclass
@@ -36,4 +36,6 @@ class Block:
         """Warn at the block's end. Don't call it after an exception, which explains enough."""
         if self.is_used or registry.is_multicore(self.options.get("interface"), self.options.get("project")):
             return
-        errors.warn(f"{self.name} has sent no call, so all its work has run on this computer. {self.advice}")
+        thread_warnings.warn(
+            f"{self.name} has sent no call, so all its work has run on this computer. {self.advice}"
+        )

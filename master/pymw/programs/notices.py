@@ -21,8 +21,7 @@ from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
 
-from pymw import errors
-from pymw.system import current_folder
+from pymw.system import current_folder, thread_warnings
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _SECRET_WORD = re.compile(
@@ -116,7 +115,7 @@ class Workers:
     def warn(self, message: str) -> None:
         """Warn that their tasks may differ from the program, unless this was said before."""
         if not self.is_program:
-            self._warnings.warn(message, show=errors.warn)
+            self._warnings.warn(message, show=thread_warnings.warn)
 
     def warn_of_volunteers(self, message: str) -> None:
         """Log what may fail for volunteers. A warning could be an error, and stop a program that works."""

@@ -12,13 +12,16 @@ import logging
 import os
 import sys
 import threading
+import warnings
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
+from typing import Any
 
 from pymw import terminal
 
 _PATIENCE = 1.0  # seconds; usually a warning is out before its thread continues
+_OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server", "contextlib")  # which runs our `with` blocks
 
 
 class _Relay:
@@ -32,14 +35,14 @@ class _Relay:
         self._executor: concurrent.futures.Executor | None = None
         self._last: concurrent.futures.Future[object] | None = None
 
-    def give(self, warn: Callable[[], object]) -> None:
+    def give(self, show: Callable[[], object]) -> None:
         """Have a function called, and wait a moment for it, unless an earlier one is stuck."""
         is_stuck = self._last is not None and not self._last.done()
         try:
             self._executor = self._executor or concurrent.futures.ThreadPoolExecutor(1, "warnings of pymw")
-            self._last = last = self._executor.submit(copy_context().run, warn)
+            self._last = last = self._executor.submit(copy_context().run, show)
         except RuntimeError:  # the program is ending
-            warn()
+            show()
             return
         if not is_stuck:
             concurrent.futures.wait([last], _PATIENCE)
@@ -50,12 +53,45 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_relay.forget)
 
 
-def give(warn: Callable[[], object]) -> None:
+def give(show: Callable[[], object]) -> None:
     """Call a function that warns, and that raises nothing. PyMW's threads do not wait long for it."""
     if _must_not_block():
-        _relay.give(warn)
+        _relay.give(show)
     else:
-        warn()
+        show()
+
+
+def warn(message: str) -> None:
+    """Warn about the program's use of pymw, at the line that caused it; once for each line.
+
+    Raises:
+        UserWarning: The program has made such warnings errors.
+    """
+    level, frame = 1, sys._getframe()
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] in _OUR_PACKAGES:
+        level, frame = level + 1, frame.f_back
+    if not _must_not_block() or _may_be_error():  # an error must reach the caller, and writes nothing
+        warnings.warn(message, UserWarning, level)
+        return
+    file, line = frame.f_code.co_filename, frame.f_lineno
+    module = frame.f_globals.get("__name__", "<string>")
+    shown = frame.f_globals.setdefault("__warningregistry__", {})
+    _relay.give(partial(warn_at, message, file, line, module=module, registry=shown))
+
+
+def warn_at(message: str, file: str, line: int, **of_module: Any) -> None:
+    """Warn as `warnings.warn_explicit` does, in a thread where nothing could catch an error."""
+    try:
+        warnings.warn_explicit(message, UserWarning, file, line, **of_module)
+    except UserWarning:  # the program has made warnings errors
+        logging.getLogger("pymw").warning("%s", message)
+
+
+def _may_be_error() -> bool:
+    """Return whether a filter of the program turns some UserWarnings into exceptions."""
+    return any(
+        action == "error" and issubclass(UserWarning, kind) for action, _, kind, _, _ in warnings.filters
+    )
 
 
 def relay_loggers() -> None:

@@ -31,7 +31,6 @@ from pathlib import PurePath
 from types import CodeType, FunctionType, SimpleNamespace
 from typing import Any, NamedTuple, TypeVar
 
-from pymw.errors import warn
 from pymw.programs.changes import code_keys
 from pymw.programs.graph.definition_pickler import DefinitionPickler
 from pymw.programs.graph.snapshot import Snapshot
@@ -41,6 +40,7 @@ from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.pickles import cloudpickle_layout
 from pymw.programs.pickles.pickling import ProgramPickler
 from pymw.programs.settings import handles
+from pymw.system.thread_warnings import warn
 
 # A tuple is written again wherever it occurs. One that would expand to more tuples counts by its digest.
 _MAX_EXPANSION = 1 << 20

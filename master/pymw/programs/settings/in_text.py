@@ -19,7 +19,6 @@ from typing import NamedTuple
 
 from pymw_worker.task_process.library_settings.place import Place, find
 
-from pymw import errors
 from pymw.programs.own_modules.by_value import is_by_value
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.settings import (
@@ -36,6 +35,7 @@ from pymw.programs.settings.evidence import Verdict
 from pymw.programs.settings.program_text import Dotted, Text
 from pymw.programs.settings.registrations import Registration, Unrepeated
 from pymw.programs.settings.statements import ANY_LIBRARY, Repeated
+from pymw.system import thread_warnings
 
 _WITH_ACCESSORS = ("DataFrame", "Index", "Series")
 
@@ -185,13 +185,13 @@ def _is_in_loop(line: float, registration: Registration) -> bool:
 def _warn_of_doubts(registration: Registration, name: str, line: float, text_effects: Effects) -> None:
     """Warn if repeating a statement may not do what it did in the program, which has reached `line`."""
     if _is_in_loop(line, registration) or not registration.is_exact:
-        errors.warn(
+        thread_warnings.warn(
             f"PyMW cannot tell whether {name} has run, so tasks may differ: move it out of its block, or "
             "into the function that the task calls"
         )
     for variable in sorted(registration.variables):
         if registration.last_line < text_effects.last_assignments.get(variable, 0) < line:
-            errors.warn(
+            thread_warnings.warn(
                 f"tasks repeat {name} with the value that {variable} has now, which may be another than it "
                 "had then: give the later value another name"
             )

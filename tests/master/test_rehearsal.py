@@ -109,3 +109,12 @@ def test_a_volunteer_s_job_without_a_result_gets_the_note_from_its_stderr(line_e
     assert ONLY_HERE in local_objects.of_failure(end)
     end.traceback = "PermissionError: another one"
     assert local_objects.of_failure(end) == ""
+
+
+def test_so_does_one_on_windows_which_does_not_know_the_proxy_s_kind_of_address():
+    lines = [
+        r'  File "multiprocessing\connection.py", line 514, in Client',
+        r'  File "multiprocessing\connection.py", line 94, in _validate_family',
+        "ValueError: Family AF_UNIX is not recognized.",
+    ]
+    assert ONLY_HERE in local_objects.of_failure(Ending(ending.UNLOADABLE, stderr="\r\n".join(lines)))

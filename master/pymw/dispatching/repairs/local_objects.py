@@ -19,12 +19,12 @@ from pymw.tasks.ending import Ending
 _SEARCHED = 20_000  # characters at the end of a traceback, which a volunteer may have written
 # A frame in `multiprocessing`, the frames below it, and their exception. Workers of all releases write that.
 _FAILURE_IN = r'multiprocessing[/\\]{module}\.pyc?", line \d+, in {function}\r?\n(?: .*\n)*{errors}Error\b'
-_UNREACHABLE = r"[\w.]*(?:FileNotFound|Permission|ConnectionRefused|Authentication|OS)"
+_ANY = r"[\w.]*"  # it depends on the system: Windows has a ValueError for the address of a Unix socket
 _SHARED_MEMORY = "a block of SharedMemory"
 _OTHER_PROCESS = "another process, such as that of a multiprocessing.Manager"
 _SYMPTOMS = {
     _SHARED_MEMORY: _FAILURE_IN.format(module="shared_memory", function="__init__", errors="FileNotFound"),
-    _OTHER_PROCESS: _FAILURE_IN.format(module="connection", function="Client", errors=_UNREACHABLE),
+    _OTHER_PROCESS: _FAILURE_IN.format(module="connection", function="Client", errors=_ANY),
 }
 _NEED = (
     "needs something that exists only on this computer: {}. Pass the data as an argument and return the "

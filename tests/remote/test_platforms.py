@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
+import pickle
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -18,8 +19,9 @@ import pytest
 from pymw import errors
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.remote.account_key import VARIABLE
-from pymw.dispatching.narrow_computers import NumpyIntegers
+from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
 from pymw.programs import code_bundle
+from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import HERE, Options
@@ -206,6 +208,46 @@ def test_it_is_repeated_once_and_never_with_the_network(unlike: Site, options, a
         future = first_on_32_bits(unlike, lambda: master.submit(always_overflows))
         assert type(future.exception(SOON)) is OverflowError
         assert (future.attempts, future.log["boinc-platform"]) == (attempts, [NARROW, WIDE][attempts - 1])
+
+
+@pytest.mark.parametrize(
+    ("kind", "message", "is_repeated"),
+    [
+        ("ValueError", "array is too big; `arr.size * arr.dtype.itemsize` is larger than the maximum", True),
+        ("ValueError", "Maximum allowed dimension exceeded", True),
+        ("ValueError", "high is out of bounds for int32", True),
+        ("ValueError", "Stop argument for islice() must be None or an integer: 0 <= x <= sys.maxsize.", True),
+        ("ValueError", "math domain error", False),
+        ("KeyError", "'OverflowError'", False),
+    ],
+)
+@pytest.mark.parametrize("has_several_calls", [False, True])
+def test_other_errors_for_the_limits_of_32_bits_are_repeated_too(
+    kind: str, message: str, is_repeated: bool, has_several_calls: bool
+) -> None:
+    end = Ending(ending.EXCEPTION, type=kind, traceback=f"Traceback:\n{kind}: {message}\n")
+    function = abs
+    if has_several_calls:  # only the first few have their tracebacks
+        function = SeveralCalls(abs, stops=False)
+        failures = {0: ("KeyError", "1", None), 1: (kind, message, None)}
+        end = Ending(ending.VALUE, data=pickle.dumps(([None, None], failures)), traceback="KeyError: 1\n")
+    end.facts = {"boinc-platform": NARROW}
+    task = SimpleNamespace(work=SimpleNamespace(function=function), options=Options(), done=lambda: False)
+    interface = SimpleNamespace(read=pickle.loads, attended_platforms=lambda _: [WIDE])
+    assert Repetitions(interface).widen(task, end) == is_repeated
+
+
+def fails_because_it_overflows() -> str:
+    try:
+        return overflows_on_32_bits(1)
+    except OverflowError as error:
+        raise RuntimeError("the model has failed") from error
+
+
+def test_an_overflow_behind_another_exception_is_repeated(unlike: Site) -> None:
+    with pymw.Master("boinc", project=unlike.project.folder) as master:
+        future = first_on_32_bits(unlike, lambda: master.submit(fails_because_it_overflows))
+        assert future.result(SOON) == WIDE
 
 
 def test_a_narrower_integer_of_numpy_is_told_once(unlike: Site, caplog: pytest.LogCaptureFixture) -> None:

@@ -36,6 +36,13 @@ log = logging.getLogger("pymw")
 
 _PLATFORM = "boinc-platform"  # the fact; it comes from the project, and not from the volunteer's log
 _NUMPY = re.compile(r"(?:^| )numpy==(\d{1,3})\.")  # in the fact `packages`
+# An exception's line in a traceback. numpy and itertools report some limits of 32 bits as a ValueError.
+_LIMIT = re.compile(
+    r"^(?:OverflowError|[\w.]*MemoryError)\b"
+    r"|^ValueError: .*(?:array is too big|Maximum allowed \w+ exceeded|out of bounds for int32|sys\.maxsize)",
+    re.MULTILINE,
+)
+_SEARCHED = 20_000  # characters at the end of a traceback, which a volunteer has written
 _LOOK_SECONDS = 10.0  # between two questions to the project: all calls of a map may overflow
 _TOPIC = "default integer"  # one warning for all functions and platforms
 _MAX_CHECKED = 1000  # code bundles that are remembered not to use numpy
@@ -75,6 +82,8 @@ class Repetitions:
         has_several_calls = isinstance(getattr(task.work, "function", None), SeveralCalls)
         if end.status != ending.EXCEPTION and not (has_several_calls and end.traceback):
             return False
+        if _LIMIT.search(end.traceback[-_SEARCHED:]):  # it also has the causes of a library's own exception
+            return True
         value, error = results.value_of(end, self._interface.read)
         return isinstance(error, OverflowError | MemoryError) or _has_overflowed_in_a_call(value)
 
@@ -93,8 +102,14 @@ def _has_overflowed_in_a_call(value: Any) -> bool:
     """Examine the untrusted value of pymw_worker.wrappers.calls.Calls. A MemoryError ends its whole task."""
     match value:
         case (_, dict(failures), *_):
-            kinds = [failure[0] for failure in failures.values() if type(failure) is tuple and failure]
-            return any(type(kind) is str and kind == OverflowError.__name__ for kind in kinds)
+            return any(map(_is_limit, failures.values()))
+    return False
+
+
+def _is_limit(failure: Any) -> bool:
+    match failure:
+        case (str(kind), str(message), *_):
+            return bool(_LIMIT.match(f"{kind}: {message}"[:_SEARCHED]))
     return False
 
 

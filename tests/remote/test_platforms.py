@@ -10,6 +10,7 @@ import logging
 import os
 import pickle
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -146,6 +147,30 @@ def test_an_executor_a_pool_and_a_run_take_the_option(unlike: Site, tmp_path: Pa
     for platform in (NARROW, WIDE):  # the second program gets the saved values
         with pymw.Master(**where, run=tmp_path / "run", platforms=platform) as master:
             assert set(master.map(platform_here, range(4), timeout=SOON)) == {NARROW}
+
+
+def test_a_job_of_an_earlier_start_that_runs_on_an_excluded_platform_is_told(
+    unlike: Site, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    where = {"project": unlike.project.folder, "run": tmp_path / "run"}
+
+    def newest(query: str) -> int:
+        with unlike.project._reading() as db:
+            return db.execute(query).fetchone()[0] or 0
+
+    submitted, ended = "SELECT max(id) FROM workunit", "SELECT max(workunit) FROM finished"
+    narrow = unlike.clients[0]
+    narrow.tell("<quit/>")
+    wait_for(lambda: not narrow.tasks, "its stay to end", SOON)
+    before = newest(submitted)
+    with narrow.lock, suppress(KeyboardInterrupt), pymw.Master("boinc", **where, platforms=NARROW) as master:
+        master.submit(platform_here)
+        wait_for(lambda: newest(submitted) > before, "its job", SOON)
+        raise KeyboardInterrupt
+    wait_for(lambda: newest(ended) > before, "its result", SOON)
+    with pymw.Master("boinc", **where, platforms=WIDE) as master:
+        assert master.submit(platform_here).result(SOON) == NARROW
+    assert f"platform_here has run on {NARROW}, which platforms= excludes" in caplog.text
 
 
 def test_layers_are_made_only_for_the_allowed_platforms(

@@ -58,7 +58,7 @@ from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
 
 if TYPE_CHECKING:
-    from pymw.dispatching.narrow_computers import NumpyIntegers, Repetitions
+    from pymw.dispatching.narrow_computers import ExcludedPlatforms, NumpyIntegers, Repetitions
     from pymw.dispatching.printed_output import PrintedOutput
     from pymw.dispatching.repairs.repairer import Repairer
     from pymw.dispatching.waiting_display import Stoppable
@@ -114,12 +114,14 @@ class Dispatcher(Owner):
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
         self._integers: NumpyIntegers | None = None
+        self._excluded: ExcludedPlatforms | None = None
         if interface.has_runtimes:  # elsewhere tasks have the program's own packages
             repairer = interrupts.import_module("pymw.dispatching.repairs.repairer")
             self._repairer = repairer.Repairer(interface, self.tasks, self._take_ends)
         if interface.on_volunteers:
             narrow = interrupts.import_module("pymw.dispatching.narrow_computers")
             self._repetitions, self._integers = narrow.Repetitions(interface), narrow.NumpyIntegers()
+            self._excluded = narrow.ExcludedPlatforms()
         self._match = match
         self._limits = Limits()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
@@ -363,6 +365,8 @@ class Dispatcher(Owner):
         settled: list[Settled] = []
         refused: list[Any] = []
         for task, end in reported:
+            if self._excluded:
+                self._excluded.check(task, end)
             if self._repetitions and self._repetitions.widen(task, end):
                 self._files.drop(task)  # or lines that it has appended would arrive twice
                 if self._try_again(task, end, None):

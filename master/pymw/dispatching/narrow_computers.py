@@ -113,6 +113,28 @@ def _is_limit(failure: Any) -> bool:
     return False
 
 
+class ExcludedPlatforms:
+    """Warns once if a task has run where its option `platforms` does not allow it.
+
+    The jobs of a run's earlier start stay as they are if a computer has taken them, or until the project has
+    a computer for new ones.
+    """
+
+    def __init__(self) -> None:
+        self._warnings = WarnOnce()
+
+    def check(self, task: Task, end: Ending) -> None:
+        """Look at an attempt that has ended, before a repetition changes the task's options."""
+        allowed, platform = task.options.platforms, end.facts.get(_PLATFORM)
+        if allowed and platform in platform_names.known() and platform not in allowed:
+            self._warnings.warn(
+                f"{task.work.name} has run on {platform}, which platforms= excludes, because the project "
+                "had the call from an earlier start with other options. The run keeps such values: start a "
+                "new run if you doubt them",
+                topic="excluded platform",
+            )
+
+
 class NumpyIntegers:
     """Warns once if numpy's default integer was narrower in a task than it is in the program."""
 

@@ -20,6 +20,12 @@ def count_and_append(_=None):
         journal.write(f"{number}\n")
 
 
+def count_if_there_and_append(_):
+    number = len(Path("journal.log").read_text().splitlines()) if Path("journal.log").exists() else 0
+    with Path("journal.log").open("a") as journal:
+        journal.write(f"{number}\n")
+
+
 def append_and_count(_):
     with Path("journal.log").open("a") as journal:
         journal.write("begun\n")
@@ -76,6 +82,13 @@ def test_calls_that_read_what_the_others_change_get_one_warning(master, function
     list(master.map(function, range(4)))
     (message,) = caplog.messages
     assert f"{function.__name__} {WARNING}" in message and "did not see each other's changes" in message
+
+
+def test_so_do_calls_that_each_find_the_file_missing_and_begin_it_with_the_same_line(master, caplog):
+    Path("journal.log").unlink()
+    list(master.map(count_if_there_and_append, range(3)))
+    (message,) = caplog.messages
+    assert WARNING in message
 
 
 @pytest.mark.parametrize("function", [append, *more(rewrite)])

@@ -34,7 +34,7 @@ APPENDED = "appended"  # only appended to; the number is its size before
 UPDATED = "updated"  # written after the task had read it or asked for it, or opened without being emptied
 CHANGED = "changed"  # created or changed by code that cannot be watched; a folder's name ends in a slash
 MORE_ANEW = "more-anew"  # all written files without a line of their own are ANEW
-READ = "read"  # an input whose contents or size the task may have used
+READ = "read"  # an input whose contents or size the task may have used; or a file that it begins by appending
 OTHER_INPUTS = "."  # in the place of a path: all inputs that the task has not written may be READ
 REMOVED = "removed"
 UNSENT = "unsent"  # written, but too large to be sent back, or with a name that cannot be sent
@@ -149,7 +149,7 @@ class Watch(object):
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
         self._missed, self._incomplete, self._removed = [], set(), set()
-        self._permissions, self._read = set(), set()
+        self._permissions, self._read, self._begun = set(), set(), set()
         self._patterns, self._outside, self._unwritten = set(), set(), set()
 
     def begin(self):
@@ -263,6 +263,8 @@ class Watch(object):
         if kind == APPENDED and self._asked.get(name, True):
             size = (_state(self._lstat, self._place(name)) or (0,))[0]
         elif name in self._asked or name in self._incomplete:
+            if kind == APPENDED:  # it has found the file missing, which is as good as reading it
+                _add(self._begun, name)
             kind = UPDATED
         self._written[name] = kind, size
 
@@ -390,7 +392,7 @@ class Watch(object):
         inputs = sorted([name for name in self._read.union(edited) if self._before.get(name)])
         if len(inputs) > _MAX_READ:
             inputs = [OTHER_INPUTS] + [name for name in inputs if name in changes]
-        return [(READ, 0, name) for name in inputs]
+        return [(READ, 0, name) for name in inputs + sorted(self._begun.difference(inputs))]
 
     def _listings(self, aliases):
         if not self._patterns:

@@ -51,6 +51,8 @@ def examine(paths: list, hidden: PicklesItself, absolute: Path) -> dict:
     Path("out/text.txt").write_text("größe\n日本\n")
     with open("out/table.csv", "w") as table:  # noqa: PTH123  as scientists write it
         csv.writer(table).writerows([[1, 2], [3, 4]])
+    with Path("out/both.txt").open("w+") as both:
+        both.write("one\ntwo\n")
     with Path("journal.log").open("a") as journal:
         journal.write(f"second{os.linesep}")
     return {

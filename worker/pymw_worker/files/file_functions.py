@@ -22,6 +22,7 @@ _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
 _OPENING_TEXT = (("builtins", "open"), ("io", "open"))  # those with the parameter `newline`
 _NEWLINE = 5  # its position
+_ONLY_NEW_TEXT = [set(letters) for letters in ("w", "w+", "x", "x+", "a")]  # modes that read nothing older
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
@@ -170,11 +171,11 @@ class _Redirected(object):
 def _with_unix_line_ends(args, kwargs):
     """Return the arguments of `open` with newline="\\n" if it writes text, and leaves that to the system.
 
-    A file that is also read keeps the system's: no value of `newline` translates in only one direction.
+    A file whose old contents can be read keeps the system's: no `newline` translates in only one direction.
     """
     mode = (args[1:] or (kwargs.get("mode", "r"),))[0]
     newline = (args[_NEWLINE:] or (kwargs.get("newline"),))[0]
-    if newline is not None or not isinstance(mode, str) or mode.replace("t", "") not in ("w", "a", "x"):
+    if newline is not None or not isinstance(mode, str) or set(mode) - set("t") not in _ONLY_NEW_TEXT:
         return args, kwargs
     if len(args) > _NEWLINE:
         return args[:_NEWLINE] + ("\n",) + args[_NEWLINE + 1 :], kwargs

@@ -122,10 +122,12 @@ def test_values_and_files_are_equal_or_the_difference_is_named(
     monkeypatch.chdir(tmp_path / "generic")
     sent = set()
     add = pymw.Master._add
-    # A finished task has dropped its function's files.
-    monkeypatch.setattr(
-        pymw.Master, "_add", lambda self, task: (sent.update(inputs_of(task)), add(self, task))
-    )
+
+    def note_and_add(self, task):
+        sent.update(inputs_of(task))  # a finished task has dropped its function's files
+        return add(self, task)
+
+    monkeypatch.setattr(pymw.Master, "_add", note_and_add)
     future = master.submit(names[f"task{seed}"], argument)
     error = future.exception(120)
 

@@ -177,14 +177,13 @@ def test_compiled_code_finds_the_paths_of_variables_on_a_computer_that_lacks_the
     ]
     write(study.parent, {"up.txt": "a"})
     master = generic.options(files=["data", "../up.txt"])
-    created = []
     with monkeypatch.context() as patch:  # the tasks start when the program's files have gone
-        patch.setattr(pymw.Master, "_add", lambda _, task: created.append(task))
+        patch.setattr(pymw.Master, "_add", lambda _, task: task)
         futures = [master.submit(task, path) for task in tasks]
         returning = master.submit(function_of("def task(): return DATA, compiled(DATA / 'a.txt')", DATA=data))
     os.chdir("/")
     shutil.rmtree(study.parent)
-    for task in created:
+    for task in [*futures, returning]:
         master._add(task)
     assert [future.result(60) for future in futures] == ["a"] * len(tasks)
     assert returning.result(60) == (data, "a")

@@ -80,6 +80,7 @@ def test_the_tasks_of_a_computer_that_leaves_go_to_others_and_are_no_attempts(
         assert computer.status() == {"state": "left"}
         assert computer.ask().tasks() == [], "a request that was still on its way"
     assert project.finished_since(0) == [] and project.hosts() == []
+    assert project.counts().hosts == 0
 
 
 @pytest.mark.parametrize("is_signalled", [False, True], ids=["ssh", "slurm"])

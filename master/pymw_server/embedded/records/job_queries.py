@@ -170,12 +170,11 @@ def progress(db: sqlite3.Connection, names: Iterable[str]) -> dict[str, Progress
 
 
 def counts(db: sqlite3.Connection) -> Counts:
-    """Count workunits, results, computers and app versions."""
-
+    """Count workunits, results, app versions, and the computers that have not left."""
     tally = tallies.tally(db)
     results, hosts, versions = (
-        db.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
-        for table in ("result", "host", "app_version")
+        db.execute(f"SELECT count(*) FROM {rows}").fetchone()[0]
+        for rows in ("result", f"host WHERE NOT {HAS_LEFT}", "app_version")
     )
     over = results - tally.unsent - tally.in_progress
     return Counts(

@@ -79,6 +79,12 @@ def test_a_job_keeps_to_what_its_batch_system_says(node: Node) -> None:
     assert node.lends("NCPUS=4") == "64 128000 0"
 
 
+def test_it_warns_of_a_job_s_other_nodes_unless_srun_has_started_it(node: Node) -> None:
+    assert "has 4 nodes, but lends only this one" in node.lends(f"{SLURM} SLURM_JOB_NUM_NODES=4")
+    for variables in ("SLURM_JOB_NUM_NODES=1", "SLURM_JOB_NUM_NODES=4 SLURM_STEP_ID=0"):
+        assert node.lends(f"{SLURM} {variables}") == node.lends(SLURM)
+
+
 def test_a_job_lends_only_the_gpus_that_it_was_given(node: Node) -> None:
     assert node.lends(f"{SLURM} CUDA_VISIBLE_DEVICES=0").endswith("--no_gpus")  # from the user's profile
     assert node.lends(f"{SLURM} CUDA_VISIBLE_DEVICES=0 SLURM_JOB_GPUS=2").endswith(" 300")

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+import httpx
 import pymw
 import pytest
 from pymw.cli.main import main
@@ -178,6 +179,46 @@ def test_it_takes_no_other_code_signing_key(lab: Lab, computer: Computer, join_s
 
 def test_a_script_that_was_cut_off_does_nothing(computer: Computer) -> None:
     assert computer.run("head -n -1 join.sh | sh") == ""
+
+
+def test_it_refuses_windows_line_ends(computer: Computer, join_script: bytes) -> None:
+    computer.put("changed.sh", join_script.replace(b"\n", b"\r\n"))
+    assert re.fullmatch("pymw: .* Windows line ends.*\n", computer.run("sh < changed.sh", status=2))
+
+
+@pytest.mark.parametrize("harm", ["deleted", "unreachable"])
+def test_it_admits_that_it_could_not_tell_the_project(lab: Lab, computer: Computer, harm: str) -> None:
+    script = computer.start("exec sh join.sh --processors 1")
+    script.wait_to_say("has joined")
+    folder = folder_in(script.said(), computer)
+    secret = (folder / "secret").read_text()
+    with reserved_port() as port:
+        if harm == "deleted":  # as by a program that cleans /tmp
+            (folder / "secret").unlink()
+            assert script.wait() == 1 and "has deleted the files in" in script.said()
+        else:
+            (folder / "url").write_text(f"http://127.0.0.1:{port}/pymw/")
+            os.kill(script.pid, signal.SIGTERM)
+            assert script.wait() == 0
+    assert "could not tell it" in script.said()
+    assert_clean(computer)
+    httpx.post(
+        f"http://127.0.0.1:{lab.server.port}/pymw/computer/leave",
+        content=secret,
+        trust_env=False,
+        timeout=SOON,
+    )
+
+
+def test_a_place_that_is_nearly_full_is_the_last_resort(computer: Computer, join_script: bytes) -> None:
+    ending = b'make_directory; echo "$dir"; rm -r "$dir"'
+    computer.put("place.sh", join_script.replace(b'main "$@" </dev/null', ending))
+    computer.run("chmod 555 /ada", as_root=True)
+    sizes = {"var/tmp": "1g", "dev/shm": "3g"}
+    mounts = [f"mount -t tmpfs -o size={size} tmpfs {computer.root / place}" for place, size in sizes.items()]
+    assert computer.run("sh place.sh", before="\n".join(mounts)).startswith("/dev/shm/pymw-")
+    computer.run("chmod 755 /dev/shm", as_root=True)
+    assert computer.run("sh place.sh").startswith("/var/tmp/pymw-")
 
 
 def test_it_says_what_the_computer_lacks(computer: Computer, join_script: bytes) -> None:

@@ -1,6 +1,9 @@
 #!/bin/sh
 # Lends this computer to a PyMW project, until the script is stopped. It needs no root, and leaves no files.
 # It contains the volunteers' key, so keep it private. `pymw project join-script` has written it.
+# After a copy by way of Windows, the next line ends with a carriage return. The last "#" hides another.
+line_end=
+[ -z "$line_end" ] || { echo 'pymw: this script has Windows line ends. Copy it unchanged, with scp.' >&2; exit 2; } #
 
 url=@URL@
 usage='usage: sh join.sh [OPTION...]
@@ -102,6 +105,9 @@ measure() {
     gpus=${CUDA_VISIBLE_DEVICES-}${ROCR_VISIBLE_DEVICES-}
     [ -z "${SLURM_JOB_ID-}" ] || gpus=${SLURM_JOB_GPUS-}${SLURM_STEP_GPUS-}
     [ -z "$batch" ] || [ -n "$gpus" ] || no_gpus=--no_gpus
+    if [ "${SLURM_JOB_NUM_NODES:-1}" != 1 ] && [ -z "${SLURM_STEP_ID-}" ]; then
+        say "warning: this job has $SLURM_JOB_NUM_NODES nodes, but lends only this one. Use --array for more."
+    fi
 }
 
 # --- The private directory. Its name is pymw-NODE-PROCESS-STARTED-RANDOM, so that later starts know whose it is.
@@ -114,17 +120,26 @@ make_directory() {
     node=$({ uname -n; cat /etc/machine-id; readlink /proc/self/ns/pid; } 2>/dev/null | sha256sum | cut -c 1-8)
     set -- "${SLURM_TMPDIR-}" "${TMPDIR-}" /tmp /var/tmp /scratch /local /dev/shm "${HOME-}"
     for place; do remove_left "$place"; done
+    # A task of the usual size goes only to a computer with about 1.5 GB of room, so less is the last resort.
+    choose_place 2e9 "$@" || choose_place 3e8 "$@" ||
+        fail "found no directory with 300 MB of room in which programs may run. Set TMPDIR to one."
+}
+
+# choose_place BYTES PLACE...: makes dir in the best place that has this much room.
+choose_place() {
+    room=$1
+    shift
     # The types of statfs(2): first local disks (ext, XFS, Btrfs, ZFS, F2FS, overlay), then tmpfs, then any.
     for types in 'ef53|58465342|9123683e|2fc12fc1|f2f52010|794c7630' 1021994 '.*'; do
         for place; do
             stat -f -c '%t %a %S' "$place" 2>/dev/null |
-                awk "/^($types) / && \$2 * \$3 > 3e8 { fits = 1 } END { exit !fits }" || continue
+                awk "/^($types) / && \$2 * \$3 > $room { fits = 1 } END { exit !fits }" || continue
             dir=$(cd -P "$place" && mktemp -d "${PWD%/}/pymw-$node-$$-$(started $$)-XXXXXX" 2>/dev/null) || continue
             echo '#!/bin/sh' >"$dir/try" && chmod 700 "$dir/try" && "$dir/try" 2>/dev/null && return
             rm -rf "$dir"
         done
     done
-    fail "found no directory with 300 MB of room in which programs may run. Set TMPDIR to one."
+    return 1
 }
 
 # remove_left PLACE: cleans up after this user's scripts on this node that were killed.
@@ -172,10 +187,11 @@ processes_here() {
     done
 }
 
-# Leaves the project, and removes the current directory with its processes.
+# Leaves the project, and removes the current directory with its processes. Fails if the project was not told.
 leave() {
     # The project hears it first, so that it takes the end of the tasks for no error.
-    for _ in 1 2; do [ ! -s secret ] || request 8 "$(cat url)computer/leave" secret >/dev/null && break; done
+    for _ in 1 2; do [ -s secret ] && request 8 "$(cat url)computer/leave" secret >/dev/null && break; done
+    untold=$?
     for signal in TERM 0 0 0 KILL KILL KILL; do
         processes=$(processes_here 2>/dev/null)
         [ -n "$processes" ] || break
@@ -186,6 +202,7 @@ leave() {
         case $(readlink "$link") in "$PWD"/*) rm -f "$link" ;; esac
     done
     rm -rf "$PWD" 2>/dev/null || { chmod -R u+rwx "$PWD" && rm -rf "$PWD"; }
+    return $untold
 }
 
 # A second process leaves as soon as this one closes a pipe, so that even signal 9 cleans up.
@@ -194,8 +211,17 @@ leave_at_the_end() {
     (trap '' HUP INT QUIT TERM PIPE USR1 USR2 XCPU; read -r _ <alive; leave) &
     guard=$!
     exec 3>alive
-    trap 'trap "" HUP INT QUIT TERM PIPE; exec 3>&-; wait $guard; [ -z "$computer" ] || say "left the project."' EXIT
+    trap 'trap "" HUP INT QUIT TERM PIPE; exec 3>&-; wait $guard; say_goodbye $?' EXIT
     trap 'exit 0' HUP INT QUIT TERM PIPE USR1 USR2 XCPU
+}
+
+# say_goodbye STATUS: reports the status of `leave`.
+say_goodbye() {
+    case $computer:$1 in
+        :*) ;;
+        *:0) say "left the project." ;;
+        *) say "left the project, but could not tell it so. Any calls from here go to others once they are late." ;;
+    esac
 }
 
 # --- BOINC's client
@@ -236,9 +262,9 @@ follow_project() {
             refused) fail "the project refuses this computer: $(field reason)" ;;
             left) exit 0 ;;
             joined)
-                [ -n "$computer" ] || say "$(uname -n) has joined $url as computer $(field computer)," \
+                earlier=$computer computer=$(field computer) idle=$(field idle)
+                [ -n "$earlier" ] || say "$(uname -n) has joined $url as computer $computer," \
                     "with $processors processor(s) and $megabytes MB, in $dir."
-                computer=$(field computer) idle=$(field idle)
                 say_once "$(field note)"
                 say_once "$(field warning | sed 's/^/warning: /')"
                 is_number "$idle" || idle=0
@@ -293,6 +319,7 @@ main() {
     last_call=$(now) rounds=0
     while sleep 1 3>&- & wait $!; kill -0 $client 2>/dev/null; do
         check_connection
+        [ -s secret ] || fail "something has deleted the files in $dir. Start the script again."
         rounds=$((rounds + 1))
         if [ -z "$computer" ] || [ $((rounds % 5)) = 0 ]; then follow_project; fi
     done

@@ -26,10 +26,10 @@ from pymw_server.embedded.records.app_versions import AppVersion
 # The words are the client's (client/client_state.cpp). After 20 later problems, it has got the files.
 _HAS_FAILED = f"""
 SELECT 1 FROM (
-    SELECT id, exit_status FROM result INDEXED BY result_problem_of_host
-    WHERE host = ? AND problem != '' ORDER BY id DESC LIMIT 20) AS latest
+    SELECT id AS failed, exit_status FROM result INDEXED BY result_problem_of_host
+    WHERE host = ? AND problem != '' ORDER BY id DESC LIMIT 20)
 WHERE exit_status = {DOWNLOAD_FAILED}
-    AND (SELECT instr(stderr, 'app_version download error') FROM result WHERE id = latest.id)"""
+    AND (SELECT instr(stderr, 'app_version download error') FROM result WHERE id = failed)"""
 
 
 def original_of(db: sqlite3.Connection, name: str) -> str:

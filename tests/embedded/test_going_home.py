@@ -383,6 +383,35 @@ def test_leaving_a_map_at_the_next_start_keeps_what_was_computed(
         assert list(master.map(square, range(3), timeout=60)) == [0, 1, 4]
 
 
+def test_a_retry_replaces_no_job_for_which_the_project_could_not_be_asked(
+    project: Project, run: Path, new_client: NewClient, tmp_path: Path, monkeypatch
+) -> None:
+    def be_offline(*_: object) -> None:
+        raise Unreachable("the network is down")
+
+    with ended_by(KeyboardInterrupt, opened(project, run, retries=1)) as master:
+        master.submit(square, 3)
+        wait_for(lambda: open_calls(project) == 1)
+    assert work_on_all(project, new_client(), tmp_path, 0) == 1
+    with (
+        monkeypatch.context() as patch,
+        pytest.raises(Unreachable),
+        opened(project, run, retries=1) as master,
+    ):
+        patch.setattr(master._interface._backend, "existing_jobs", be_offline)
+        master.submit(square, 3).result(10)
+    with opened(project, run, retries=1) as master:
+        assert master.submit(square, 3).result(60) == 9
+
+
+def test_a_start_that_replaces_jobs_says_when_it_may_be_stopped(project: Project, run: Path, caplog) -> None:
+    for memory in (4e9, 2e8):
+        caplog.clear()
+        with ended_by(KeyboardInterrupt, opened(project, run, memory=memory)) as master:
+            master.submit(square, 1)
+            wait_for(lambda: PROMISE in caplog.text, "the promise", 20)
+
+
 def test_pymw_map_hands_over_when_its_input_has_ended(project: Project, run: Path) -> None:
     quick = "from pymw.interfaces.packing import advance; advance._WITHOUT_VALUE = 1"
     program = f"{quick}; from pymw.cli import main; main.main()"

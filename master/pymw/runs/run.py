@@ -447,6 +447,8 @@ class RunDispatcher(Dispatcher):
     def note(self, handles: list[tuple[Task, str]]) -> None:
         """Save the interface's handles of tasks; they are on the disk when this returns."""
         self._recorder.note([(task.record, store.sqlite_text(text)) for task, text in handles])
+        if any(text for _, text in handles):  # also of jobs that replace those of an earlier program
+            self._promise.note_hand_over()
 
     # Called by the dispatcher.
 
@@ -495,8 +497,12 @@ class RunDispatcher(Dispatcher):
                 self._idle.notify_all()
 
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
-        """Compute nothing again whose result the project still has."""
-        return not (self._adopts and end.is_local) and super()._try_again(task, end, error)
+        """Compute nothing again whose job or result the project may still have."""
+        # The job of an earlier program has not failed if this one could not ask for it.
+        may_have_job = end.status == ending.REFUSED and bool(task.record.handle)
+        if self._adopts and (end.is_local or may_have_job):
+            return False
+        return super()._try_again(task, end, error)
 
     def keep(self, settled: list[Settled]) -> None:
         """Save how tasks have ended; they are settled after that."""

@@ -1,6 +1,7 @@
 """Calls that read a file which other calls change get a warning, whichever ends first."""
 
 import logging
+import time
 from pathlib import Path
 
 import pymw
@@ -75,6 +76,15 @@ def master():
         yield master
 
 
+def run_together(master, calls):
+    """Make the calls in order, but submit all before the first can end."""
+    occupant = master.submit(time.sleep, SOON)  # of the only worker
+    futures = [master.submit(*call) for call in calls]
+    occupant.stop()
+    for future in futures:
+        future.result(SOON)
+
+
 @pytest.mark.parametrize(
     "function", [count_and_append, count_up, *more(append_and_count, open_for_both, append_size)]
 )
@@ -100,8 +110,7 @@ def test_calls_that_only_append_or_change_nothing_are_quiet(master, function, ca
 @pytest.mark.parametrize("reader_is_first", [True, False])
 def test_a_call_that_only_reads_is_named(master, reader_is_first, caplog):
     calls = [(read,), (append, 1)]
-    for future in [master.submit(*call) for call in (calls if reader_is_first else reversed(calls))]:
-        future.result(SOON)
+    run_together(master, calls if reader_is_first else reversed(calls))
     (message,) = caplog.messages
     assert f"read {WARNING}" in message
 
@@ -110,8 +119,7 @@ def test_a_call_with_more_inputs_than_its_report_can_name_gets_the_warning(maste
     others = [Path(f"{number}.txt") for number in range(150)]
     for path in others:
         path.touch()
-    for future in [master.submit(append, 1), master.submit(read, *others)]:
-        future.result(SOON)
+    run_together(master, [(append, 1), (read, *others)])
     assert f"read {WARNING}" in caplog.text
 
 

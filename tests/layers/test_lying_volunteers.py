@@ -202,6 +202,8 @@ def test_a_job_from_before_a_run_s_restart_is_repaired_too(
         finally:
             first.detach()
     complain(volunteer, ["public"], tasks=[early_job])
+    # Until then it waits for a computer, and the next start would simply replace it.
+    wait_for(lambda: project.finished([early_job.workunit]), "the failure of the early job", SOON, str)
     with pymw.Master("boinc", project.folder, **options) as second:
         try:
             future = second.submit(abs, -1)

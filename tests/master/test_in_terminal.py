@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.master.terminal_scenes import CALLS
 from tests.support.pseudo_terminal import Terminal
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs a pseudo-terminal")]
 
 SCENES = Path(__file__).with_name("terminal_scenes.py")
+CALLS = 6  # as in that file. Imported, its random.seed would count for every program of this process.
 VALUES = repr([number * number for number in range(CALLS)])
 OF_TASKS = [f"[work] square of {number}" for number in range(CALLS)]
 BAR, PLAIN_LINE = "% 0/", "tasks: 0 of "

@@ -235,7 +235,8 @@ class Packer(Interface):
                 self._note_computer(worker, 0)
                 task.run(worker)
         wanted = [self.listener.started(each, worker) for each in tasks]
-        self.listener.room_again()
+        if job is not None:  # otherwise its end follows at once, and the next job should know its time
+            self.listener.room_again()
         return any(wanted)
 
     def ended(self, reports: Iterable[tuple[Task, Ending]]) -> None:

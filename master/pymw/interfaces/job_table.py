@@ -199,13 +199,6 @@ class JobTable:
                     lane.waiting[call] = most_calls
                     lane.waiting.move_to_end(call, last=False)
 
-    def reorder(self, calls: list[Task], lane: Lane) -> None:
-        """Put waiting calls before all others, in this order."""
-        with self.lock:
-            for call in reversed(calls):
-                if self._places.get(call) is lane:
-                    lane.waiting.move_to_end(call, last=False)
-
     def remove(self, call: Task) -> Job | None:
         """Remove a call that is no longer needed. Return its job if that has no other call."""
         with self.lock:

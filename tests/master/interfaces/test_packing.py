@@ -22,7 +22,6 @@ from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
 from pymw.interfaces.packing.job import PackedJob as Job
 from pymw.interfaces.packing.job import calls_of, each_agrees
-from pymw.interfaces.packing.spreading import spread
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -307,8 +306,8 @@ def test_a_job_s_arguments_stay_below_the_upload_limit() -> None:
 
 
 def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_a_job() -> None:
+    group = Group(None, Options(), Sizes(may_stop=True))  # type: ignore[arg-type]
     table = job_table.JobTable()
-    group = Group(table, None, Options(), Sizes(may_stop=True))
     table.wait([pymw.Future(None, None, b"", Options(), None) for _ in range(150)], group.lane)
 
     def jobs_after(seconds: float) -> int:
@@ -552,8 +551,7 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
         for _ in range(3):
             repack(interface)
         after = sent_calls(interface)
-        assert sorted(chain(*after)) == sorted(chain(*before))
-        assert max(chain(*after[:14])) < min(chain(*after[-10:])), "calls are mixed only with near ones"
+        assert list(chain(*after)) == list(chain(*before))
         assert len(after[10]) == 1 if first < later else len(after[10]) > 10
 
         interface.seconds = first
@@ -564,46 +562,6 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
         interface.finish(master)
         assert list(mapped) == [x * x for x in range(600)]
     assert sum(interface.sizes) == 600
-
-
-@pytest.mark.parametrize("has_run", [False, True])
-@pytest.mark.usefixtures("prompt")
-def test_the_last_calls_of_a_sorted_sweep_are_shared_among_all_jobs(tmp_path: Path, has_run: bool) -> None:
-    interface = Lasting({})
-    interface.seconds, interface.processors = 0.05, 8
-    with pymw.Master(interface, run=tmp_path / "run" if has_run else None) as master:
-        with in_no_time(master):
-            master.map(square, range(108))
-        wait_for(lambda: len(interface.sent) == 28)
-        finish_first(interface, 28)
-        wait_for(lambda: sum(map(len, sent_calls(interface))) == 80, "all calls")
-        longest = [sum(x >= 81 for x in job) for job in sent_calls(interface)]
-        assert max(map(len, sent_calls(interface))) > 5 and max(longest) <= math.ceil(27 / 8) + 1
-        master.cancel()
-
-
-def test_any_stretch_of_mixed_calls_samples_every_part_and_period_of_a_sweep() -> None:
-    chance = random.Random(0)
-    for _ in range(200):
-        period, count = chance.randrange(2, 9), chance.randrange(100, 3000)
-        order = [call.number for call in spread(SimpleNamespace(call=b"", number=n) for n in range(count))]
-        assert order[0] == 0 and sorted(order) == list(range(count))
-        start = chance.randrange(count - 40)
-        stretch = order[start : start + 40]
-        assert sum(number >= 0.75 * count for number in stretch) in range(4, 17)
-        assert len({number % period for number in stretch}) > 1
-
-
-def test_neighbours_with_the_same_large_argument_stay_together() -> None:
-    interface = FakeVolunteer()
-    interface.completes_calls = True
-    tables = [bytes([number]) * 2_000_000 for number in range(3)]
-    with pymw.Master(interface) as master:
-        many = master.for_many_calls()
-        tasks = [many.submit(len, table) for table in tables for _ in range(5)]
-        order = [tasks.index(task) for task in spread(tasks)]
-        master.cancel()
-    assert order != sorted(order) and [number // 5 for number in order] == [0] * 5 + [1] * 5 + [2] * 5
 
 
 @pytest.mark.parametrize("seed", [0, *more(*range(1, 20))])

@@ -16,7 +16,6 @@ from itertools import islice
 from pymw.interfaces.base import Task
 from pymw.interfaces.job_table import Job, JobTable, Stage
 from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, fitting
-from pymw.interfaces.packing.spreading import spread
 
 PORTION = 200  # jobs that are made together; the program can stop between two portions
 
@@ -66,12 +65,7 @@ class Reserve:
         if not self._outdated:
             self._review(group, limits)
         waiting = len(group.lane.waiting)
-        size = group.size(limits, self._outdated_calls + waiting)
-        old, in_order = self._take_outdated(group, size)
-        step = limits.calls_to_mix(size) if size > 1 else 1
-        calls = deque[Task]()
-        for start in range(0, len(in_order), step):
-            calls += spread(in_order[start : start + step])
+        old, calls = self._take_outdated(group, group.size(limits, self._outdated_calls + waiting))
         new = []
         while calls:
             size = group.size(limits, len(calls) + self._outdated_calls + waiting)
@@ -82,9 +76,9 @@ class Reserve:
                 calls.popleft()
         return old, new
 
-    def _take_outdated(self, group: Group, size: int) -> tuple[list[Job], list[Task]]:
+    def _take_outdated(self, group: Group, size: int) -> tuple[list[Job], deque[Task]]:
         """Take jobs with enough calls for a portion of new jobs of this size; return these calls, too."""
-        old, calls = list[Job](), list[Task]()
+        old, calls = list[Job](), deque[Task]()
         while self._outdated and len(calls) < size * PORTION and len(old) < max(size, _MOST_REPLACED):
             job = self._outdated.popleft()
             self._outdated_calls -= len(job.calls)

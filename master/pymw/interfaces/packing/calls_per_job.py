@@ -13,13 +13,11 @@ import time
 from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass
-from itertools import islice, takewhile
 from typing import NamedTuple
 
 from pymw.files import parcels
 from pymw.interfaces.base import Task
-from pymw.interfaces.job_table import JobSize, JobTable, Lane
-from pymw.interfaces.packing.spreading import spread
+from pymw.interfaces.job_table import JobSize, Lane
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blob_files
@@ -79,10 +77,6 @@ class Limits:
     def enough_jobs(self) -> int:
         """How many jobs must wait for a computer, so that every computer that asks gets work."""
         return _FOR_OTHERS + _UNTAKEN * self.processors
-
-    def calls_to_mix(self, calls_per_job: int) -> int:
-        """Return how many calls the next jobs of all processors have together."""
-        return calls_per_job * _PARTS * self.processors
 
 
 class Calls(NamedTuple):
@@ -197,15 +191,13 @@ class Group:
         speed: The computers' speed, relative to a typical one.
     """
 
-    def __init__(self, table: JobTable, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
+    def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
         """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
         self.options = options
         self.lane = Lane()
         self.sizes = sizes
         self.speed = 1.0
         self.made = self.last_call = time.monotonic()
-        self._table = table
-        self._mixed = 0  # of the first waiting calls
         self._has_begun = False
         self._of_calls = bundle
         self._of_jobs: CodeBundle | None = None
@@ -240,19 +232,7 @@ class Group:
     def first_calls(self, limits: Limits) -> Calls | None:
         """Return the calls for the next job, however many jobs there are; None if no call waits."""
         waiting = self.lane.waiting
-        size = self.size(limits, len(waiting))
-        if size > 1 and self._mixed < size:
-            self._mix(limits.calls_to_mix(size))
-        calls = fitting(waiting.items(), size, limits)
-        self._mixed = max(0, self._mixed - len(calls.tasks)) if calls else 0
-        return calls
-
-    def _mix(self, most: int) -> None:
-        """Mix the first waiting calls, unless these are of a failed job, and need small ones anyway."""
-        waiting = self.lane.waiting
-        first = list(takewhile(lambda call: waiting[call] == math.inf, islice(waiting, most)))
-        self._table.reorder(spread(first), self.lane)
-        self._mixed = len(first)
+        return fitting(waiting.items(), self.size(limits, len(waiting)), limits)
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""

@@ -326,7 +326,7 @@ class Packer(Interface):
                 return group
         may_stop = not (self._outlives or self._interface.compares_results())
         sizes = self._sizes_of(task.bundle.unbound_digest, may_stop)
-        groups.append(Group(self._table, task.bundle, task.options, sizes))
+        groups.append(Group(task.bundle, task.options, sizes))
         if self._outlives:
             self._reserves[groups[-1]] = Reserve(self._table)
         return groups[-1]

@@ -311,15 +311,32 @@ def test_a_start_with_the_same_options_replaces_no_job(night):
     assert all(job.is_open or job.has_result for job in night.jobs())
 
 
-def test_a_run_that_an_earlier_release_has_left_is_finished(night):
-    left = go_home(night)
+def forget_terms(night):
+    """Make the run like one of 1.5.0."""
     with closing(sqlite3.connect(night.run / "run.sqlite")) as db:
-        db.execute("DROP TABLE jobs")  # it has saved no terms
+        db.execute("DROP TABLE jobs")
+
+
+def test_the_jobs_of_an_earlier_release_are_replaced_if_no_computer_can_run_them(night):
+    left = go_home(night, calls=3, memory=4e11)
+    forget_terms(night)
+    night.start(memory=2e8)
+
+    def sizes():
+        return {job.spec["memory_bound"] for job in night.open_jobs()}
+
+    wait_for(lambda: sizes() == {2e8}, "smaller jobs", SOON, night.tell)
+    assert night.open_calls() == left
+
+
+def test_a_run_that_an_earlier_release_has_left_is_finished(night):
+    go_home(night)
+    forget_terms(night)
     night.finish()
-    old = {job.name for job in night.open_jobs()}
+    night.submit(1)  # only new jobs are followed by the promise
     night.start()
-    wait_for(lambda: old.isdisjoint(job.name for job in night.open_jobs()), "new jobs", SOON, night.tell)
-    assert night.open_calls() == left[1:]
+    night.promise()
+    assert all(job.is_open or job.has_result for job in night.jobs()), "no job was replaced"
     night.leave("SIGINT")
     night.collect()
     assert set(night.computed.values()) == {1}

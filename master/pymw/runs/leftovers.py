@@ -38,7 +38,7 @@ class StoredLeftovers:
         """Return the unfinished jobs of earlier programs, by their names. Raises RunError."""
         calls = Counter(handle.partition(":")[0] for handle in self._store.left())
         terms = self._store.terms()
-        # Releases before 1.6.0 have saved no terms, so their waiting jobs count as outdated.
+        # Releases before 1.6.0 have saved no terms.
         return {name: LeftJob(count, frozenset(terms.get(name, "").split())) for name, count in calls.items()}
 
     def call_seconds(self) -> dict[str, float]:

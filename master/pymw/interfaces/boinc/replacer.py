@@ -112,7 +112,11 @@ class Replacer:
             log.warning("waiting tasks cannot go to a new platform yet: %s", error)
 
     def _unstarted_doubtful(self) -> list[Job]:
-        """Return the doubtful jobs that no computer has taken. The others stay as they are."""
+        """Return the doubtful jobs that no computer has taken. The others stay as they are.
+
+        So do jobs of releases that recorded no terms, until the project says that no computer can run them.
+        """
+        self._table.clear_doubt([job for job in self._table.doubtful() if not job.terms])
         jobs = [job for job in self._table.doubtful() if job.stage in (Stage.SENT, Stage.TAKEN)]
         states = self._backend.job_states([job.name for job in jobs]) if jobs else {}
         self._table.clear_doubt(job for job in jobs if states.get(job.name) is not JobState.UNSENT)

@@ -267,12 +267,14 @@ def test_a_program_that_cancels_some_calls_of_a_job_leaves_the_others(night):
 
 
 def test_the_calls_of_an_earlier_start_get_new_jobs_after_a_restore(night):
-    left = go_home(night)
+    go_home(night)
+    night.submit(1)  # for a promise, which shows that the program has found the earlier jobs
     night.start()
-    night.hand_over()
-    night.order("[master.status() for _ in range(2)]")
+    night.promise()
+    left = set(night.open_calls())
     night.restore()
-    wait_for(lambda: night.open_calls() == left, "all calls again", SOON, night.tell)
+    wait_for(lambda: left <= set(night.open_calls()), "all calls again", SOON, night.tell)
+    assert len(left) > 30
 
 
 @pytest.mark.parametrize("change", ["memory", "package", "platform"])

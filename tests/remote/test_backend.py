@@ -166,6 +166,22 @@ def test_existing_jobs_are_skipped(idle: Site, backend: RemoteBackend) -> None:
     other.close()
 
 
+def test_a_batch_that_is_lost_between_two_requests_has_no_jobs(
+    idle: Site, backend: RemoteBackend, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    backend.submit(jobs(backend, 1), BATCH)
+    other = RemoteBackend(idle.url)
+    statuses = other._rpc.statuses
+
+    def after_the_loss(*arguments):
+        backend.forget(BATCH)
+        return statuses(*arguments)
+
+    monkeypatch.setattr(other._rpc, "statuses", after_the_loss)
+    assert other.existing_jobs([f"{BATCH}_0"]) == set()
+    other.close()
+
+
 def test_a_partly_submitted_batch_is_completed(
     idle: Site, backend: RemoteBackend, lose: Callable[..., list[str]], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -492,7 +492,12 @@ class RemoteBackend(DescribedBackend):
                 return
             remote_batches = _remote_batches(batch, self._rpc)
             for each in remote_batches:
-                _, statuses = self._rpc.statuses([each.name], 0.0)
+                try:
+                    _, statuses = self._rpc.statuses([each.name], 0.0)
+                except Rejected as error:
+                    if error.reason.removeprefix(_NO_BATCH) != each.name:
+                        raise
+                    continue  # the project has lost it meanwhile, as by a restore
                 self._jobs.add(RemoteBatch(each.name, each.id, set(statuses)), statuses)
                 if each.state == rpc.ABORTED:
                     self._jobs.mark_cancelled(statuses)

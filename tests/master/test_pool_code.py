@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import operator
 import os
+import pickle
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any
 
@@ -109,3 +111,48 @@ def test_functions_are_forgotten_by_size(monkeypatch: pytest.MonkeyPatch, tmp_pa
         False,
         False,
     ]
+
+
+def in_thread(function: Any, *args: Any) -> Any:
+    with ThreadPoolExecutor(1) as threads:
+        return threads.submit(function, *args).result()
+
+
+LATE_IMPORT = """
+def f(meanwhile):
+    meanwhile()
+    import pymw_sent
+    return pymw_sent.f is f
+"""
+
+
+@pytest.mark.parametrize("others", [{}, {"pymw_other": ""}], ids=["without modules", "with others"])
+def test_a_task_keeps_its_modules_while_another_thread_runs_another_function(tmp_path, others):
+    def run_another():
+        assert call(load(pickle.dumps(abs), tmp_path, **others), -1) == 1
+
+    loaded = in_thread(lambda: load(pickle.dumps(Sent()), tmp_path, pymw_sent=LATE_IMPORT))
+    assert in_thread(call, loaded, lambda: in_thread(run_another))
+
+
+SLOW_IMPORT = """
+import sys
+sys.meanwhile()
+from pymw_other import version
+def f():
+    return version
+"""
+
+
+def test_a_function_loads_its_own_modules_while_another_thread_loads_other_versions(tmp_path, monkeypatch):
+    others = []
+
+    def meanwhile():
+        others.append(threads.submit(load, pickle.dumps(abs), tmp_path, pymw_other="version = 2"))
+        wait(others, timeout=0.2)  # it is right to wait until this function is loaded
+
+    monkeypatch.setattr(sys, "meanwhile", meanwhile, raising=False)
+    with ThreadPoolExecutor(1) as threads:
+        loaded = load(pickle.dumps(Sent()), tmp_path, pymw_sent=SLOW_IMPORT, pymw_other="version = 1")
+    assert call(loaded) == 1
+    assert call(others[0].result(), -3) == 3

@@ -12,6 +12,7 @@ import shutil
 import sys
 import tempfile
 import threading
+from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import cache, partial
@@ -34,6 +35,8 @@ _KEPT_BYTES = 1 << 25  # of their bundles; the loaded objects take about the sam
 _ALWAYS_KEPT = 2  # regardless of their size: a program may call two functions in turn
 _MAIN = ("__main__", "__mp_main__")  # multiprocessing has both for the same module
 _moving = threading.RLock()  # held by the task that has changed the current folder
+# Held to change sys.modules, and to load from it: some libraries run tasks in threads. Take `_moving` first.
+_swapping = threading.RLock()
 
 __all__ = ["Code", "Missing", "Unloadable", "leave", "load", "load_names"]
 
@@ -62,8 +65,9 @@ class Code:
         self._main = function.Main(self._write_main)
         self._loader = _Loader(self._main.__dict__)
         function.check(self._bundle)
-        self._modules = _modules(self._bundle, scratch)
-        with self.place():
+        with _swapping:
+            self._modules = _modules(self._bundle, scratch)
+        with self.place(), _swapping, self:  # another thread may have entered its function meanwhile
             self.function = function.load_function(self._bundle, self._loader, self._main.__dict__)
         self._permanent = len(self.owners)
         self.handed_on = variables.HandedOn(self.owners if variables.process.is_single else [])
@@ -215,16 +219,17 @@ class _ProgramInPlace:
     """Puts the modules of one function at a time into sys.modules."""
 
     def __init__(self) -> None:
-        self._lock = threading.RLock()
         self._loader: Loader | None = None
         self._replaced: dict[str, Any] = {}  # the entries of sys.modules before the first function
 
     def enter(self, modules: user_modules.UserModules | None, main: ModuleType, loader: Loader) -> None:
-        with self._lock:
+        with _swapping:
             if not self._replaced:
                 _allow_multiprocessing()
             self._leave_loader()
-            user_modules.enter(modules)
+            # A task that runs in another thread may still import its modules.
+            if modules is not None or threading.current_thread() is threading.main_thread():
+                user_modules.enter(modules)
             for name in _MAIN:
                 if name in sys.modules:
                     self._replaced.setdefault(name, sys.modules[name])
@@ -233,7 +238,7 @@ class _ProgramInPlace:
             self._loader = loader
 
     def leave(self) -> None:
-        with self._lock:
+        with _swapping:
             self._leave_loader()
             library_settings.leave()
             user_modules.enter(None)
@@ -252,27 +257,26 @@ class _LoadedFunctions:
     """The functions that this process keeps, by their bundles' digests; the least recently used is first."""
 
     def __init__(self) -> None:
-        self.by_digest: dict[str, Code] = {}
-        self._latest_digest = ""
+        self.by_digest: OrderedDict[str, Code] = OrderedDict()
+        self._lock = threading.RLock()
         self._dropped_bytes = 0  # since the last garbage collection
 
     def get(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
         """See `load`."""
-        if digest == self._latest_digest:
-            return self.by_digest[digest]
-        code = self.by_digest.pop(digest, None)
-        if code is None:
+        with self._lock:
+            if digest in self.by_digest:
+                self.by_digest.move_to_end(digest)
+                return self.by_digest[digest]
             if data is None:
                 raise Missing(digest)
-            self._latest_digest = ""  # that function may be dropped now
             self._make_room(len(data))
-            try:
-                code = Code(data, digest, scratch)
-            except (FormatError, OSError) as error:
-                reason = text.reason(error)
-                raise Unloadable(f"the function's code bundle cannot be used: {reason}") from error
-        self.by_digest[digest] = code
-        self._latest_digest = digest
+        try:
+            code = Code(data, digest, scratch)  # without the lock: it may wait for a task with files
+        except (FormatError, OSError) as error:
+            reason = text.reason(error)
+            raise Unloadable(f"the function's code bundle cannot be used: {reason}") from error
+        with self._lock:
+            self.by_digest[digest] = code
         return code
 
     def _make_room(self, size: int) -> None:

@@ -51,9 +51,6 @@ class UserModules:
         new = {path: member for path, member in members.items() if path not in self._digests}
         if not new:
             return
-        was_in = _current == [self]
-        if was_in:
-            enter(None)  # it may replace other names from now on
         unpacked: Path | None = None
         for top in sorted({_top(path) for path in new}):
             members_of_top = {path: member for path, member in members.items() if _top(path) == top}
@@ -66,9 +63,10 @@ class UserModules:
             for path, member in members_of_top.items():
                 self._digests[path] = member.digest
                 self._add_file(path, root, bundle)
+            # The others stay in sys.modules, because a task may be using them in another thread.
+            if _current == [self] and top not in self._tops:
+                self._covered.update(_take({top}))
             self._tops.add(top)
-        if was_in:
-            enter(self)
 
     def _add_file(self, path: str, root: Path, bundle: Bundle) -> None:
         parts = path.split("/")
@@ -84,19 +82,15 @@ class UserModules:
 
     def put_in(self) -> None:
         """Put these modules into sys.modules, and make `import` find them first."""
-        self._covered = self._take()
+        self._covered = _take(self._tops)
         sys.modules.update(self._loaded)
         sys.meta_path.insert(0, self)
 
     def take_out(self) -> None:
         """Restore sys.modules and `import`."""
         sys.meta_path.remove(self)
-        self._loaded = self._take()
+        self._loaded = _take(self._tops)
         sys.modules.update(self._covered)
-
-    def _take(self) -> dict[str, ModuleType]:
-        names = [name for name in sys.modules if name.partition(".")[0] in self._tops]
-        return {name: sys.modules.pop(name) for name in names}
 
     def find_spec(
         self, name: str, path: Sequence[str] | None, target: ModuleType | None = None
@@ -164,6 +158,12 @@ def enter(modules: UserModules | None) -> None:
     if modules is not None:
         modules.put_in()
         _current.append(modules)
+
+
+def _take(tops: set[str]) -> dict[str, ModuleType]:
+    """Remove these packages and their modules from sys.modules, and return them."""
+    names = [name for name in sys.modules.copy() if name.partition(".")[0] in tops]
+    return {name: sys.modules.pop(name) for name in names}
 
 
 def _top(path: str) -> str:

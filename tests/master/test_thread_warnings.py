@@ -1,5 +1,7 @@
 """Beside a terminal, a warning of one of PyMW's threads obeys the program's filters as any other does."""
 
+import subprocess
+import sys
 import threading
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -37,3 +39,30 @@ def test_an_error_reaches_the_thread_that_warns(our_thread):
     with warnings.catch_warnings(), pytest.raises(UserWarning, match="careful"):
         warnings.simplefilter("error", UserWarning)
         our_thread.submit(cause_a_warning).result()
+
+
+_LOGS_AT_THE_END = """
+import atexit, logging, threading
+from pymw import terminal
+from pymw.system import thread_warnings
+
+terminal.is_terminal = lambda stream: True
+log, is_ending = logging.getLogger("pymw"), threading.Event()
+thread_warnings.relay_loggers()
+
+def close():
+    is_ending.wait()
+    log.warning("tasks stay")
+
+ours = threading.Thread(target=close, name="pymw closes", daemon=True)
+ours.start()
+atexit.register(ours.join)
+atexit.register(is_ending.set)
+"""
+
+
+@pytest.mark.moderate
+def test_a_record_is_shown_once_although_the_program_is_ending_and_gets_no_more_threads():
+    command = [sys.executable, "-c", _LOGS_AT_THE_END]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
+    assert done.stderr == "tasks stay\n"

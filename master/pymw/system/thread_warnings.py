@@ -35,17 +35,20 @@ class _Relay:
         self._executor: concurrent.futures.Executor | None = None
         self._last: concurrent.futures.Future[object] | None = None
 
-    def give(self, show: Callable[[], object]) -> None:
-        """Have a function called, and wait a moment for it, unless an earlier one is stuck."""
+    def takes(self, show: Callable[[], object]) -> bool:
+        """Have a function called, and wait a moment for it, unless an earlier one is stuck.
+
+        Returns False if the program is ending, and so has no thread for it.
+        """
         is_stuck = self._last is not None and not self._last.done()
         try:
             self._executor = self._executor or concurrent.futures.ThreadPoolExecutor(1, "warnings of pymw")
             self._last = last = self._executor.submit(copy_context().run, show)
-        except RuntimeError:  # the program is ending
-            show()
-            return
+        except RuntimeError:
+            return False
         if not is_stuck:
             concurrent.futures.wait([last], _PATIENCE)
+        return True
 
 
 _relay = _Relay()
@@ -55,9 +58,7 @@ if hasattr(os, "register_at_fork"):
 
 def give(show: Callable[[], object]) -> None:
     """Call a function that warns, and that raises nothing. PyMW's threads do not wait long for it."""
-    if _must_not_block():
-        _relay.give(show)
-    else:
+    if not (_must_not_block() and _relay.takes(show)):
         show()
 
 
@@ -76,7 +77,7 @@ def warn(message: str) -> None:
     file, line = frame.f_code.co_filename, frame.f_lineno
     module = frame.f_globals.get("__name__", "<string>")
     shown = frame.f_globals.setdefault("__warningregistry__", {})
-    _relay.give(partial(warn_at, message, file, line, module=module, registry=shown))
+    give(partial(warn_at, message, file, line, module=module, registry=shown))
 
 
 def warn_at(message: str, file: str, line: int, **of_module: Any) -> None:
@@ -103,10 +104,8 @@ def relay_loggers() -> None:
 
 def _is_for_this_thread(record: logging.LogRecord) -> bool:
     """Return True if logging should handle a record now; otherwise pass it on."""
-    if not _must_not_block():
-        return True
-    _relay.give(partial(logging.getLogger(record.name).handle, record))
-    return False
+    handle = partial(logging.getLogger(record.name).handle, record)
+    return not (_must_not_block() and _relay.takes(handle))
 
 
 def _must_not_block() -> bool:

@@ -1,6 +1,8 @@
 """What displays show goes around the program's own output, and nobody waits for it."""
 
+import gzip
 import logging
+import lzma
 import os
 import random
 import sys
@@ -149,3 +151,12 @@ def test_nobody_waits_twice_for_a_stream_that_is_stuck(monkeypatch):
     finally:
         released.set()
     wait_for(lambda: written == ["one\n", "two\n"])
+
+
+@pytest.mark.parametrize("module", [gzip, lzma])
+def test_lines_for_a_compressed_log_go_through_its_stream(module, tmp_path):
+    with module.open(tmp_path / "log", "wt", encoding="utf-8") as stream:
+        screen.say("ours\n", stream)
+        wait_for(lambda: not screen._texts and screen._busy_since is None)
+    with module.open(tmp_path / "log", "rt", encoding="utf-8") as stream:
+        assert stream.read() == "ours\n"

@@ -44,6 +44,10 @@ class Device:
             descriptor = stream.fileno()
         except (OSError, ValueError):
             return None
+        # A compressed file or an encrypted socket has a descriptor too, but changes the bytes on their way.
+        raw = getattr(stream.buffer, "raw", stream.buffer)
+        if type(raw) is not io.FileIO and not os.isatty(descriptor):
+            return None
         return cls(stream, descriptor, os.isatty(descriptor) and _knows_escape_codes(descriptor))
 
     def size(self) -> os.terminal_size:

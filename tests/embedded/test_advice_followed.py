@@ -93,8 +93,8 @@ def test_calls_that_fit_no_computer_say_so_beside_calls_that_fit(project, new_cl
         maps = [master.map(small, range(40)), master.options(memory=9e11).map(large, range(40))]
         try:
             unfit = "40 tasks: no known computer can take it: it needs 900 GB of memory"
-            wait_for(lambda: unfit in master.why(), "the reason of the large calls", 30, master.why)
-            assert "40 tasks: a computer gets it when it has room" in master.why()
+            fit = "40 tasks: a computer gets it when it has room"
+            wait_for(lambda: unfit in (why := master.why()) and fit in why, "both reasons", 30, master.why)
         finally:
             master.cancel()
             del maps

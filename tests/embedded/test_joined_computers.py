@@ -280,7 +280,8 @@ def test_a_real_client_joins_with_the_script_s_settings_and_leaves(lab: Lab, tmp
         wait_for(lambda: told(http, "status", secret)["state"] == "joined", "a request", 100, lab.tell)
         assert [host.ncpus for host in lab.project.hosts()] == [3]
         assert not list(folder.glob("master_*")), "it has asked without reading the front page first"
-        (request,) = folder.glob("sched_request_*")
-        assert signing_key.strip() in request.read_text() and "<client_brand>PyMW<" in request.read_text()
-        assert "<run_on_batteries>1" in request.read_text() and "idle_pct>12.5" in request.read_text()
+        (file,) = folder.glob("sched_request_*")  # the client empties it for each new request
+        request = wait_for(lambda: re.match("(?s).*</scheduler_request>", file.read_text()), "a whole one")[0]
+        assert signing_key.strip() in request and "<client_brand>PyMW<" in request
+        assert "<run_on_batteries>1" in request and "idle_pct>12.5" in request
         assert told(http, "leave", secret) == {"state": "left"} and lab.project.hosts() == []

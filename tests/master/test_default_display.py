@@ -60,7 +60,8 @@ def one_call(interface, while_waiting=lambda: None, make=pymw.Master, **options)
         finally:
             interface.go()
         future.result()
-        return master._dispatcher.display
+    screen.catch_up(SOON)  # the master waits only a moment
+    return master._dispatcher.display
 
 
 PROGRAM = """
@@ -214,7 +215,7 @@ def test_a_notebook_has_the_bar_and_the_output_in_the_cell_that_waits(hasty, mon
 
 
 def written(capsys):
-    screen.catch_up()
+    screen.catch_up(SOON)
     return capsys.readouterr().err
 
 

@@ -15,7 +15,7 @@ from pymw.dispatching import screen as screen_module
 from pymw.dispatching.screen import screen
 
 from tests.support.pseudo_terminal import Terminal
-from tests.support.waiting import wait_for
+from tests.support.waiting import PATIENCE, wait_for
 
 pytestmark = [
     pytest.mark.moderate,
@@ -32,7 +32,7 @@ def terminal(monkeypatch):
         yield opened
         screen.remove("first")
         screen.remove("second")
-        screen.catch_up()
+        screen.catch_up(PATIENCE)
 
 
 @pytest.fixture
@@ -69,7 +69,7 @@ def test_the_footer_gives_way_to_the_programs_output_and_leaves_no_trace(termina
     show_until(terminal, ["[bold]a", "b", "", "one"], first=["one"])
     screen.remove("first")
     terminal.until(lambda: terminal.lines() == ["[bold]a", "b"])
-    screen.catch_up()
+    screen.catch_up(PATIENCE)
     assert sys.stderr is terminal.stream and not {"write", "flush"} & {
         *vars(sys.stderr),
         *vars(sys.stderr.buffer),
@@ -106,7 +106,7 @@ def test_the_footer_leaves_a_line_editor_alone(terminal, as_standard):
     tty.setcbreak(terminal.device)
     for _ in range(2):
         screen.show("first", ["one"], "plain", terminal.stream)
-        screen.catch_up()
+        screen.catch_up(PATIENCE)
     assert "write" not in vars(sys.stderr.buffer)
     print(">>> ", end="", flush=True)
     terminal.until_it_shows(">>>")
@@ -157,6 +157,6 @@ def test_nobody_waits_twice_for_a_stream_that_is_stuck(monkeypatch):
 def test_lines_for_a_compressed_log_go_through_its_stream(module, tmp_path):
     with module.open(tmp_path / "log", "wt", encoding="utf-8") as stream:
         screen.say("ours\n", stream)
-        wait_for(lambda: not screen._texts and screen._busy_since is None)
+        screen.catch_up(PATIENCE)
     with module.open(tmp_path / "log", "rt", encoding="utf-8") as stream:
         assert stream.read() == "ours\n"

@@ -26,6 +26,7 @@ def test_another_thread_shows_it_once_for_the_line_that_caused_it(our_thread):
     shown = []
     with warnings.catch_warnings():
         warnings.resetwarnings()
+        warnings.simplefilter("ignore", ResourceWarning)  # of the garbage of other tests
         warnings.showwarning = lambda _, __, file, *___: shown.append((file, threading.current_thread().name))
         for _ in range(2):
             our_thread.submit(cause_a_warning).result()

@@ -67,7 +67,7 @@ def test_replace_pools_warns_if_the_library_creates_another_kind_of_pool():
     warns = pytest.warns(UserWarning, match="has sent no call")
     with warns as caught, pymw.replace_pools(project="lab"), multiprocessing.pool.ThreadPool(2) as pool:
         assert pool.map(abs, [-1]) == [1]
-    assert [each.filename for each in caught] == [__file__]
+    assert [each.filename for each in caught if each.category is UserWarning] == [__file__]
 
 
 def test_replace_pools_is_quiet_if_a_library_creates_its_pool_for_later():

@@ -1,6 +1,7 @@
 """The option files takes patterns, and the current directory."""
 
 import logging
+import os
 from pathlib import Path
 
 import pymw
@@ -37,6 +38,10 @@ def study(tmp_path, monkeypatch, caplog):
         ("**", ALL),
         ("data/.", ["data"]),
         ("**/*.csv", ["a.csv", "b.csv", "data/d.csv", "data/deep/e.csv"]),
+        ("d*/**/?.csv", ["data/d.csv", "data/deep/e.csv"]),
+        ("**/deep/**", ["data/deep/e.csv"]),
+        ("*/", ["data"]),
+        ("**/", ["data"]),
         ("d*/d.csv", ["data/d.csv"]),
         (["data/*.csv", "data/deep/*.csv"], ["data/d.csv", "data/deep/e.csv"]),
         (["a.csv", "[ab].csv"], ["a.csv", "b.csv"]),
@@ -52,6 +57,18 @@ def test_a_wildcard_follows_no_link_to_a_directory_elsewhere():
     Path("link").symlink_to("../above")
     assert [name for name, _ in Options(files=".").matched_files()] == ALL
     assert [name for name, _ in Options(files="link/*.csv").matched_files()] == ["link/f.csv"]
+
+
+@pytest.mark.only_if(Path("/").is_absolute(), reason="links need a privilege on Windows")
+def test_two_stars_enter_no_link_and_no_environment(monkeypatch):
+    """Each task looks again, and an environment has many thousands of files."""
+    Path("data/back").symlink_to("..")
+    Path("link").symlink_to("../above")
+    entered, scandir = set(), os.scandir
+    monkeypatch.setattr(os, "scandir", lambda path: entered.add(os.path.normpath(path)) or scandir(path))
+    names = [name for name, _ in Options(files="**/*.csv").matched_files()]
+    assert names == ["a.csv", "b.csv", "data/d.csv", "data/deep/e.csv"]
+    assert {path for path in entered if not Path(path).is_absolute()} == {".", "data", "data/deep"}
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from __future__ import annotations
 import glob
 import os
 import re
+from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 
@@ -43,9 +44,25 @@ def matched(listed: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
         if has_own_name or not is_pattern(path):
             pairs.append((name, path))
             continue
-        paths = tuple(sorted(glob.glob(path, recursive=True)))  # noqa: PTH207  as a shell, it skips dot files
+        is_wanted = os.path.isdir if path.endswith(("/", os.sep)) else bool
+        paths = tuple(sorted(filter(is_wanted, _matches(Path(path)))))
         pairs += _named(path, paths, Path.cwd()) or [(name, path)]
     return tuple(dict.fromkeys(pairs))
+
+
+def _matches(pattern: Path) -> Iterator[str]:
+    """Yield the paths that match as in a shell, which skips dot files, and whose `**` follows no link."""
+    if "**" not in pattern.parts:
+        yield from glob.iglob(str(pattern))  # noqa: PTH207  Path.glob matches dot files
+        return
+    position = pattern.parts.index("**")
+    before, after = pattern.parts[:position], pattern.parts[position + 1 :] or ("*",)
+    for start in _matches(Path(*before)):
+        for folder, names, _ in os.walk(start):
+            # glob would search these too, for each task. An environment has thousands of folders.
+            visible = [name for name in names if not name.startswith(".")]
+            names[:] = [name for name in visible if not _is_of_tool(Path(folder, name))]
+            yield from _matches(Path(glob.escape(folder), *after))
 
 
 @lru_cache(maxsize=16)
@@ -65,5 +82,8 @@ def _is_left_out(path: Path, top: Path) -> bool:
     """Return whether a path is a tool's folder, or a link to a folder that the user has not listed."""
     if not path.is_dir():
         return not path.is_file()
-    is_of_tool = path.name in OUR_FOLDERS or any(os.path.lexists(path / mark) for mark in MARKS_OF_TOOLS)
-    return is_of_tool or not path.resolve().is_relative_to(top.resolve())
+    return _is_of_tool(path) or not path.resolve().is_relative_to(top.resolve())
+
+
+def _is_of_tool(folder: Path) -> bool:
+    return folder.name in OUR_FOLDERS or any(os.path.lexists(folder / mark) for mark in MARKS_OF_TOOLS)

@@ -5,6 +5,7 @@ import gc
 import itertools
 import operator
 import os
+import pickle
 import threading
 import time
 import types
@@ -13,6 +14,9 @@ import weakref
 import pymw
 import pytest
 from pymw.dispatching import progress_display
+from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.tasks import ending
+from pymw.tasks.ending import Ending
 
 from tests.master.inline import Inline
 from tests.support.waiting import wait_for
@@ -298,3 +302,39 @@ def test_an_argument_of_shared_tuples_is_not_walked_as_a_tree():
     with pymw.Master(1) as master:
         assert list(master.map(len, [tree, tree])) == [2, 2]
         assert list(master.map(len, itertools.repeat(tree, 2))) == [2, 2]
+
+
+FAILURE = ("ValueError", "no fit", None)
+
+
+@pytest.mark.parametrize(
+    "lie",
+    [
+        7,
+        (7, {}),
+        ([1], {}),
+        ([1, 2, 3], {}),
+        ([1, 2], [0]),
+        ([1, 2], {0: 7}),
+        ([1, 2], {2: FAILURE}),
+        ([1, 2], {"0": FAILURE}),
+        ([1, 2], {}, ""),
+        ([1, 2], {0: FAILURE}, 7, 0.0),
+        ([1, 2], {}, "", "soon"),
+        ([1, 2], {}, "", float("nan")),
+    ],
+)
+def test_a_chunk_whose_value_does_not_have_its_calls_is_made_again_call_by_call(lie):
+    class Lying(Inline):
+        def start(self, tasks):
+            for task in tasks:
+                if isinstance(task.work.function, SeveralCalls):
+                    self.listener.ended([(task, Ending(ending.VALUE, pickle.dumps(lie)))])
+                else:
+                    super().start([task])
+
+    master = pymw.Master(Lying())
+    try:
+        assert list(master.map(abs, [-4, -5], chunksize=2, timeout=30)) == [4, 5]
+    finally:
+        master.detach()

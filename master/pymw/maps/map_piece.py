@@ -19,7 +19,7 @@ from pymw.future import PENDING, Future
 from pymw.interfaces.packing import job
 from pymw.maps import call_note
 from pymw.maps.chunking import Arguments
-from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.bundles.several_calls import SeveralCalls, is_result
 from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
@@ -243,8 +243,10 @@ class Piece:
                 self._open -= 1
                 if self._open:
                     return
-        if self._is_chunk and not future.cancelled() and self._is_replaced(future):
-            return
+        if self._is_chunk and not future.cancelled():
+            self._futures = [_checked(future, self.size)]
+            if self._is_replaced(self._futures[0]):
+                return
         for number in self._failed_calls():
             position = self._first + number
             self._notes[number] = call_note.describe(self._tasks.name, position, self._calls[number])
@@ -259,8 +261,7 @@ class Piece:
                 continue
             if future.exception() is None:
                 failures = future.result()[1] if self._is_chunk else None
-                if failures and isinstance(failures, dict):  # a volunteer's result may name any position
-                    failed += [each for each in range(self.size) if each in failures]
+                failed += sorted(failures or ())
                 continue
             # An interface that refuses tasks gives the same exception to all of them.
             end = future.end if isinstance(future, Future) else None
@@ -288,3 +289,12 @@ class Piece:
                 self.listen()
                 return True
         return False
+
+
+def _checked(chunk: AnyFuture[Any], calls: int) -> AnyFuture[Any]:
+    """Return a chunk that has ended; a failed one if a volunteer has returned anything but its calls."""
+    if chunk.exception() is not None or is_result(chunk.result(), calls):
+        return chunk
+    failed: AnyFuture[Any] = AnyFuture()
+    failed.set_exception(ResultLost("the result is damaged: it does not have the values of the task's calls"))
+    return failed

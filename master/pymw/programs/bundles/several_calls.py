@@ -8,6 +8,7 @@ a list of calls: pymw_worker/wrappers/calls.py, which is sent with it because ol
 
 from __future__ import annotations
 
+import math
 import pickle
 from collections.abc import Callable
 from dataclasses import replace
@@ -36,6 +37,23 @@ class SeveralCalls:
         if stops is None:
             stops = self.stops
         return calls.Calls(self.function, is_sent=False)(arguments, seconds, stops)
+
+
+def is_result(value: Any, count: int) -> bool:
+    """Return whether an untrusted value is one that `count` calls without a time limit can return."""
+    match value:
+        case (list(values), dict(failures)):
+            pass
+        case (list(values), dict(failures), str(), float(seconds)) if 0 <= seconds < math.inf:
+            pass
+        case _:
+            return False
+    for position, failure in failures.items():
+        is_call = type(position) is int and 0 <= position < len(values)
+        if not (is_call and type(failure) is tuple and len(failure) == 3):
+            return False
+    has_stopped = len(values) - 1 in failures
+    return len(values) == count or (len(values) < count and has_stopped)
 
 
 def making_calls(single: CodeBundle) -> CodeBundle:

@@ -7,7 +7,6 @@ import os
 import stat
 import sys
 from contextlib import suppress
-from urllib.parse import urlsplit
 
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -30,7 +29,7 @@ def join_script(options: argparse.Namespace) -> int:
             if output.exists() and not output.is_file():
                 raise ProjectError(f"{output} is a directory or a device: name a file, such as join.sh")
     content = script.text(layout, url, archives.provide(layout, _say)).encode()
-    if urlsplit(url).netloc.startswith("127."):
+    if settings.is_loopback(url):
         _say(f"warning: only this computer can reach {url}. For others, change url in {layout.settings}.")
     if output is None:
         _print_privately(content)

@@ -365,12 +365,8 @@ class Dispatcher(Owner):
         settled: list[Settled] = []
         refused: list[Any] = []
         for task, end in reported:
-            if self._excluded:
-                self._excluded.check(task, end)
-            if self._repetitions and self._repetitions.widen(task, end):
-                self._files.drop(task)  # or lines that it has appended would arrive twice
-                if self._try_again(task, end, None):
-                    continue
+            if self._repeats_on_64_bits(task, end):
+                continue
             value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
@@ -384,6 +380,15 @@ class Dispatcher(Owner):
             self.keep(settled)
         if refused:
             self._hold_back(refused)
+
+    def _repeats_on_64_bits(self, task: Task, end: Ending) -> bool:
+        """Look at the platform of an attempt; return whether its task is queued again for a wider one."""
+        if self._excluded:
+            self._excluded.check(task, end)
+        if not (self._repetitions and self._repetitions.widen(task, end)):
+            return False
+        self._files.drop(task)  # or lines that it has appended would arrive twice
+        return self._try_again(task, end, None)
 
     def _read_end(self, task: Task, end: Ending, now: float) -> tuple[Any, BaseException | None, Ending]:
         """Take an attempt's times, warnings and files; return its value, its error and the final ending."""

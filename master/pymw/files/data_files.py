@@ -125,17 +125,22 @@ class DataFiles:
 
         A listed folder may hold modules, and a package may hold listed data. A task's folder has them once.
         """
-        digests = {file.name: file.sha256 for file in self.large if file.name in modules}
-        digests |= {name: hashing.sha256(self.contents[name]) for name in modules.keys() & self.contents}
-        in_both = {name for name, digest in digests.items() if digest == hashing.sha256(modules[name])}
+        in_both = self._equal_to(modules)
         code = {name for name in in_both if name.endswith((".py", ".so", ".pyd"))}
         other_modules = {name: data for name, data in modules.items() if name not in in_both - code}
-        if not code:
-            return self, other_modules
-        contents = {name: data for name, data in self.contents.items() if name not in code}
-        large = tuple(file for file in self.large if file.name not in code)
+        return (self._without(code) if code else self), other_modules
+
+    def _equal_to(self, others: Mapping[str, bytes]) -> set[str]:
+        """Return the names of the files that `others` has too, with the same contents."""
+        digests = {file.name: file.sha256 for file in self.large if file.name in others}
+        digests |= {name: hashing.sha256(self.contents[name]) for name in others.keys() & self.contents}
+        return {name for name, digest in digests.items() if digest == hashing.sha256(others[name])}
+
+    def _without(self, names: set[str]) -> DataFiles:
+        contents = {name: data for name, data in self.contents.items() if name not in names}
+        large = tuple(file for file in self.large if file.name not in names)
         facts = self.facts | {bundle.LARGE: "\n".join(file.line for file in large)}
-        return DataFiles(contents, large, {fact: text for fact, text in facts.items() if text}), other_modules
+        return DataFiles(contents, large, {fact: text for fact, text in facts.items() if text})
 
 
 def read(files: Files) -> DataFiles:

@@ -68,12 +68,11 @@ class DaemonExecutor(concurrent.futures.Executor):
             thread.join()
 
     def _work(self) -> None:
-        while (item := self._calls.get()) is not None:
-            future, function = item
+        for future, function in iter(self._calls.get, None):
             if self._is_shut_down:
                 future.cancel()
             _run(future, function)
-            del item, future, function  # they may hold a file's contents
+            del future, function  # they may hold a file's contents
 
 
 def _run(future: Future[T], function: Callable[[], T]) -> None:

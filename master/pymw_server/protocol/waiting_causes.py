@@ -304,10 +304,7 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
     reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
-    # A single one is bad luck. Short ones come from many jobs that are cancelled at once.
-    if len(cut_offs := [seconds for seconds in job.cut_offs if seconds >= _LEAST_CUT_OFF]) > 1:
-        advice = _CUT_OFF.format(times=len(cut_offs), longest=duration(max(cut_offs)))
-        reason = replace(reason, kind="cut-off", text=f"{reason.text}; {advice}", is_fixable=True)
+    reason = _with_cut_offs(reason, job)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"
@@ -320,6 +317,16 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         text = f"waiting for a {ordinal} computer to agree: {reason.text}"
         return replace(reason, kind=f"agreement-{reason.kind}", text=text)
     return reason
+
+
+def _with_cut_offs(reason: Reason, job: JobFacts) -> Reason:
+    """Add advice if a job's computers keep leaving before it ends."""
+    # A single cut-off is bad luck. Short ones come from many batch jobs that are cancelled at once.
+    cut_offs = [seconds for seconds in job.cut_offs if seconds >= _LEAST_CUT_OFF]
+    if len(cut_offs) < 2:
+        return reason
+    advice = _CUT_OFF.format(times=len(cut_offs), longest=duration(max(cut_offs)))
+    return replace(reason, kind="cut-off", text=f"{reason.text}; {advice}", is_fixable=True)
 
 
 def _of_holders(project: Situation, holders: Sequence[Holder], now: float) -> Reason | None:

@@ -176,14 +176,18 @@ class Watch(object):
             return
         if use in (_ASK, _LIST) and self._is_incidental(use, function, path, name):
             return
+        self._note_use(use, function, name, mode, error is None)
+
+    def _note_use(self, use, function, name, mode, is_found):
+        """Note a use of a file that is the task's own doing."""
         if name.startswith(("~/", "../")) or is_absolute(name):
-            self._use_outside(use, name, error is None)
+            self._use_outside(use, name, is_found)
         elif function == "access":
-            self._use_access(name, mode, error is None)
+            self._use_access(name, mode, is_found)
         else:
-            if error is None and self._shows_contents(use, function, mode):
+            if is_found and self._shows_contents(use, function, mode):
                 self._note_reading(name)
-            self._use_inside(use, name, error is None)
+            self._use_inside(use, name, is_found)
         if use == APPENDED and "+" in str(mode) and self._written.get(name) == (APPENDED, 0):
             self._incomplete.add(name)  # it can read what it takes for the whole file
 

@@ -10,7 +10,7 @@ from typing import Any
 import pymw
 import pytest
 
-from tests.master.interfaces.options import shows
+from tests.master.interfaces.options import shows, warning_if_unsupported
 from tests.master.interfaces.tasks import SOON, wait_for_file
 from tests.support.waiting import wait_for
 
@@ -67,7 +67,8 @@ class LongTasks:
     @pytest.mark.sample
     @shows("live_output")
     def test_a_running_task_s_messages_arrive(self, master: pymw.Master, tmp_path: Path) -> None:
-        future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
+        with warning_if_unsupported(master, "live_output"):
+            future = master.options(live_output=True).submit(simulate, 2, tmp_path / "go")
         expected = [State(0, 0.0), {"step": 0}, State(1, 0.5), {"step": 1}]
         wait_for(lambda: future.reports == expected)
         wait_for(lambda: future.progress == 0.25)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 import warnings
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 from typing import Any
 
@@ -89,6 +90,14 @@ def _with(support: Support, master: pymw.Master) -> list[str]:
     return [name for name, declaration in DECLARATIONS.items() if declaration.support(kind) is support]
 
 
+def warning_if_unsupported(master: pymw.Master, option: str) -> AbstractContextManager[object]:
+    """Expect the warning that an option has no effect, if the master's interface gives one."""
+    if option not in _with(Support.WARNS, master):
+        return nullcontext()
+    master._warnings = WarnOnce()  # a master warns once, and other tests share this one
+    return pytest.warns(UserWarning, match=f"{option}=True has no effect")
+
+
 class EachOption:
     """A part of Conformance."""
 
@@ -121,8 +130,7 @@ class EachOption:
             with pytest.raises(errors.FunctionError, match=next(iter(EXAMPLES[option]))):
                 master.options(**EXAMPLES[option]).submit(same, 1)
         for option in _with(Support.WARNS, master):
-            master._warnings = WarnOnce()  # other tests share this master
-            with pytest.warns(Warning, match=f"{option}=True has no effect"):
+            with warning_if_unsupported(master, option):
                 assert master.options(**EXAMPLES[option]).submit(same, 1).result(SOON) == 1
 
     def test_a_program_with_options_for_other_computers_runs_unchanged(self, master: pymw.Master) -> None:

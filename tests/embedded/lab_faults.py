@@ -61,16 +61,20 @@ class Faults:
 
     Attributes:
         counts: How often each fault was caused.
+        last: The Unix time at which the latest fault began.
         spares_server: Whether the server is left alone, so that its memory can be watched.
     """
 
-    def __init__(self, lab: Lab, programs: Sequence[Program], seed: int) -> None:
+    def __init__(self, lab: Lab, programs: Sequence[Program], seed: int, seconds: float) -> None:
         self.counts = Counter[str]()
+        self.last = time.time()
         self.spares_server = False
         self._lab, self._programs = lab, programs
         self._chance = random.Random(seed)
         self._began = time.monotonic()
         self._next = self._began + _PERIOD
+        # Faults must end, because a restart would also free a client that waits for no reason.
+        self._end = self._began + seconds
         self._deck: list[tuple[Callable[..., Repair], Sequence[object]]] = []
         self._repairs: dict[object, tuple[float, Repair]] = {}  # by part, with their times
 
@@ -80,7 +84,7 @@ class Faults:
         for part, (due, _) in list(self._repairs.items()):
             if due <= now:
                 self._repairs.pop(part)[1]()
-        if now >= self._next:
+        if self._next <= now < self._end:
             self._next += self._chance.uniform(0.2, 1.8) * _PERIOD
             self._cause(now)
 
@@ -103,6 +107,7 @@ class Faults:
         print(f"{now - self._began:4.0f} s: {fault.__name__}, {name}, for {seconds} s")
         self._repairs[id(part)] = (now + seconds, fault(part))
         self.counts[fault.__name__] += 1
+        self.last = time.time()
 
 
 def suspend_client(client: Volunteer) -> Repair:

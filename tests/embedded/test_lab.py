@@ -139,7 +139,7 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         for program in programs:
             stack.callback(program.kill)
             program.start()
-        faults = Faults(lab, programs, SEED)
+        faults = Faults(lab, programs, SEED, SECONDS)
         memory = run_under_faults(lab, programs, faults)
         in_vain, quarter = part_in_vain(links), len(memory) // 4
         before, after = (
@@ -152,6 +152,7 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         last_value = max(check_values(program) for program in programs) - began
         without_faults = WORK * len(programs) / (CLIENTS * PROCESSORS)
         print(f"the last value came after {last_value:.0f} s; the calls alone take {without_faults:.0f} s")
+        print(f"that was {began + last_value - faults.last:.0f} s after the last fault began")
         wait_for(lambda: not leftovers(lab), "nothing to be left", TIDY, lambda: leftovers(lab))
     assert in_vain <= MOST_IN_VAIN
     assert after <= MOST_GROWTH * before

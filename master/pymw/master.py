@@ -462,7 +462,7 @@ class Master(concurrent.futures.Executor):
         """Return the numbers of tasks in each state, and the interface's own status."""
         counts = self._dispatcher.state()
         unfinished = counts["waiting"] + counts["running"]
-        # The interface may hold tasks that nobody computes yet, for example in a volunteer's queue.
+        # The interface may hold tasks that have not started, for example in a volunteer's queue.
         computing = sum(share.count for share in self._dispatcher.shares() if share.reason.is_running)
         counts["running"] = min(computing, unfinished)
         counts["waiting"] = unfinished - counts["running"]

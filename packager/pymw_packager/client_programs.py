@@ -40,7 +40,7 @@ def require() -> None:
     """Raise MissingToolError if the client is not installed, and cannot be fetched here."""
     if sys.platform == "darwin":  # its installer has no boinccmd, and its client insists on its own accounts
         raise MissingToolError(
-            "PyMW cannot run a BOINC client of its own on a Mac: install BOINC from "
+            "PyMW cannot run its own BOINC client on a Mac: install BOINC from "
             "https://boinc.berkeley.edu/download.php, and choose Add project in its Manager instead."
         )
     if not is_installed() and not all(map(shutil.which, _APT)):

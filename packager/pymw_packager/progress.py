@@ -38,7 +38,7 @@ class Progress:
 
     @contextmanager
     def interruption(self, reason: str) -> Iterator[None]:
-        """Show why the current step cannot go on, until the context ends."""
+        """Show why the current step cannot continue, until the context ends."""
         yield
 
 

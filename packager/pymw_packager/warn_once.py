@@ -23,7 +23,7 @@ class WarnOnce:
 
         Args:
             message: The whole text.
-            topic: What makes two messages the same; by default their text.
+            topic: Equal for two messages that say the same; by default their text.
             show: Shows a text; by default as a warning of the logger "pymw".
         """
         if topic is None:

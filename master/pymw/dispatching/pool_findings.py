@@ -30,10 +30,10 @@ class Difference(NamedTuple):
     """A reason to warn.
 
     Attributes:
-        topic: What makes two warnings the same.
+        topic: Equal for two warnings that say the same.
         template: The message, with the fields `function` and `name`.
         function: The name of the function whose calls differ.
-        name: What they differ in, as a volunteer has written it.
+        name: The thing that differs, as a volunteer has written it.
     """
 
     topic: Hashable

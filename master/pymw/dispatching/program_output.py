@@ -2,7 +2,7 @@
 
 While there is a footer, the binary buffers of the standard streams have another `write` and `flush`. All that
 Python prints passes there, also through a handler that has kept an earlier sys.stderr. The text streams are
-left alone, because IPython, rich and others replace those, or their `write`, and put back what they found.
+not touched, because IPython, rich and others replace those, or their `write`, and put back what they found.
 
 Nothing here takes a lock: the caller may hold its library's, or be a signal handler.
 """

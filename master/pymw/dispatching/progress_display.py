@@ -58,7 +58,7 @@ def _html_bar(done: int, total: int) -> str:
 
 @dataclass(frozen=True, slots=True)
 class _Snapshot:
-    """What a display shows.
+    """The counts and reasons that a display shows at one moment.
 
     Attributes:
         total: The number of all tasks; None while a map reads an iterable without a length.

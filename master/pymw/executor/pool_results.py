@@ -1,4 +1,4 @@
-"""What the methods of pymw.Pool return, with the methods that multiprocessing's result objects have."""
+"""The result objects of pymw.Pool, with the same methods as those of multiprocessing."""
 
 from __future__ import annotations
 

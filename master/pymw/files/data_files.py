@@ -107,7 +107,7 @@ class DataFiles:
     Attributes:
         contents: The bytes of the small files, by name, unless they are spooled.
         large: The other files.
-        facts: What the bundle's manifest says about them (bundle.pack).
+        facts: The lines about them in the bundle's manifest (bundle.pack).
     """
 
     contents: dict[str, bytes] = field(default_factory=dict)

@@ -53,7 +53,7 @@ class NamedPath(NamedTuple):
         reason: Why it is sent, as a clause for the user.
         is_guess: Whether the task may not need it.
         is_part: Whether it comes as a known part of another file.
-        warning: What the user must be told if it is sent.
+        warning: The message for the user if it is sent.
     """
 
     name: str
@@ -363,7 +363,7 @@ class Search:
         return not self._is_within_tools(named.path.parent)
 
     def _is_within_tools(self, folder: Path) -> bool:
-        """Return whether a folder below the program's is, or lies in, an environment, a run or a project."""
+        """Return whether a folder below the program's belongs to an environment, a run or a project."""
         if folder not in self._are_of_tools:
             is_below = self._name_of(folder) is not None
             self._are_of_tools[folder] = is_below and (

@@ -1,4 +1,4 @@
-"""What an interface can do besides running tasks. Each ability is optional.
+"""The optional abilities of an interface, besides running tasks.
 
 `base.Interface` inherits them all, and their members' defaults say that it lacks them. To give an interface
 an ability, override the members of that class.
@@ -138,7 +138,7 @@ class CombinesCalls:
     """
 
     packer: PacksCalls | None = None
-    """What makes its jobs, and enters them into `job_table`; set before `open` if it has `job_seconds`."""
+    """Makes its jobs, and enters them into `job_table`; set before `open` if it has `job_seconds`."""
 
     @cached_property
     def job_table(self) -> JobTable:

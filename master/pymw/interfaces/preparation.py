@@ -24,7 +24,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.durations import duration
 
 _MEGABYTE = 1e6
-_LEAST_UPLOAD = 100_000  # bytes; less is not a step of its own
+_LEAST_UPLOAD = 100_000  # bytes; less is not shown as a step
 _SECONDS_TO_MEASURE = 1.0  # before that, the rate of a transfer says little about its end
 
 

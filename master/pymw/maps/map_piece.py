@@ -254,7 +254,7 @@ class Piece:
         self._over(self)
 
     def _failed_calls(self) -> list[int]:
-        """Return the positions of the calls that have failed with an exception of their own."""
+        """Return the positions of the calls that have failed, except by an error that all share."""
         failed: list[int] = []
         for number, future in enumerate(self._futures):
             if future.cancelled():

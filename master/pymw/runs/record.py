@@ -89,7 +89,7 @@ class TaskRecord:
 
     Attributes:
         key: 16 bytes that identify the task in the run.
-        identity: What the key is made of; None for a task of `pymw retry`.
+        identity: The parts of the key; None for a task of `pymw retry`.
         is_promised: Whether the user may rely on the project to finish it: only `cancel` ends its job.
         is_repeated: Whether this program has submitted it before, in a loop that it has left.
         submitted: Unix time of submission.

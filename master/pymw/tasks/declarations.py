@@ -1,4 +1,4 @@
-"""What each option of tasks declares about itself, so that the rest of PyMW need not know it by name.
+"""Each option of tasks declares its properties, so that the rest of PyMW need not know it by name.
 
     for mode in ("a", "b"):
         with pymw.Master(run="study", some_option=mode) as master:
@@ -18,7 +18,7 @@ from typing import Any
 
 
 class Changes(Enum):
-    """What an option changes, and so whether a run computes a task again when it differs."""
+    """The effect of an option, which decides whether a run computes a task again when it differs."""
 
     HANDLING = auto()  # only when, where and how often the task runs
     CODE = auto()  # the code bundle, whose key is part of the task's key
@@ -52,7 +52,7 @@ class Interfaces(Flag):
 
 
 class Support(Enum):
-    """What an interface does with a task that has an option."""
+    """How an interface treats a task that has an option."""
 
     ACTS = auto()
     NEEDLESS = auto()  # the task runs: the option describes something that this interface does not have
@@ -67,10 +67,10 @@ class Declaration:
     Attributes:
         check: Takes the option's name and the user's value, and returns the value in its normal form, which
             is hashable. Raises TypeError or ValueError.
-        changes: What the option changes.
+        changes: The option's effect.
         sharing: Which calls may go together.
         acts_on: The interfaces that implement it.
-        elsewhere: What all other interfaces do.
+        elsewhere: How all other interfaces treat it.
         complaint: The message if they refuse it or warn; `{}` stands for the value. "": a general one.
         is_in_bundle: Whether the code bundle has all that it says, so that a run need not keep it.
     """

@@ -1,4 +1,4 @@
-"""What the unfinished calls of a run still need their program for.
+"""The reasons why the unfinished calls of a run still need their program.
 
 Each part that keeps calls says so itself: a map, the dispatcher's queue, the packer, the interface.
 """
@@ -23,7 +23,7 @@ PACKAGES = "the packages of some calls are not ready"
 
 @dataclass(frozen=True, slots=True)
 class Dependence:
-    """What would not be finished if the program stopped now. Those of several parts can be added.
+    """The work that would not be finished if the program stopped now. Instances can be added.
 
     Attributes:
         calls: How many known calls the project does not have.

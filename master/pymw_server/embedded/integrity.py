@@ -51,7 +51,7 @@ class Damage:
 
     Attributes:
         text: What is wrong, for people.
-        remedy: What the owner can do about it.
+        remedy: The advice for the owner.
         is_vital: Whether it concerns the whole project, and not only some jobs.
     """
 

@@ -64,7 +64,7 @@ class Build:
 
 
 class Stage(str, Enum):
-    """What a computer does with a task that it has."""
+    """The stage of a task on the computer that has it."""
 
     HELD = ""  # it may be computing it: the project does not know more
     DOWNLOADING = "downloading"

@@ -110,7 +110,7 @@ def name_of(requirement: Requirement) -> str:
 
 
 def _parsed(text: str) -> Requirement:
-    # ruamel.yaml and zc.lock are names of packages, so a suffix alone does not prove a file.
+    # ruamel.yaml and zc.lock are names of packages, so a suffix by itself does not prove a file.
     if text.lower().endswith(_FILE_SUFFIXES) and (Path(text).is_file() or text.lower().endswith(".txt")):
         raise UsageError(f"packages holds the file {text}: write environment={text!r} instead.")
     try:

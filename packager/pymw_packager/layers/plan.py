@@ -1,4 +1,4 @@
-"""What each platform of a project gets for a task."""
+"""The environment that each platform of a project gets for a task."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _ANY_PYTHON = "3.8-"  # that can unpack layers
 
 @dataclass(frozen=True)
 class Environment:
-    """What the tasks of one platform run in.
+    """The environment of one platform's tasks.
 
     Attributes:
         minor: the version of Python.
@@ -46,7 +46,7 @@ class Environment:
 
 @dataclass(frozen=True)
 class Plan:
-    """What the platforms get.
+    """The environments of all platforms.
 
     Attributes:
         platforms: the environment of each; others get no tasks. If it is empty, tasks go without layers.

@@ -28,7 +28,7 @@ from pymw_packager.version import __version__
 
 @dataclass(frozen=True)
 class Order:
-    """What pip must resolve.
+    """The requirements that pip must resolve.
 
     Attributes:
         arguments: pip's.

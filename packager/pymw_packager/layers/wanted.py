@@ -1,4 +1,4 @@
-"""What a task asks for, and which packages follow from that."""
+"""A task's request, and the packages that follow from it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Reported(str):
 
 @dataclass(frozen=True)
 class Request:
-    """What a task asks for. Tasks with equal requests share their layers.
+    """The needs of a task. Tasks with equal requests share their layers.
 
     Attributes:
         pythons: the versions of Python that can run it, as in its code bundle.

@@ -1,4 +1,4 @@
-"""What a project can do besides running jobs. Each ability is optional.
+"""The optional abilities of a project, besides running jobs.
 
 `backend.Backend` inherits them all, and their members' defaults say that it lacks them. To give a backend an
 ability, override the members of that class.
@@ -72,7 +72,7 @@ class Overview:
 
 @dataclass(frozen=True)
 class PlatformOffer:
-    """What a project can do about the platforms of a job.
+    """The platforms that a project serves, and those to which it can restrict a job.
 
     Attributes:
         served: those whose computers may get its jobs; empty if it does not say.

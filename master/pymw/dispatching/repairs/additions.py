@@ -1,6 +1,6 @@
 """Decides which of the packages that a function's tasks have lacked they get from now on.
 
-An added package stands in the task's option `packages`, but as `Reported`: unlike one that the user has
+An added package is in the task's option `packages`, but as `Reported`: unlike one that the user has
 named, it travels only while it is proved to be public.
 """
 
@@ -41,7 +41,7 @@ class Refusal(NamedTuple):
 
 
 class Verdict(NamedTuple):
-    """What has become of some packages. Those that tasks already have are in neither part.
+    """The decision about some packages. Those that tasks already have are in neither part.
 
     Attributes:
         added: The bytes of each, with its dependencies.

@@ -1,4 +1,4 @@
-"""What comes back from a task: its output files, and its report of what it has asked and done.
+"""Takes the output files of a task, and its report of what it has asked and done.
 
     implied_outputs.py  turns the places that a call names for writing into outputs, with files=True
     file_report.py      reads the task's report, which pymw_worker/files/file_watch.py writes

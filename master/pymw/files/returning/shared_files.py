@@ -44,7 +44,7 @@ class _Reader(NamedTuple):
 
 
 class _Version(NamedTuple):
-    """What tells a file that a task has put in place from one that the program has written since."""
+    """A file's size and time, which show whether the program has written it since a task put it in place."""
 
     nbytes: int
     modified: int

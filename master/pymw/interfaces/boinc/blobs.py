@@ -5,8 +5,8 @@
         weights = weights - sum(gradients)
 
 The program releases the files that it has stopped using. If it then needs one again, it uses many in turn,
-and keeps that much more from then on. What it keeps is a cache: an embedded project and its volunteers delete
-it when they need the room.
+and keeps that much more from then on. These files are a cache: an embedded project and its volunteers delete
+them when they need the room.
 
 When the program releases a file, an embedded project deletes it, and tells its clients to. A stock server
 tells them nothing, so there a file has a lifetime on the volunteer's computer, which each job renews. It is

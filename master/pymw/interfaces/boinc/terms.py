@@ -2,7 +2,7 @@
 
 A job's options and packages are signed, so they cannot change. A job that no computer has taken is replaced
 if one that is made now would have a term that it lacks. That one rule covers a corrected `memory=`, an added
-package and a computer of a new platform. A platform that has lost its computers is no reason.
+package and a computer of a new platform. A platform without computers replaces no job.
 """
 
 from __future__ import annotations

@@ -34,7 +34,7 @@ class ProcessOptions:
     Attributes:
         shows_output: Whether the program shows the output and logs of tasks while they run.
         max_tasks: How many tasks a process runs before it is replaced; None: unlimited.
-        initializer: What each process begins with.
+        initializer: The function that each process calls first.
         warns_of_leaks: Whether to warn when the next process is replaced because it has grown.
         is_single: Whether there is one worker, whose tasks hand on variables.
     """

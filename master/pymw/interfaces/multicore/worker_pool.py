@@ -203,7 +203,7 @@ class WorkerPool:
                 break
             else:
                 chosen.append(entry)
-                if expected is None:  # a task of unknown length goes alone, and counts as long
+                if expected is None:  # a task of unknown length is not batched, and counts as long
                     seconds += SHORT + 1
                     break
                 seconds += expected

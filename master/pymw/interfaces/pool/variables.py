@@ -30,7 +30,7 @@ Owner = tuple[Name, Any]  # what has variables: a dictionary of globals, a class
 
 @dataclass
 class _Process:
-    """What kind of process this is.
+    """The role of this process.
 
     Attributes:
         is_single: Whether it is the only worker of an Executor.

@@ -47,7 +47,7 @@ def _is_same(name: str, now: Any, earlier: Any) -> bool:
         return now is earlier
     if list(now) != list(earlier):
         return False
-    # The value of each keyword default is a variable of its own.
+    # The value of each keyword default is a separate variable.
     return name == "__kwdefaults__" or all(map(is_, now.values(), earlier.values()))
 
 

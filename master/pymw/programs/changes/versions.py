@@ -25,14 +25,14 @@ _IMPORTED_MODULES = "modules"
 
 
 class _State(NamedTuple):
-    """What tells one state of a variable from another: its pickle, and which mutable object it has."""
+    """One state of a variable: its pickle, and which mutable object it has."""
 
     digest: bytes
     object_id: int | None
 
 
 class _History:
-    """What this program has sent to its workers.
+    """The versions that this program has sent to its workers.
 
     Attributes:
         program_id: Tells this program from others that have added bundles to the same run.

@@ -1,4 +1,4 @@
-"""What a pickle needs from the program, besides its own bytes."""
+"""The parts of the program that a pickle needs, besides its own bytes."""
 
 from __future__ import annotations
 

@@ -41,10 +41,10 @@ class Group(NamedTuple):
         values: Their values in the program, in the same order.
         data: The pickle of that list.
         objects: The objects in it that have an identity, by id.
-        replacements: What the pickle has instead of unpicklable and shared parts, and of paths and
+        replacements: The pickle's substitutes for unpicklable and shared parts, and for paths and
             functions that differ between computers.
         stored: The large data that the pickle refers to.
-        checks: What tasks check of its objects; see task_checks.py.
+        checks: The checks that tasks run on its objects; see task_checks.py.
     """
 
     variables: tuple[Variable, ...]

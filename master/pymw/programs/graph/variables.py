@@ -62,7 +62,7 @@ class PickledValue(NamedTuple):
         objects: All objects in the pickle, by id.
         references: The modules, types and large data that the pickle needs.
         dependencies: The parts of the program that the pickle needs.
-        stand_ins: What the pickle has instead of the value's unpicklable parts, by their ids.
+        stand_ins: The pickle's substitutes for the value's unpicklable parts, by their ids.
         error: Why the value cannot be pickled; `data` and `objects` are empty then.
     """
 
@@ -87,7 +87,7 @@ def pickle_value(value: Any, as_text: bool) -> PickledValue:
 
 
 def pickle_with_stand_ins(variable: Variable, failed: PickledValue, as_text: bool) -> PickledValue:
-    """Pickle a value again, with stand-ins for its unpicklable parts. Return `failed` if that is no help."""
+    """Pickle a value again, with stand-ins for its unpicklable parts. Return `failed` if that fails too."""
     # An attribute or a default is sent with its class or function, whether or not any code names it.
     is_named = not variable.path or variable.name == "cell_contents"
     replacements = stand_ins.for_parts_of(failed.value, variable.display_name(), is_named, as_text)

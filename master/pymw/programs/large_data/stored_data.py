@@ -24,7 +24,7 @@ from pymw.programs.large_data.array_memory import address_of, address_of_buffer,
 from pymw.programs.large_data.data_file import DataFile
 from pymw.programs.large_data.written_pages import PageWatch
 
-LEAST = 1 << 20  # bytes from which data count as large: they are kept once, in a file of their own
+LEAST = 1 << 20  # bytes from which data count as large: they are kept once, in a separate file
 _MAX_OPEN_FILES = 100  # each needs two descriptors
 _SCARCE_FILES = _MAX_OPEN_FILES // 2  # from this many on, a task's arrays share one file
 

@@ -23,7 +23,7 @@ _LONGEST = 200  # characters of a name
 IMPORTERS = ("import_module", "__import__", "run_module", "resolve_name", "locate")
 # "models", "models.Ricker", "models:Ricker", and the "models." of f"models.{name}"
 _ANY_NAME = re.compile(r"[A-Za-z_]\w*(?:[.:][A-Za-z_]\w*)*\.?", re.ASCII)
-# A single word is no evidence by itself: "secrets" must not send secrets.py.
+# A single word proves nothing by itself: "secrets" must not send secrets.py.
 _DOTTED_NAME = re.compile(r"(?<![\w./-])[A-Za-z_]\w*(?:[.:][A-Za-z_]\w*)+(?![\w/-])", re.ASCII)
 
 

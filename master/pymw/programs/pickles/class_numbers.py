@@ -20,7 +20,7 @@ from pymw.programs.pickles import cloudpickle_layout
 
 
 class _Header(NamedTuple):
-    """What a class was created from.
+    """The origin of a class.
 
     Attributes:
         lineage: The id and name of each class in its `__mro__`: a new base needs new subclasses as well.

@@ -48,7 +48,7 @@ from pymw.programs.pickles.references import References
 from pymw.programs.settings import handles
 
 PLAIN_PROTOCOL = 2  # the newest that Python 2 reads
-# Reductions call the functions of these modules, which are no dependencies of the program.
+# Reductions call the functions of these modules, but the program does not depend on them.
 _HELPER_MODULES = (cloudpickle_layout.MODULE, for_other_python.WORKER_MODULE, mapped_data.__name__)
 _SET_BY_IMPORT = ("__builtins__", "__spec__", "__loader__", "__cached__")
 

@@ -1,4 +1,4 @@
-"""What a pickle refers to by name, and therefore needs where it is loaded."""
+"""The objects that a pickle refers to by name, and therefore needs where it is loaded."""
 
 from __future__ import annotations
 

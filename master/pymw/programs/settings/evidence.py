@@ -31,7 +31,7 @@ _MAX_NESTING = 3
 
 
 class Verdict(Enum):
-    """What a statement is, and so what becomes of it."""
+    """The kind of a statement, which decides what becomes of it."""
 
     REGISTRATION = "tasks repeat it"
     WORK = "it concerns only the program"

@@ -72,7 +72,7 @@ def set_by_call(call: LibraryCall) -> Iterator[Place]:
         return
     if not _is_safe_to_follow(call.function):
         return
-    # The last step is no module here, although dask.delayed is both a function and a module.
+    # The last step is not a module here, although dask.delayed is both a function and a module.
     owner_path, name = _from_innermost_module(call.function[:-1]), call.function[-1]
     owner = find(owner_path)
     words = notices.words(name)

@@ -56,7 +56,7 @@ class Value:
 
 @dataclass
 class Findings:
-    """What a call does to libraries.
+    """The effects of a call on libraries.
 
     Attributes:
         changes_library: Whether it assigns or adds anything to their state.

@@ -162,7 +162,7 @@ class PackedSettings:
                 "so tasks have its default: make it in the function that the task calls"
             )
             return MISSING
-        # A registration stays a pickle of its own: if a worker cannot load it, the other settings still hold.
+        # A registration stays a separate pickle: if a worker cannot load it, the other settings still hold.
         return data if place.kind == statements.KIND else value
 
     def _dumps(self, module: str, value: Any) -> bytes:

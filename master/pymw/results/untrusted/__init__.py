@@ -23,7 +23,7 @@ def reader(allow: Iterable[type | str] = (), limits: Limits = LIMITS) -> Callabl
 
     Args:
         allow: Classes whose instances may be built, and names of libraries, such as "xarray".
-        limits: What one pickle may cost.
+        limits: The most that one pickle may cost.
 
     Raises:
         TypeError: A class or library cannot be allowed.

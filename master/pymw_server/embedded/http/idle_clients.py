@@ -40,7 +40,7 @@ class IdleClients:
         if self._reader.execute(_HAS_ASKED, asker).fetchone() is None:  # its user waits to hear that it joins
             return False
         tally = tallies.tally(self._reader)
-        if tally.unsent or tally.in_progress:  # time alone can make another computer's task worth a copy
+        if tally.unsent or tally.in_progress:  # a task elsewhere may become late, and worth a copy
             return False
         self._room -= 1
         try:

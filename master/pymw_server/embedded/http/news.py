@@ -25,7 +25,7 @@ def marks(db: sqlite3.Connection) -> Marks:
 
 
 class News:
-    """What the server's transactions have found. Only the event loop may use it.
+    """The findings of the server's transactions. Only the event loop may use it.
 
     Attributes:
         results_made: Set when there are new results; the one who waits for it clears it.

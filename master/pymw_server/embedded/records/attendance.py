@@ -31,7 +31,7 @@ UPDATE host SET clocks_read = ?, period = ?, paused_since = ?, session = ?, upti
 
 @dataclass(frozen=True, slots=True)
 class Attendance:
-    """What a computer has done since its previous request.
+    """A computer's activity since its previous request.
 
     Attributes:
         seconds: The time since that request.

@@ -43,7 +43,7 @@ class JoinedComputer:
     """A computer that a script has started.
 
     Attributes:
-        sandbox: What its sandbox stops (sandboxes.py); "" before its first task.
+        sandbox: The actions that its sandbox stops (sandboxes.py); "" before its first task.
         day, sent_that_day: As in hosts.Host.
     """
 

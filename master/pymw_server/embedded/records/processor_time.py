@@ -123,7 +123,7 @@ def _hold(db: sqlite3.Connection, host: int, request: SchedulerRequest, seconds:
         if not job["is_paused"]:
             holding.append((seconds, now, job["id"]))
     db.executemany(_HOLD, holding)
-    # On a computer with other projects, they have the processors that no worker of ours has.
+    # On a computer with other projects, they have the processors that our workers lack.
     return max(0.0, min(free, staying) if request.has_other_projects else free)
 
 

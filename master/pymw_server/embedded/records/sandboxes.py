@@ -1,4 +1,4 @@
-"""What the sandbox of each computer really stops, as the worker has found at its last task."""
+"""Records what the sandbox of each computer really stops, as the worker has found at its last task."""
 
 from __future__ import annotations
 

@@ -39,14 +39,14 @@ _MEASURABLE = 5.0  # seconds in which the estimate for a running task surely cha
 
 @dataclass(frozen=True, slots=True)
 class Client:
-    """What a computer's request says about its work.
+    """The state of a computer's work, as its request reports it.
 
     Attributes:
         places: How many tasks it computes at once: on its processors (""), and on each type of card.
         files: The large files that it has, or is downloading.
         downloads: Those of them that have not arrived yet.
         has_other_projects: Whether it also works for other projects.
-        attendance: What it has done since its previous request.
+        attendance: Its activity since its previous request.
         remaining: Its estimates of its tasks' remaining seconds, by name; None if it sends none.
     """
 

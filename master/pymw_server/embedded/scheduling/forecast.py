@@ -243,7 +243,7 @@ class Predictor:
         """Return the seconds for which a result is known to have run."""
         goes_on = row["stay"] and row["stalled"] is None and row["set_aside"] is None
         worked = row["worked"] + (max(0.0, self.time - row["heard"]) if goes_on else 0.0)
-        # Both go on counting while a finished task's result is on its way.
+        # Both keep counting while a finished task's result is on its way.
         return float(max(0.0, worked - max(0.0, self.time - (row["finished"] or self.time))))
 
 

@@ -97,7 +97,7 @@ class Speculation:
         return [Takeover(projection, projection.is_unstarted) for gain, projection in gains if gain > 0]
 
     def note_taken(self, takeover: Takeover) -> None:
-        """Leave a workunit alone until the next forecast."""
+        """Skip a workunit until the next forecast."""
         self._taken.add(takeover.projection.row["workunit"])
 
     def is_for_others(

@@ -1,4 +1,4 @@
-"""What the project tells the script of `pymw project join-script` about its computer.
+"""Answers the script of `pymw project join-script` when it asks about its computer.
 
 A script cannot read the replies that its client gets, so the scheduler notes here what they mean. All of it
 is in memory: a client that is refused has no row in the database, and the time in which the server was away
@@ -31,7 +31,7 @@ class Standing:
 
     Attributes:
         refusal: Why it will get no tasks, as of its last request; "" if it may.
-        note: What it waits for, as of its last request.
+        note: The reason why it waits, as of its last request.
         is_building: Whether that is its application, which it will have soon.
         has_left: Whether its script has said so, perhaps before its client's first request has arrived.
         tasks: The day and the number of tasks that it had got then, when its script last asked.
@@ -110,7 +110,7 @@ def _sandbox_warning(sandbox: str) -> str:
     abilities = self_check.abilities([*stopped, self_check.NETWORK])
     return (
         f"Tasks can {abilities} of your account here, because this system's sandbox does not stop that: "
-        "go on only if you trust everyone who submits tasks, and the packages that they use"
+        "continue only if you trust everyone who submits tasks, and the packages that they use"
     )
 
 

@@ -21,7 +21,7 @@ from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.stays import exchange, fitting
 from pymw_server.embedded.stays.exchange import Exchange, Next
 
-_ROUND_SECONDS = 1.0  # between looks without news: time alone can make another computer's job worth a copy
+_ROUND_SECONDS = 1.0  # between looks without news: a job elsewhere may become late, and worth a copy
 _PER_TRANSACTION = 16  # workers, because clients have to wait for it
 
 

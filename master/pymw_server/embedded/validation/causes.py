@@ -1,4 +1,4 @@
-"""What a failed attempt says about the next one.
+"""Classifies the cause of a failed attempt, which decides about the next one.
 
     def task():
         import tabulat      # a typo

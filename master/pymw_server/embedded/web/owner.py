@@ -219,7 +219,7 @@ class OwnerPages:
         now, settings = time.time(), self._settings
         invitation = settings.url + BROWSER_PAGE if self._browsers and browser.download(db) else ""
         account = waiting.account(db, settings, now)
-        # The timeline begins with the work that is going on, or else with the latest.
+        # The timeline begins with the running work, or else with the latest.
         current = [each for each in account.functions if each.waiting or each.running] or account.functions[
             :1
         ]

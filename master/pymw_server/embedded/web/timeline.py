@@ -140,7 +140,7 @@ class Row:
 
     @property
     def state(self) -> str:
-        """What the computer is doing now, in a few words."""
+        """The computer's present activity, in a few words."""
         if self.silence:
             return f"silent for {duration(self.silence)}"
         if self.pause is not None:

@@ -77,7 +77,7 @@ class Parts:
         if self.glibc:
             self._parts["glibc"].setdefault(NIS, self._parts["glibc"][EMPTY_LIBRARY])
         self._libraries = self._parts["libraries"] | self._parts["glibc"]
-        if OPENMP + ".0.0" in self._libraries:  # conda has this link in a package of its own
+        if OPENMP + ".0.0" in self._libraries:  # conda has this link in a separate package
             self._libraries[OPENMP] = self._libraries[OPENMP + ".0.0"]
 
     def install(self, tree: Path, *, lean: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""What a task asks of conda-forge."""
+"""A task's request to conda-forge."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field

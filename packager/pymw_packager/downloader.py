@@ -11,10 +11,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-import httpx
-
-from pymw_packager import downloads, hashing, proxies, quiet_http
+from pymw_packager import downloads, hashing, proxies
 from pymw_packager.errors import FetchError
+from pymw_packager.quiet_http import hide_own_requests, httpx
 
 SILENCE = 20.0  # seconds without a byte after which a download fails
 LARGEST = 5_000_000_000  # bytes; the largest packages, for GPUs, have a third of it
@@ -56,7 +55,7 @@ class Downloader:
         silence = SILENCE
         with suppress(ValueError):
             silence = max(silence, float(str(timeout)))
-        quiet_http.hide_own_requests()
+        hide_own_requests()
         transport = proxies.Transport(proxy, verify=verify)
         self._http = httpx.Client(transport=transport, follow_redirects=True, timeout=silence)
 

@@ -12,7 +12,7 @@ import threading
 import urllib.request
 from typing import Any
 
-import httpx
+from pymw_packager.quiet_http import httpx
 
 
 class UnusableProxy(httpx.HTTPError):

@@ -292,3 +292,17 @@ with pymw.Master(max_workers=1) as master:
 def test_a_list_that_grows_with_each_call_is_not_read_again_each_time(tmp_path):
     done = run(tmp_path, {"main.py": GROWING, "lab.py": "HISTORY = []\n"})
     assert 0 < done.stdout.count("read") < 25 and "uses lab.HISTORY, which an earlier task" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("module", ["pymw.boinc.remote.backend", "pymw_packager.downloader"])
+def test_the_first_request_does_not_change_the_numbers_of_a_seeded_program(module):
+    """A start that downloads a package must submit the same calls as one that finds it in the cache."""
+    program = f"""
+import click, random  # with click, httpx imports rich
+state = random.getstate()
+import {module}
+assert random.getstate() == state
+from httpx._main import main
+"""
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=120)

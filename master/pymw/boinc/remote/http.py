@@ -14,8 +14,8 @@ from dataclasses import dataclass
 from typing import IO, Any
 from urllib.parse import SplitResult, urlsplit
 
-import httpx
-from pymw_packager import proxies, quiet_http
+from pymw_packager import proxies
+from pymw_packager.quiet_http import hide_own_requests, httpx
 
 from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.remote import contents
@@ -126,7 +126,7 @@ class HttpClient:
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
         self.silence = Silence()
-        quiet_http.hide_own_requests()
+        hide_own_requests()
         connections = httpx.HTTPTransport if is_loopback(host) else proxies.Transport
         transport = connections(
             verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE

@@ -12,8 +12,12 @@ from pathlib import Path
 SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
 PARENT = "pymw_parent"  # stands for ".." in the names of outputs
 OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
-# Folders with one of these are an environment, a run, or a project with its keys.
-MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
+_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
+
+
+def has_mark_of_tool(folder: Path) -> bool:
+    """Return whether a folder is an environment, a run, or a project with its keys."""
+    return any(os.path.lexists(folder / mark) for mark in _MARKS_OF_TOOLS)
 
 
 def spellings(folder: Path) -> list[Path]:

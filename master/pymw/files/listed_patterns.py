@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 
-from pymw.files.file_names import MARKS_OF_TOOLS, OUR_FOLDERS, fixed_folder, name_inside, relative_name
+from pymw.files.file_names import OUR_FOLDERS, fixed_folder, has_mark_of_tool, name_inside, relative_name
 
 _WILDCARD = re.compile(r"[*?[]")
 
@@ -86,4 +86,4 @@ def _is_left_out(path: Path, top: Path) -> bool:
 
 
 def _is_of_tool(folder: Path) -> bool:
-    return folder.name in OUR_FOLDERS or any(os.path.lexists(folder / mark) for mark in MARKS_OF_TOOLS)
+    return folder.name in OUR_FOLDERS or has_mark_of_tool(folder)

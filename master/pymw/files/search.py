@@ -28,7 +28,7 @@ from typing import NamedTuple
 from pymw_worker import outputs
 
 from pymw.files import companions, settings
-from pymw.files.file_names import MARKS_OF_TOOLS, fixed_folder, last_link, program_folders
+from pymw.files.file_names import fixed_folder, has_mark_of_tool, last_link, program_folders
 from pymw.files.strings import looks_like_path
 from pymw.files.uses.values import ANY, DIGITS
 
@@ -367,7 +367,7 @@ class Search:
         if folder not in self._are_of_tools:
             is_below = self._name_of(folder) is not None
             self._are_of_tools[folder] = is_below and (
-                _is_of_tools(folder) or self._is_within_tools(folder.parent)
+                has_mark_of_tool(folder) or self._is_within_tools(folder.parent)
             )
         return self._are_of_tools[folder]
 
@@ -425,14 +425,10 @@ def _expression_for(name: str) -> str:
     return "".join(literal + wildcard for literal, wildcard in zip(literals, [*wildcards, ""], strict=True))
 
 
-def _is_of_tools(folder: Path) -> bool:
-    return any((folder / mark).exists() for mark in MARKS_OF_TOOLS)
-
-
 def _walk(name: str, folder: Path, above: frozenset[Path]) -> Iterator[tuple[str, Path]]:
     """Yield the name and path of each file below a folder. It follows links, unless they form a circle."""
     real_folder = folder.resolve()
-    if real_folder in above or _is_of_tools(folder):
+    if real_folder in above or has_mark_of_tool(folder):
         return
     for path in sorted(folder.iterdir()):
         if path.name in _NOT_DATA:

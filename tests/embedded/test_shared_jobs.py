@@ -118,8 +118,10 @@ def test_jobs_that_the_owner_cancels_are_not_retried(
     client.ask()
     with pymw.Master(interface) as master:
         futures = master.map(math.sqrt, range(10))
-        wait_for(lambda: project.counts().results_unsent, "the first job", 120, str)
-        work_on_all(project, client, tmp_path, 0)
+        measured_jobs = 0
+        while measured_jobs < 2:  # then the other calls get their job
+            wait_for(lambda: project.counts().results_unsent, "the first jobs", 120, str)
+            measured_jobs += work_on_all(project, client, tmp_path, 0)
         wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 120, str)
         project.cancel(list(interface.job_table.submitted()))
         wait_for(lambda: master.status()["failed"] >= 3, "the end of their calls", 120, str)

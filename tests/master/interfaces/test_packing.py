@@ -551,7 +551,10 @@ def test_a_run_hands_over_all_calls_and_replaces_jobs_when_the_pace_changes(tmp_
         for _ in range(3):
             repack(interface)
         after = sent_calls(interface)
-        assert list(chain(*after)) == list(chain(*before))
+        assert sorted(chain(*after)) == sorted(chain(*before))
+        assert all(job == sorted(job) for job in after)
+        two_waves_later = zip(after, after[2 * interface.processors :], strict=False)
+        assert all(max(job) < min(later_job) for job, later_job in two_waves_later), "the order is kept"
         assert len(after[10]) == 1 if first < later else len(after[10]) > 10
 
         interface.seconds = first

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 import time
-from collections import deque
+from collections import OrderedDict, deque
 from itertools import islice
 
 from pymw.interfaces.base import Task
@@ -66,19 +66,22 @@ class Reserve:
             self._review(group, limits)
         waiting = len(group.lane.waiting)
         old, calls = self._take_outdated(group, group.size(limits, self._outdated_calls + waiting))
+        calls.sort(key=lambda call: call.submitted)  # the old jobs were dealt
+        in_line = OrderedDict.fromkeys(calls, math.inf)
         new = []
-        while calls:
-            size = group.size(limits, len(calls) + self._outdated_calls + waiting)
-            first = fitting(((call, math.inf) for call in calls), size, limits)
-            assert first is not None
-            new.append(first)
-            for _ in first.tasks:
-                calls.popleft()
+        while in_line:
+            wave = group.wave(in_line, len(in_line) + self._outdated_calls + waiting, limits)
+            for hand in wave.hands:
+                job = fitting(((call, math.inf) for call in hand), wave.planned, limits)
+                assert job is not None
+                new.append(job)
+                for call in job.tasks:
+                    del in_line[call]
         return old, new
 
-    def _take_outdated(self, group: Group, size: int) -> tuple[list[Job], deque[Task]]:
+    def _take_outdated(self, group: Group, size: int) -> tuple[list[Job], list[Task]]:
         """Take jobs with enough calls for a portion of new jobs of this size; return these calls, too."""
-        old, calls = list[Job](), deque[Task]()
+        old, calls = list[Job](), list[Task]()
         while self._outdated and len(calls) < size * PORTION and len(old) < max(size, _MOST_REPLACED):
             job = self._outdated.popleft()
             self._outdated_calls -= len(job.calls)
@@ -103,8 +106,10 @@ class Reserve:
         reserve = list(filter(self._may_replace, islice(lane.untaken, limits.enough_jobs, None)))
         calls = sum(len(job.calls) for job in reserve)
         self._outdated_calls = 0
+        # The last job of a wave has twice its share of the calls that are left, and more by rounding.
+        further_calls = len(lane.waiting) + _TOO_LONG * limits.processors
         for position, job in enumerate(reserve):
-            size, best = len(job.calls), group.size(limits, calls + len(lane.waiting))
+            size, best = len(job.calls), group.size(limits, calls + further_calls)
             # A job whose arguments have limited its size would not grow, so its plan counts.
             if size >= _TOO_LONG * best or job.size.planned * _TOO_SHORT <= min(best, calls):
                 self._outdated, self._outdated_calls = deque(reserve[position:]), calls

@@ -3,6 +3,9 @@
 A job's *cost* is the time that it takes of a processor besides its calls: seconds through a BOINC client,
 and milliseconds for a worker that stays. Each job gets half of a processor's share of the waiting calls, so
 that jobs shrink towards the end and all processors finish together. The cost limits that on both sides.
+
+The calls that have ended say little about the others. So jobs are made in *waves* of one for each processor,
+whose calls are dealt out (dealing.py): a wave keeps all processors busy, however long its calls turn out.
 """
 
 from __future__ import annotations
@@ -11,13 +14,15 @@ import math
 import statistics
 import time
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from itertools import islice, takewhile
 from typing import NamedTuple
 
 from pymw.files import parcels
 from pymw.interfaces.base import Task
 from pymw.interfaces.job_table import JobSize, Lane
+from pymw.interfaces.packing.dealing import deal
 from pymw.programs.bundles import several_calls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blob_files
@@ -31,7 +36,7 @@ _COMPARED = 100  # recent jobs, among which a computer's cheapest is found
 _LONGEST = 300.0
 _LONGEST_IF_SHARED = 20.0  # unless a turn is longer: no running job is stopped for another program
 _WORTHWHILE = 4.0  # shorter ones are made only for processors that would be idle
-_SHORTEST = 0.1  # and below this, more processors would not end the calls sooner
+_SHORTEST = 0.1  # and below this, more processors would not end a repeated map sooner
 _PATIENCE = 5.0  # a job may always run for this long before it gives calls back
 
 _PARTS = 2  # jobs for each processor that the waiting calls are divided into
@@ -43,6 +48,9 @@ _MAX_CALLS = 100_000
 
 # Jobs without a computer, for each processor plus for new ones: so every computer that asks gets work.
 _UNTAKEN, _FOR_OTHERS = 3, 4
+# The first jobs to end have the shortest calls, and include a process's start. So until this many have ended
+# for each processor, further jobs are made as late as possible.
+_FIRST_JOBS = 2
 # The first jobs wait until no call has arrived for this time, but not much longer: a map is being submitted.
 _FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
 # While run times are unknown, only that many jobs are made: a client would take hours of them, whatever they
@@ -86,6 +94,18 @@ class Calls(NamedTuple):
     size: JobSize
 
 
+class Wave(NamedTuple):
+    """The next jobs of all processors.
+
+    Attributes:
+        planned: As in JobSize.
+        hands: The calls of each job that has not been made yet.
+    """
+
+    planned: int
+    hands: deque[list[Task]]
+
+
 class _Cost(NamedTuple):
     """The cost of a finished job."""
 
@@ -101,6 +121,7 @@ class Sizes:
         has_failed: Whether a job with several calls has failed.
         may_stop: Whether a job may return before making all of its calls.
         first_end: The time.monotonic() at which the first job has ended; infinite before.
+        timed_jobs: How many jobs have ended with a value.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
@@ -108,6 +129,7 @@ class Sizes:
         self.has_failed = False
         self.may_stop = may_stop
         self.first_end = math.inf
+        self.timed_jobs = 0
         self.pace = Pace(memory=0.9, growth=_GROWTH)  # a long memory, as computers differ
         self._costs: deque[float] = deque(maxlen=_MEASURED)
         self._recent: deque[_Cost] = deque(maxlen=_COMPARED)
@@ -115,6 +137,8 @@ class Sizes:
         self._recurring_costs = deque([0.0] * _MEASURED, maxlen=_MEASURED)
         self._most = _MAX_CALLS
         self._fastest = math.inf  # the seconds of the shortest job
+        self._timed_calls = 0
+        self._slowest_call = 0.0  # seconds, as the average of a job's calls
 
     def next(self, limits: Limits, waiting: int, unfinished: int) -> int:
         """Return the number of calls for the next job.
@@ -129,8 +153,14 @@ class Sizes:
             return max(1, min(_MAX_FIRST_CALLS, waiting // parts)) if self.may_stop else 1
         share = math.ceil(waiting / (_PARTS * processors))
         worthwhile = min(pace.calls_in(_WORTHWHILE * self.cost), math.ceil(unfinished / processors))
-        wanted = max(share, worthwhile, pace.calls_in(_SHORTEST * self.cost))
-        return min(wanted, self.largest(limits))
+        return min(max(share, worthwhile), self.largest(limits))
+
+    def least(self, limits: Limits, calls: int) -> int:
+        """Return the fewest calls for the jobs of a new map: several if as many have all been tiny before."""
+        if self._timed_calls < calls:
+            return 1
+        tiny_calls = int(_SHORTEST * self.cost / self._slowest_call)
+        return max(1, min(tiny_calls, self.largest(limits)))
 
     def largest(self, limits: Limits) -> int:
         """Return the number of calls for a job while very many wait; one until a job has ended."""
@@ -164,7 +194,11 @@ class Sizes:
             self._costs.append(max(_LEAST_SECONDS, seconds - call_seconds))
         self.cost = statistics.median_low(self._costs)
         self._note_recurring(_Cost(computer, self._costs[-1]))
-        self.pace.note(calls, max(_LEAST_SECONDS, call_seconds), size)
+        call_seconds = max(_LEAST_SECONDS, call_seconds)
+        self.pace.note(calls, call_seconds, size)
+        self.timed_jobs += 1
+        self._timed_calls += calls
+        self._slowest_call = max(self._slowest_call, call_seconds / calls)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
     def _note_recurring(self, cost: _Cost) -> None:
@@ -199,12 +233,15 @@ class Group:
         self.speed = 1.0
         self.made = self.last_call = time.monotonic()
         self._has_begun = False
+        self._has_new_calls = False  # since the last wave
+        self._wave = Wave(1, deque())
         self._of_calls = bundle
         self._of_jobs: CodeBundle | None = None
 
     def note_arrival(self) -> None:
         """Record that calls have just arrived."""
         self.last_call = time.monotonic()
+        self._has_new_calls = True
 
     def filling_seconds(self) -> float:
         """Return how long to wait for more calls before the first job; never more than a job costs."""
@@ -227,12 +264,49 @@ class Group:
             return None
         if not self.sizes.pace.seconds and self.lane.jobs >= enough * self._growth_if_long():
             return None
+        is_barely_measured = 0 < self.sizes.timed_jobs < _FIRST_JOBS * limits.processors
+        if is_barely_measured and len(self.lane.untaken) > limits.processors:
+            return None
         return self.first_calls(limits)
 
     def first_calls(self, limits: Limits) -> Calls | None:
         """Return the calls for the next job, however many jobs there are; None if no call waits."""
         waiting = self.lane.waiting
-        return fitting(waiting.items(), self.size(limits, len(waiting)), limits)
+        while waiting:
+            if self._needs_wave(limits):
+                self._wave = self.wave(waiting, len(waiting), limits)
+                self._has_new_calls = False
+            hand = [(call, waiting[call]) for call in self._wave.hands.popleft() if call in waiting]
+            if hand:  # unless all were cancelled
+                return fitting(hand, self._wave.planned, limits)
+        return None
+
+    def _needs_wave(self, limits: Limits) -> bool:
+        """Return whether the last wave has no job left, or its jobs have turned out too long."""
+        if not self._wave.hands:
+            return True
+        return bool(self.sizes.pace.seconds) and len(self._wave.hands[0]) > self.sizes.largest(limits)
+
+    def wave(self, in_line: Mapping[Task, float], calls: int, limits: Limits) -> Wave:
+        """Return the wave for the first calls in line.
+
+        Args:
+            in_line: At least one call, each with the most calls that its job may have.
+            calls: How many are left for this wave and all later ones.
+        """
+        planned = self.size(limits, calls)
+        if self._has_new_calls and not self.lane.jobs:
+            planned = max(planned, self.sizes.least(limits, calls))
+        first = fitting(in_line.items(), planned, limits)
+        assert first is not None
+        size = len(first.tasks)
+        if size == 1 or in_line[first.tasks[0]] < math.inf:  # a failed job's calls stay among themselves
+            return Wave(planned, deque([first.tasks]))
+        unlimited = takewhile(lambda call: in_line[call] == math.inf, in_line)
+        taken = list(islice(unlimited, size * limits.processors))
+        # The last calls go to all processors. But while calls keep arriving, that would make tiny jobs.
+        jobs = math.ceil(len(taken) / size) if self._has_new_calls else min(len(taken), limits.processors)
+        return Wave(planned, deque(deal(taken, jobs)))
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""

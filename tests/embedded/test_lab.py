@@ -15,6 +15,8 @@ from pathlib import Path
 
 import psutil
 import pytest
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.records import removal
 from pymw_server.embedded.settings import Settings
 
 from tests.embedded import lab_programs
@@ -76,10 +78,10 @@ def run_under_faults(lab: Lab, programs: list[Program], faults: Faults) -> list[
     return memory
 
 
-def check_values(program: Program) -> float:
+def check_values(program: Program) -> list[float]:
     """Each value is right, comes once in each start of the program, and is always from the same execution.
 
-    Returns the Unix time at which the program first had all of them.
+    Returns the Unix times at which a start of the program had all of them.
     """
     expected = {name: sum(range(steps)) for name, steps, _ in lab_programs.calls(program.kind, WORK, SEED)}
     executions, complete = defaultdict(set), []
@@ -93,7 +95,7 @@ def check_values(program: Program) -> float:
             executions[name].add(execution)
     assert complete
     assert [name for name, marks in executions.items() if len(marks) > 1] == []
-    return min(complete)
+    return complete
 
 
 def part_in_vain(links: Path) -> float:
@@ -108,6 +110,14 @@ def part_in_vain(links: Path) -> float:
     assert unseen.total() < 0.01 * taken.total(), "the lab has not seen the tasks' steps"
     print("the most steps in vain:", [(name, steps, needed[name]) for name, steps in in_vain.most_common(10)])
     return in_vain.total() / taken.total()
+
+
+def remove_orphaned_files(lab: Lab) -> None:
+    """Do what the server does days later. A program that is killed while it forgets its jobs leaves some."""
+    layout, later = Layout(lab.project.folder), time.time() + 3 * 86_400
+    with lab.project._reading() as db:
+        for number in range(removal.FOLDERS):
+            removal.remove_left_files(db, layout, number, later)
 
 
 def leftovers(lab: Lab) -> list[object]:
@@ -149,10 +159,13 @@ def test_a_lab_under_faults(boinc_client, packages, tmp_path, held):
         print(
             f"in vain: {in_vain:.1%}; the server's memory: {before / 1e6:.1f} MB, then {after / 1e6:.1f} MB"
         )
-        last_value = max(check_values(program) for program in programs) - began
+        completions = [check_values(program) for program in programs]
+        last_value = max(map(min, completions)) - began
         without_faults = WORK * len(programs) / (CLIENTS * PROCESSORS)
         print(f"the last value came after {last_value:.0f} s; the calls alone take {without_faults:.0f} s")
         print(f"that was {began + last_value - faults.last:.0f} s after the last fault began")
+        if any(len(times) > 1 for times in completions):  # a program was killed after its last value
+            remove_orphaned_files(lab)
         wait_for(lambda: not leftovers(lab), "nothing to be left", TIDY, lambda: leftovers(lab))
     assert in_vain <= MOST_IN_VAIN
     assert after <= MOST_GROWTH * before

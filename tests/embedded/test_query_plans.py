@@ -63,6 +63,7 @@ def statements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Call
         job_queries.counts(db)
         job_queries.hosts(db)
         job_queries.progress(db, ["wu1"])
+        job_queries.reported(db, ["wu1"])
         job_queries.finished_since(db, Layout(tmp_path), 0, 10)
         job_queries.last_sequence(db)
         return [text for text in queries if re.match(r"\s*(SELECT|UPDATE|DELETE|INSERT)", text)]

@@ -6,6 +6,8 @@ import threading
 import time
 
 import pytest
+from pymw.boinc.protocol.backend import JobState
+from pymw.boinc.protocol.statuses import Outcome
 from pymw.errors import ProjectError
 from pymw_server.stock import jobs_table
 from pymw_server.stock.backend import ServerBackend
@@ -39,6 +41,17 @@ def test_cancelling_drops_unsent_results_and_skips_ended_jobs(
         (f"{BATCH}_2", 0, 2, 0),
         (f"{OTHER}_1", 0, 2, 0),
     ]
+
+
+def test_a_job_whose_result_waits_for_the_validator_is_not_unsent(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    backend.submit([job(backend, number) for number in range(2)], BATCH)
+    ids = dict(project.database.rows("SELECT name, id FROM workunit"))
+    computed, failed = f"{BATCH}_0", f"{BATCH}_1"
+    for name, outcome in ((computed, Outcome.SUCCESS), (failed, Outcome.CLIENT_ERROR)):
+        project.insert("result", name=f"{name}_0", workunitid=ids[name], server_state=5, outcome=int(outcome))
+    assert backend.job_states([computed, failed]) == {computed: JobState.TAKEN, failed: JobState.UNSENT}
 
 
 @pytest.mark.parametrize("collation", ["latin1_swedish_ci", "utf8mb4_unicode_ci", "utf8mb4_bin"])

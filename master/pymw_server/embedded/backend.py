@@ -188,6 +188,9 @@ class EmbeddedBackend(Backend):
         hosts = {name: ", ".join(map(str, state.hosts)) for name, state in states.items()}
         return {name: f"computer {numbers}" for name, numbers in hosts.items() if numbers}
 
+    def reported_jobs(self, names: Sequence[str]) -> set[str]:
+        return self._project.reported(names)
+
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         return self._project.reasons(names)
 

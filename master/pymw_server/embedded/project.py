@@ -418,6 +418,11 @@ class Project:
         with self._reading() as db:
             return job_queries.progress(db, names)
 
+    def reported(self, names: Iterable[str]) -> set[str]:
+        """Return those of these workunits for which a computer has reported a success."""
+        with self._reading() as db:
+            return job_queries.reported(db, names)
+
     def reasons(self, names: Iterable[str]) -> dict[str, Reason]:
         """Return why these workunits have not ended, by name."""
         with self._reading() as db:

@@ -164,6 +164,9 @@ class ServerBackend(DescribedBackend):
         hosts = self._table.working(names)
         return {name: f"computer {', '.join(map(str, numbers))}" for name, numbers in hosts.items()}
 
+    def reported_jobs(self, names: Sequence[str]) -> set[str]:
+        return self._table.reported(names)
+
     def reasons(self, names: Sequence[str]) -> dict[str, Reason]:
         """Return why jobs have not ended, as far as the daemons and the database show it."""
         home = self._home.folder

@@ -32,6 +32,9 @@ OUTAGE_SECONDS = 60.0  # seconds for which the database may be unavailable
 _PAUSE = 0.5
 _NAMES = 1000  # in one statement
 _UNASSIMILATED = "w.assimilate_state <> 2"
+_HAS_SUCCESS = (
+    f"EXISTS (SELECT 1 FROM result r WHERE r.workunitid = w.id AND r.outcome = {Outcome.SUCCESS:d})"
+)
 _ON_CARDS = f"w.appid IN (SELECT id FROM app WHERE LOCATE('{CARD_APP}', name) = 1)"
 # Temporary errors: the database or a file system is unavailable. Deadlocks are among them.
 AWAY = (pymysql.err.OperationalError, pymysql.err.InterfaceError, OSError)
@@ -103,6 +106,10 @@ class JobsTable:
     def unfinished(self, names: Sequence[str]) -> set[str]:
         """Return which of these jobs have not been assimilated, including cancelled ones."""
         return self._matching(names, _UNASSIMILATED)
+
+    def reported(self, names: Sequence[str]) -> set[str]:
+        """Return for which of these jobs a computer has reported a success."""
+        return self._matching(names, _HAS_SUCCESS)
 
     def working(self, names: Sequence[str]) -> dict[str, list[int]]:
         """Return which of these jobs have results in progress, and the numbers of the computers."""

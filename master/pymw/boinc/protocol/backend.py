@@ -180,7 +180,7 @@ class JobState(Enum):
     """How far a job is."""
 
     UNSENT = auto()
-    TAKEN = auto()  # a computer has it
+    TAKEN = auto()  # a computer has it, or has reported a result that is not accepted yet
     DONE = auto()
     FAILED = auto()  # it has ended without a result
 
@@ -311,11 +311,17 @@ class Backend(
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
         """Return those of these jobs that have ended at any time."""
 
+    def reported_jobs(self, names: Sequence[str]) -> set[str]:
+        """Return for which of these jobs a volunteer has reported a result, unless `working` has them."""
+        return set()
+
     def job_states(self, names: Sequence[str]) -> dict[str, JobState]:
         """Return how far these jobs of any program are; those that the project lacks may be left out."""
         existing = sorted(self.existing_jobs(names))
         states = dict.fromkeys(existing, JobState.UNSENT)
+        # In the order in which jobs move, so that none is missed.
         states.update(dict.fromkeys(self.working(existing), JobState.TAKEN))
+        states.update(dict.fromkeys(self.reported_jobs(existing), JobState.TAKEN))
         for job in self.finished_jobs(existing):
             states[job.name] = JobState.FAILED if job.result is None else JobState.DONE
         return states

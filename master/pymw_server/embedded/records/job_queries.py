@@ -111,6 +111,9 @@ FROM result LEFT JOIN host ON host.id = result.host
 WHERE result.workunit = ? AND result.sent IS NOT NULL
     AND NOT (result.role = 'moved' AND result.outcome = {Outcome.DIDNT_NEED:d})
 ORDER BY result.id"""
+_REPORTED = f"""
+SELECT 1 FROM workunit JOIN result ON result.workunit = workunit.id
+WHERE workunit.name = ? AND result.outcome = {Outcome.SUCCESS:d}"""
 _UNKNOWN = """
 SELECT value FROM json_each(?) WHERE NOT EXISTS (SELECT 1 FROM workunit WHERE name = value)"""
 _FINISHED = """
@@ -146,6 +149,11 @@ def finished(db: sqlite3.Connection, layout: Layout, names: Iterable[str]) -> li
 def unknown(db: sqlite3.Connection, names: Iterable[str]) -> set[str]:
     """Return those of these names that no workunit has."""
     return {row["value"] for row in db.execute(_UNKNOWN, (json.dumps(list(names)),))}
+
+
+def reported(db: sqlite3.Connection, names: Iterable[str]) -> set[str]:
+    """Return those of these workunits for which a computer has reported a success."""
+    return {name for name in names if db.execute(_REPORTED, (name,)).fetchone()}
 
 
 def progress(db: sqlite3.Connection, names: Iterable[str]) -> dict[str, Progress]:

@@ -431,6 +431,8 @@ class BOINCInterface(Interface):
                 self._wait_unless_silent(self._held.close)
             else:
                 self._wait_unless_silent(self._end_threads)
+            # If the network was silent, the thread may still be there, and its answer may come at any time.
+            self._submitter.stop_replacing()
             with self._reporting:
                 left = set(wanted())
             if not self._wait_unless_silent(partial(self._remove_all_except, left)):

@@ -127,8 +127,9 @@ class Replacer:
         known: dict[tuple[str, Options], Terms] = {}
         outdated = []
         for job in jobs:
+            options = _options_of(job)
             try:
-                is_outdated = any(terms - job.terms for terms in self._terms_now(job, known))
+                is_outdated = any(terms - job.terms for terms in self._terms_now(job, options, known))
             except NotReadyError:
                 self.lacks_packages = True
                 continue
@@ -136,16 +137,20 @@ class Replacer:
                 is_outdated = False
             if is_outdated:
                 outdated.append(job)
-            else:
-                self._table.clear_doubt([job])
+                continue
+            with self._table.lock:
+                if _options_of(job) == options:  # otherwise `renew` has just raised a new doubt
+                    self._table.clear_doubt([job])
         return outdated
 
-    def _terms_now(self, job: Job, known: dict[tuple[str, Options], Terms]) -> Iterator[Terms]:
+    def _terms_now(
+        self, job: Job, of_calls: list[Options], known: dict[tuple[str, Options], Terms]
+    ) -> Iterator[Terms]:
         """Yield the present terms for each of the options that a job's calls have."""
         bundle = job.task.bundle
         if bundle is None:
             return
-        for options in {id(call.options): call.options for call in job.open_calls()}.values():
+        for options in of_calls:
             if (bundle.digest, options) not in known:
                 known[bundle.digest, options] = self._submitter.terms_of(bundle, options)
             yield known[bundle.digest, options]
@@ -196,3 +201,8 @@ class Replacer:
             return self._submitter.copy_of(task)
         except (NotReadyError, Refused):
             return None
+
+
+def _options_of(job: Job) -> list[Options]:
+    """Return the options of a job's calls, each once."""
+    return list({id(call.options): call.options for call in job.open_calls()}.values())

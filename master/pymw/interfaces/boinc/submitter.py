@@ -41,10 +41,11 @@ class Refused(PyMWError):
 
 
 class _Made(NamedTuple):
-    """A job in the form that the project gets, and its terms."""
+    """A job in the form that the project gets, its terms, and the options that it was made with."""
 
     request: protocol.Job
     terms: Terms
+    options: Options
 
 
 class Submitter:
@@ -83,6 +84,8 @@ class Submitter:
         self._live = live
         self._note_name = note_name
         self._last_number = 0
+        self._exchanging = threading.Lock()
+        self._may_exchange = True
 
     def start(self, tasks: list[Task]) -> None:
         """Stage new code bundles, and submit the job of each task. Raises PyMWError, OSError."""
@@ -109,6 +112,7 @@ class Submitter:
             self.refuse([job for job, each in named.items() if each.request.name in error.jobs], error)
             self._start([job.task for job in named])
             return
+        self._doubt_renewed(named)
         for job in named:
             self._table.confirm(job)
 
@@ -119,15 +123,37 @@ class Submitter:
         Raises PyMWError, OSError.
         """
         made = {job: each for job in new if (each := self._make(job.task, self._new_name())) is not None}
+        is_exchanged = False
         try:
             self._submit(made)
-            self._save(made)  # last, so that a later program never looks for a job that has not arrived
-        except BaseException:
-            self._table.add_cancelled(each.request.name for each in made.values())
-            raise
-        self._table.exchange(
-            old, {job: (each.request.name, each.terms) for job, each in made.items()}, reason
-        )
+            is_exchanged = self._exchange(old, made, reason)
+        finally:
+            if not is_exchanged:
+                self._table.add_cancelled(each.request.name for each in made.values())
+
+    def stop_replacing(self) -> None:
+        """Let all jobs stay as they are, even if the project still confirms a replacement."""
+        with self._exchanging:
+            self._may_exchange = False
+
+    def _exchange(self, old: Collection[Job], made: Mapping[Job, _Made], reason: str) -> bool:
+        """Move calls into jobs that the project has confirmed; return False after `stop_replacing`."""
+        with self._exchanging:
+            if not self._may_exchange:
+                return False
+            self._save(made)  # only now, so that a later program never looks for a job that has not arrived
+            names = {job: (each.request.name, each.terms) for job, each in made.items()}
+            with self._table.lock:  # the promise must not come between these steps
+                self._table.exchange(old, names, reason)
+                self._doubt_renewed(made)
+        return True
+
+    def _doubt_renewed(self, made: Mapping[Job, _Made]) -> None:
+        """Doubt the jobs whose calls have got other options while they were made: `renew` has missed them."""
+        for job, each in made.items():
+            others = (call.options for call in job.open_calls() if call.options is not each.options)
+            if any(options != each.options for options in others):
+                self._table.doubt([job])
 
     def copy_of(self, task: Task) -> protocol.Job | None:
         """Return another job for a task that has one; None if it has ended. Raises PyMWError."""
@@ -179,7 +205,7 @@ class Submitter:
         except ArgumentError as error:  # one of its files has changed
             raise Refused(error) from error
         self._note_name(name, task)
-        return _Made(request, self.terms_of(bundle, options))
+        return _Made(request, self.terms_of(bundle, options), options)
 
     def _save(self, made: Mapping[Job, _Made]) -> None:
         """Save the jobs' names and terms in the run, if there is one. Raises RunError."""

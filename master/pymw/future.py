@@ -9,12 +9,14 @@ from __future__ import annotations
 import concurrent.futures
 import logging
 import os
+import sys
 import threading
 import time
 from collections.abc import Callable, Container, Mapping
 from concurrent.futures import CancelledError
 from dataclasses import replace
 from pathlib import Path
+from types import FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from pymw_worker import text
@@ -276,7 +278,16 @@ class Future(concurrent.futures.Future[T]):
 
     def cancel(self) -> bool:
         """Stop the task, even while it runs; returns False if it has ended already."""
-        return self.stop()
+        return self._cancel(_OPEN)
+
+    def _cancel(self, states: tuple[str, ...]) -> bool:
+        """Do what the caller of `cancel` asks for, if the task is in one of these states."""
+        # asyncio cancels whatever it no longer awaits, and does not say whether Ctrl-C was the reason.
+        is_asyncio = self.owner.is_promised(self) and _is_in_asyncio(sys._getframe(1).f_back)
+        if is_asyncio and self._state in states:
+            self.owner.mark(self)
+            return False
+        return self.stop(states)
 
     def stop(self, states: tuple[str, ...] = _OPEN) -> bool:
         """Cancel the task if it is in one of these states; returns whether it is cancelled now."""
@@ -393,6 +404,11 @@ class Attempt(NamedTuple):
         return self.task, replace(end, attempt=self.number)
 
 
+def _is_in_asyncio(frame: FrameType | None) -> bool:
+    """Return whether this is the code with which asyncio wraps a future."""
+    return frame is not None and frame.f_globals.get("__name__") == "asyncio.futures"
+
+
 def _renew_lock() -> None:
     """Replace the lock in a fork: another thread of the parent may have held it."""
     global _making  # noqa: PLW0603
@@ -418,6 +434,9 @@ class Owner:
     def is_promised(self, task: Future[Any]) -> bool:
         """Return whether only the user may cancel a task, because its project was to finish it."""
         return False
+
+    def mark(self, task: Future[Any]) -> None:
+        """Treat a promised task like the call of a loop that the program has left."""
 
     def progress(self, task: Future[Any]) -> float:
         """Return how much of a running task is done, 0 to 1."""

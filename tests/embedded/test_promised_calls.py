@@ -183,6 +183,28 @@ ENDINGS = {
             list(master.map(square, CALLS[0]))
         """,
     ),
+    "asyncio": (
+        "SIGINT",
+        """
+        import asyncio
+        async def main():
+            with pymw.Executor(interface="boinc", **OPTIONS) as executor:
+                loop = asyncio.get_running_loop()
+                await asyncio.gather(*[loop.run_in_executor(executor, square, x) for x in CALLS[0]])
+        asyncio.run(main())
+        """,
+    ),
+    "an error beside asyncio": (
+        "SIGTERM",
+        """
+        import asyncio
+        signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+        async def main():
+            await asyncio.gather(*[asyncio.wrap_future(master.submit(square, x)) for x in CALLS[0]])
+        master = opened()
+        asyncio.run(main())
+        """,
+    ),
     "exit without with": (
         "SIGTERM",
         """
@@ -223,7 +245,7 @@ ENDINGS = {
 }
 
 
-@pytest.mark.parametrize("ending", [*list(ENDINGS)[:3], *more(*list(ENDINGS)[3:])])
+@pytest.mark.parametrize("ending", [*list(ENDINGS)[:4], *more(*list(ENDINGS)[4:])])
 def test_however_the_program_ends_it_withdraws_no_promised_call(night, ending):
     signal, body = ENDINGS[ending]
     night.submit(5)
@@ -232,6 +254,30 @@ def test_however_the_program_ends_it_withdraws_no_promised_call(night, ending):
     night.leave(signal)
     assert night.open_calls() == [0, 1, 2, 3, 4]
     assert night.said("5 tasks of the run") and night.said("pymw cancel"), night.tell()
+
+
+TIMEOUT = """
+import asyncio
+async def main():
+    futures = [master.submit(square, x) for x in CALLS[0]]
+    sys.stdin.readline()
+    futures[0].cancel()
+    say("at once", futures[0].cancelled())
+    await asyncio.wait_for(asyncio.gather(*map(asyncio.wrap_future, futures[1:])), 0.01)
+with opened() as master:
+    try:
+        asyncio.run(main())
+    except asyncio.TimeoutError:
+        pass
+"""
+
+
+def test_a_timeout_of_asyncio_counts_as_a_break(night):
+    night.submit(3)
+    night.start(TIMEOUT)
+    night.promise()
+    night.leave("go on")
+    assert night.said("at once True") and night.said("has withdrawn 3 tasks") and not night.open_calls()
 
 
 def test_joblib_with_few_jobs_at_a_time_gets_no_promise(night):

@@ -75,7 +75,8 @@ class Marks:
         self._changed = changed
         self._equal_calls: dict[bytes, int] = {}
         self._free_ordinals: dict[bytes, list[int]] = {}  # heaps
-        self._marks: list[Mark] = []
+        self._marks: dict[Mark, None] = {}
+        self._unsettled: list[Mark] = []  # of which it is not decided whether their read calls are freed
         self._tasks: dict[Identity, Task] = {}  # marked and unfinished
 
     def count(self) -> int:
@@ -97,8 +98,8 @@ class Marks:
     def identify(self, call_key: bytes) -> tuple[Identity, bool]:
         """Return the identity of a new call, and whether it repeats one of a loop that was left."""
         with self._lock:
-            for mark in self._marks:
-                self._settle_read(mark)
+            while self._unsettled:
+                self._settle_read(self._unsettled.pop())
             if free := self._free_ordinals.get(call_key):
                 ordinal = heapq.heappop(free)
                 if not free:
@@ -114,11 +115,18 @@ class Marks:
         with self._lock:
             self._free(unread)
             self._tasks.update((task.record.identity, task) for task in mark.tasks)
-            self._marks.append(mark)
+            self._marks[mark] = None
+            self._unsettled.append(mark)
         for task in mark.tasks:
             if task.done():  # before it was marked, so nothing else would remove it
                 self.unmark(task)
         self._changed()
+
+    def add_single(self, task: Task) -> None:
+        """Mark a task that belongs to no loop, unless it is marked."""
+        identity = task.record.identity
+        if identity not in self._tasks:
+            self.add(Mark([task], [], Dependence(), has_raised=False, is_ctrl_c=False), [identity])
 
     def take_over(self, identity: Identity) -> Task | None:
         """Return the unfinished task that a repeated call takes the place of, if there is one."""
@@ -139,8 +147,7 @@ class Marks:
                 task.stop()
             with self._lock:
                 self._settle_read(mark)
-                if mark in self._marks:
-                    self._marks.remove(mark)
+                self._marks.pop(mark, None)
 
     def withdraw(self, marks: Iterable[Mark]) -> None:
         """Do the same, except for promised calls and after Ctrl-C. These calls stay marked."""

@@ -51,7 +51,7 @@ class ExecutorFuture(Future[T]):
 
     def cancel(self) -> bool:
         """Cancel the task unless a worker has it; returns whether it is cancelled."""
-        return self.stop((PENDING,))
+        return self._cancel((PENDING,))
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
         """Give it its value or exception, after showing what it has printed."""

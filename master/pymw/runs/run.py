@@ -417,6 +417,9 @@ class RunDispatcher(Dispatcher):
     def is_promised(self, task: Task) -> bool:
         return bool(task.record.is_promised)
 
+    def mark(self, task: Task) -> None:
+        self._calls.add_single(task)
+
     def note_cancelled(self, task: Task) -> None:
         """Stop working on a cancelled task. The same program started again runs it."""
         self._calls.unmark(task)

@@ -480,6 +480,50 @@ def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
     assert night.wait() == 0 and night.computed == dict.fromkeys(range(6), 1)
 
 
+def interrupt_a_loop(night, opening, making):
+    """Run a notebook's cells up to an exception in the body of a loop whose iterator is in a variable."""
+    night.submit(6)
+    night.start(f"{opening}\nfor cell in sys.stdin:\n    exec(cell)\n    say('obeyed')")
+    night.order(f"values = {making}")
+    night.promise()
+    night.finish()
+    night.order("next(values); sys.last_value = KeyboardInterrupt()")
+    night.finish()
+
+
+def read_all(night, iterator):
+    before = night.said("obeyed")
+    print(f"say('values', list({iterator}))", file=night.process.stdin, flush=True)
+    wait_for(lambda: not night.finish() and night.said("obeyed") > before, "the values", SOON, night.tell)
+
+
+MASTER = "master = opened()"
+
+
+@pytest.mark.parametrize(
+    ("opening", "making"),
+    [
+        (MASTER, "master.map(square, CALLS[0])"),
+        *more((MASTER, "master.map(square, iter(CALLS[0]))")),
+    ],
+)
+def test_a_repeated_map_shares_the_calls_of_one_that_is_still_in_a_variable(night, opening, making):
+    interrupt_a_loop(night, opening, making)
+    night.order(f"values = {making}")
+    read_all(night, "values")
+    assert night.said("values [0, 1, 4, 9, 16, 25]") and night.computed == dict.fromkeys(range(6), 1)
+    read_all(night, making)
+    assert night.computed == dict.fromkeys(range(6), 2), "after a completed map, equal calls are new"
+
+
+def test_an_interrupted_loop_can_be_continued_after_other_calls_and_after_some_of_its_own(night):
+    interrupt_a_loop(night, MASTER, "master.map(square, CALLS[0])")
+    read_all(night, "master.map(square, [7, 4])")
+    read_all(night, "values")
+    assert night.said("values [49, 16]") and night.said("values [1, 4, 9, 16, 25]")
+    assert set(night.computed.values()) == {1}
+
+
 @pytest.mark.parametrize("way", ["url", "directory"])
 def test_status_says_when_the_project_deletes_the_values(night, way, capsys):
     place = {"project": str(night.project.folder)} if way == "directory" else {}

@@ -10,6 +10,9 @@ without an exception, cancel the marked calls. If it submits the same calls agai
 A call is identified by its key and by the number of equal calls before it. Marking frees these numbers, so a
 repeated map gets the same keys, and finds the marked tasks or their saved values. After a `break`, only the
 calls with unread values are freed: a loop that draws random values must not get the same ones again.
+
+In a notebook, an exception may end a loop whose iterator lives on in a variable. The user may continue it, so
+its calls are never marked or cancelled. But if the next map repeats them, both loops share them.
 """
 
 from __future__ import annotations
@@ -17,8 +20,10 @@ from __future__ import annotations
 import heapq
 import sys
 import threading
+import weakref
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import NamedTuple
 
 from pymw.interfaces.base import Task
@@ -30,6 +35,9 @@ class Identity(NamedTuple):
 
     call_key: bytes
     ordinal: int
+
+
+_Calls = dict[Identity, "weakref.ref[Task]"]  # weak, because a task keeps its value in memory
 
 
 def _last_uncaught() -> BaseException | None:
@@ -62,6 +70,27 @@ class Mark:
         return self.has_raised or _last_uncaught() is not self._uncaught_before
 
 
+class _Pause:
+    """The time since the program has asked a loop for a value."""
+
+    def __init__(self, calls: _Calls) -> None:
+        self._calls = calls
+        self._uncaught_before = _last_uncaught()
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether an exception has reached the prompt in this time."""
+        return _last_uncaught() is not self._uncaught_before
+
+    @cached_property
+    def identities(self) -> dict[bytes, list[Identity]]:
+        """The loop's calls by their keys, the first one last."""
+        by_key: dict[bytes, list[Identity]] = {}
+        for identity in reversed(self._calls):
+            by_key.setdefault(identity.call_key, []).append(identity)
+        return by_key
+
+
 class Marks:
     """Numbers the equal calls of one run's program, and keeps its marked tasks. Any thread may use it.
 
@@ -78,6 +107,7 @@ class Marks:
         self._marks: dict[Mark, None] = {}
         self._unsettled: list[Mark] = []  # of which it is not decided whether their read calls are freed
         self._tasks: dict[Identity, Task] = {}  # marked and unfinished
+        self._pauses: dict[Series, _Pause] = {}
 
     def count(self) -> int:
         """Return the number of marked tasks that have not ended."""
@@ -105,10 +135,38 @@ class Marks:
                 if not free:
                     del self._free_ordinals[call_key]
                 return Identity(call_key, ordinal), True
+            if identity := self._share(call_key):
+                return identity, True
             # Counting only equal calls keeps the keys independent of the order of submission.
             ordinal = self._equal_calls.get(call_key, 0)
             self._equal_calls[call_key] = ordinal + 1
             return Identity(call_key, ordinal), False
+
+    def _share(self, call_key: bytes) -> Identity | None:
+        """Take a call with this key from an interrupted loop that the program could still continue."""
+        for series, pause in list(self._pauses.items()):
+            # A loop that still submits calls would take its own.
+            if pause.is_interrupted and not series.is_submitting and pause.identities.get(call_key):
+                identity = pause.identities[call_key].pop()
+                if task := series.hand_on(identity):
+                    self._tasks[identity] = task
+                return identity
+        return None
+
+    def begin_pause(self, series: Series, calls: _Calls) -> None:
+        """Note that the program asks a loop for a value."""
+        with self._lock:
+            self._pauses[series] = _Pause(calls)
+
+    def end_pause(self, series: Series) -> None:
+        """Note that a loop has ended."""
+        with self._lock:
+            self._pauses.pop(series, None)
+
+    def end_quiet_pauses(self) -> None:
+        """Note that a new map begins: a later exception says nothing about the loops before it."""
+        with self._lock:
+            self._pauses = {each: pause for each, pause in list(self._pauses.items()) if pause.is_interrupted}
 
     def add(self, mark: Mark, unread: Iterable[Identity]) -> None:
         """Mark a loop's tasks, and free the calls whose values it has not read."""
@@ -176,23 +234,44 @@ class Marks:
 
 
 class Series:
-    """The calls of one map, or of one call of joblib's Parallel."""
+    """The calls of one map, or of one call of joblib's Parallel.
 
-    def __init__(self, marks: Marks) -> None:
+    Attributes:
+        is_submitting: Whether more calls may come although the program asks for no value.
+    """
+
+    def __init__(self, marks: Marks, submits_by_itself: bool = True) -> None:
+        self.is_submitting = submits_by_itself
         self._marks = marks
         self._earlier = marks.current()
-        self._identities: list[Identity] = []
+        self._calls: _Calls = {}
+        self._handed_on: set[Identity] = set()
         self._has_other_calls = False
+        marks.end_quiet_pauses()
 
     def note(self, tasks: Iterable[Task]) -> None:
         """Record new tasks."""
         for task in tasks:
             if task.record is not None:  # or its arguments could not be sent
-                self._identities.append(task.record.identity)
+                self._calls[task.record.identity] = weakref.ref(task)
                 self._has_other_calls = self._has_other_calls or not task.record.is_repeated
+
+    def note_reading(self) -> None:
+        """Record that the program asks for a value."""
+        self._marks.begin_pause(self, self._calls)
+
+    def end_reading(self) -> None:
+        """Record that the program has the last value, or has left the loop."""
+        self._marks.end_pause(self)
+
+    def hand_on(self, identity: Identity) -> Task | None:
+        """Leave a call to the map that repeats it; return its task if that is still in memory."""
+        self._handed_on.add(identity)
+        return self._calls.pop(identity)()
 
     def cancel_earlier(self, is_complete: bool) -> None:
         """Cancel the calls that were marked before these, unless more of them may be taken over."""
+        self.is_submitting = self.is_submitting and not is_complete
         if self._earlier and (is_complete or self._has_other_calls):
             earlier, self._earlier = self._earlier, []
             self._marks.cancel(earlier)
@@ -205,10 +284,12 @@ class Series:
             error: The exception that has ended the loop, if it has passed through PyMW.
             unsubmitted: The calls that have not become tasks.
         """
+        self.end_reading()
         unread = [task for task in unread if task.record is not None]
+        unread = [task for task in unread if task.record.identity not in self._handed_on]
         unread_identities = {task.record.identity for task in unread}
-        read = [identity for identity in self._identities if identity not in unread_identities]
-        self._identities = []
+        read = [identity for identity in list(self._calls) if identity not in unread_identities]
+        self._calls = {}
         unfinished = [task for task in unread if not task.done()]
         mark = Mark(unfinished, read, unsubmitted, error is not None, follows_ctrl_c(error))
         self._marks.add(mark, unread_identities)

@@ -75,7 +75,7 @@ class Map:
         self._chunking = chunking
         self._unfinished = unfinished
         self._marks = marks
-        self._series = None if marks is None else Series(marks)
+        self._series = None if marks is None else Series(marks, source.any_thread)
         chunking.hands_over = marks is not None and source.any_thread
         self._ordered = ordered
         self._pieces: dict[Piece, None] = {}  # not read yet
@@ -344,6 +344,8 @@ class Map:
     def _end_reading(self, error: BaseException | None) -> None:
         """Cancel the calls whose values were not read; only mark them if they can outlive the program."""
         self._reader = None  # it refers to this object: together they would keep the master open
+        if self._series is not None:
+            self._series.end_reading()
         if self._series is not None and (self._pieces or self._awaited or error is not None):
             self._mark(error)
         else:
@@ -362,6 +364,8 @@ class Map:
 
         None at the end. Raises what a call raised.
         """
+        if self._series is not None:
+            self._series.note_reading()
         if self._failures:
             raise self._failures.pop()
         if not self._pieces:
@@ -375,6 +379,8 @@ class Map:
         if not piece.is_over:
             self._wait_for(lambda: piece.is_over, end)
         self._awaited = None
+        if self._series is not None and not (self._pieces or self._is_open):
+            self._series.end_reading()  # `zip`, for one, never asks beyond the last value
         with self._lock:
             self._chunking.read(piece.weight)
         self.files = piece.files()

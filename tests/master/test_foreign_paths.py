@@ -72,6 +72,22 @@ assert type(pathlib.PureWindowsPath("a")).__name__ == "PureWindowsPath"
     subprocess.run([sys.executable, "-S", "-c", foreign_paths.statements(system) + check], check=True)
 
 
+def test_a_subclass_of_the_program_s_paths_is_one_of_the_task_s_system() -> None:
+    system, kind, text = (
+        ("posix", "Posix", "a/b.csv") if sys.platform == "win32" else ("nt", "Windows", r"a\b.csv")
+    )
+    program = f"""
+import pathlib, pickle
+class Table(pathlib.{kind}Path):
+    pass
+{foreign_paths.statements(system)}
+table = Table({text!r})
+assert table == pathlib.Path("a/b.csv") and type(table.parent / "c") is Table and not table.exists()
+assert pickle.loads(pickle.dumps(table)) == table
+"""
+    subprocess.run([sys.executable, "-S", "-c", program], check=True)
+
+
 def test_a_module_that_names_posixpath_or_ntpath_keeps_it() -> None:
     objects = {id(os.path.join): os.path.join}
     assert os_functions.replacements(objects, __name__) == {}

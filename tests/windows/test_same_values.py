@@ -5,9 +5,12 @@ from __future__ import annotations
 import csv
 import dataclasses
 import datetime
+import gzip
+import io
 import locale
 import os
 import pickle
+import sys
 from collections.abc import Iterator
 from functools import partial
 from os import listdir
@@ -35,6 +38,11 @@ class Sample:
     path: Path
 
 
+class Table(type(Path())):
+    def title(self) -> str:
+        return self.stem.title()
+
+
 class PicklesItself:
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -46,7 +54,27 @@ class PicklesItself:
         self.path = pickle.loads(state)
 
 
-def examine(paths: list, hidden: PicklesItself, absolute: Path) -> dict:
+def write_other_text() -> list:
+    with gzip.open("out/packed.gz", "wt") as packed:
+        packed.write("one\ntwo\n")
+    Path("out/unpacked.txt").write_bytes(gzip.decompress(Path("out/packed.gz").read_bytes()))
+    Path("out/packed.gz").unlink()  # it has a time in it
+    seen = [isinstance(sys.__stderr__, io.TextIOWrapper)]
+    for mode in ("r+", "a+"):
+        path = Path(f"out/{mode[0]}.txt")
+        path.write_bytes(b"old\r\nolder\r\n")
+        with path.open(mode) as file:
+            seen.append(file.readline())
+            print("new", file=file)
+            file.seek(0)
+            seen += [file.read(), file.mode]
+    with io.TextIOWrapper(io.BytesIO(), "utf-16") as wrapper:
+        wrapper.writelines(["a\n", "b\n"])
+        wrapper.flush()
+        return [*seen, wrapper.buffer.getvalue()]
+
+
+def examine(paths: list, hidden: PicklesItself, absolute: Path, own: Table) -> dict:
     Path("out").mkdir(exist_ok=True)
     Path("out/text.txt").write_text("größe\n日本\n")
     with open("out/table.csv", "w") as table:  # noqa: PTH123  as scientists write it
@@ -56,6 +84,8 @@ def examine(paths: list, hidden: PicklesItself, absolute: Path) -> dict:
     with Path("journal.log").open("a") as journal:
         journal.write(f"second{os.linesep}")
     return {
+        "other text": write_other_text(),
+        "subclass": [own.title(), own.read_text(), own == TABLE, type(own.parent) is Table],
         "paths": [*paths, hidden.path, absolute, TABLE.with_suffix(".txt")],
         "are native": [type(path) is type(Path()) for path in (paths[0].path, hidden.path, TABLE)],
         "contents": [TABLE.read_text(), absolute.read_text(), absolute.resolve().read_text()],
@@ -94,7 +124,7 @@ def fill(folder: Path, monkeypatch: pytest.MonkeyPatch) -> tuple:
         PureWindowsPath("c:/pure"),
         Path(".."),
     ]
-    return paths, PicklesItself(Path("c/d")), TABLE.absolute()
+    return paths, PicklesItself(Path("c/d")), TABLE.absolute(), Table(TABLE)
 
 
 @pytest.fixture

@@ -23,6 +23,7 @@ _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
 _OPENING_TEXT = (("builtins", "open"), ("io", "open"))  # those with the parameter `newline`
 _NEWLINE = 5  # its position
 _ONLY_NEW_TEXT = [set(letters) for letters in ("w", "w+", "x", "x+", "a")]  # modes that read nothing older
+_OLD_AND_NEW_TEXT = [set(letters) for letters in ("r+", "a+")]
 _OF_OS = _LISTING + ("stat", "chdir", "system")
 _OF_OS += tuple("open lstat access mkdir rmdir remove unlink rename replace chmod utime".split())
 _OF_OS += ("listxattr", "getxattr", "setxattr")  # for shutil.copy2
@@ -73,8 +74,12 @@ class Replacements(object):
             self._replace(subprocess.Popen, "__init__", _starting(subprocess.Popen.__init__))
 
     def end_lines_as_unix(self):
-        """Let libraries that choose their line ends themselves, as pandas does, agree with our `open`."""
+        """Let text that is not written through `open`, as by gzip and pandas, agree with our `open`."""
         self._replace(os, "linesep", "\n")
+        if sys.version_info >= (3, 7):  # before, a stream cannot change its line ends
+            ours = _with_unix_writing(sys.modules["io"].TextIOWrapper)
+            for module in ("io", "_io"):  # a function's pickle has _io.TextIOWrapper
+                self._replace(sys.modules[module], "TextIOWrapper", ours)
 
     def _replace(self, holder, name, ours):
         # As it is stored: getattr would take a function out of its staticmethod.
@@ -103,7 +108,10 @@ class _Redirected(object):
         places = active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
+        text_mode = None
         if places.is_unix_on_windows and (self._module, self._name) in _OPENING_TEXT:
+            text_mode = _mode_without_newline(args, kwargs)
+        if text_mode in _ONLY_NEW_TEXT:
             args, kwargs = _with_unix_line_ends(args, kwargs)
         given = args
         if args:
@@ -119,6 +127,8 @@ class _Redirected(object):
             places.repeat_beside(self.original, given[0])
         if self._name == "scandir" and given and given[0] is not args[0]:
             return _Entries(result, given[0])
+        if text_mode in _OLD_AND_NEW_TEXT:
+            return _wrapped_again(result)
         return result
 
     def _redirect(self, places, args):
@@ -168,18 +178,67 @@ class _Redirected(object):
         return eval, ("__import__(%r).%s" % (self._module, self._name),)
 
 
-def _with_unix_line_ends(args, kwargs):
-    """Return the arguments of `open` with newline="\\n" if it writes text, and leaves that to the system.
-
-    A file whose old contents can be read keeps the system's: no `newline` translates in only one direction.
-    """
+def _mode_without_newline(args, kwargs):
+    """Return the letters of the mode of `open`, except "t"; None if the call chooses its line ends."""
     mode = (args[1:] or (kwargs.get("mode", "r"),))[0]
     newline = (args[_NEWLINE:] or (kwargs.get("newline"),))[0]
-    if newline is not None or not isinstance(mode, str) or set(mode) - set("t") not in _ONLY_NEW_TEXT:
-        return args, kwargs
+    return set(mode) - set("t") if newline is None and isinstance(mode, str) else None
+
+
+def _with_unix_line_ends(args, kwargs):
+    """Return the arguments of `open` with newline="\\n"."""
     if len(args) > _NEWLINE:
         return args[:_NEWLINE] + ("\n",) + args[_NEWLINE + 1 :], kwargs
     return args, dict(kwargs, newline="\n")
+
+
+def _wrapped_again(stream):
+    """Return an open text file as an instance of the present io.TextIOWrapper: `open` uses the original."""
+    encoding, errors, line_buffering, mode = (
+        stream.encoding,
+        stream.errors,
+        stream.line_buffering,
+        stream.mode,
+    )
+    again = sys.modules["io"].TextIOWrapper(stream.detach(), encoding, errors, None, line_buffering)
+    again.mode = mode
+    return again
+
+
+def _with_unix_writing(original):
+    """Return a TextIOWrapper that by default writes "\\n", and still reads all kinds of line ends."""
+
+    import abc  # novm: only for Python 3
+
+    class Alias(abc.ABCMeta):
+        def __instancecheck__(cls, instance):  # libraries ask that of sys.stdout, and of what `open` returns
+            return isinstance(instance, original) if cls is TextIOWrapper else cls in type(instance).__mro__
+
+    class TextIOWrapper(Alias("Base", (original,), {})):
+        _switches = False  # no `newline` translates in only one direction, so `write` changes it
+
+        def __init__(self, buffer, encoding=None, errors=None, newline=None, *more, **options):
+            if newline is None and active and not buffer.readable():
+                newline = "\n"
+            original.__init__(self, buffer, encoding, errors, newline, *more, **options)
+            self._switches = newline is None and bool(active)
+
+        def reconfigure(self, **changes):
+            original.reconfigure(self, **changes)
+            if "newline" in changes:
+                self._switches = changes["newline"] is None
+
+        def write(self, text):
+            if not (self._switches and isinstance(text, str) and "\n" in text):
+                return original.write(self, text)
+            original.write(self, "")  # drops what has been read ahead, as every write does
+            original.reconfigure(self, newline="\n")
+            try:
+                return original.write(self, text)
+            finally:
+                original.reconfigure(self, newline=None)
+
+    return TextIOWrapper
 
 
 class _Entries(object):

@@ -3,8 +3,9 @@
     master.map(count_lines, Path("data").glob("*.csv"))  # Windows cannot instantiate a PosixPath
 
 The pickles stay as they are, because the keys of runs cover some of them, and because an object may pickle
-its own parts. Instead, the task's class for the program's paths makes native ones. The statements for that
-travel with the function, so they work in app versions of any age. Pure paths keep their class.
+its own parts. Instead, the task's class for the program's paths makes native ones, and derives from the
+native class, which makes the program's own subclasses native too. The statements for that travel with the
+function, so they work in app versions of any age. Pure paths keep their class.
 
 The way back is `make_path` in pymw_worker/pickling/reducers.py.
 """
@@ -20,11 +21,17 @@ _STATEMENTS = """
 import os, sys
 if os.name != {system!r} and sys.version_info >= (3, 4):
     import pathlib
+    pymw_foreign, pymw_native = pathlib.{kind}Path, type(pathlib.Path())
     def pymw_new(cls, *args, **kwargs):
-        if cls is not pathlib.{kind}Path:
-            raise NotImplementedError("cannot instantiate %r, a {kind}Path" % cls.__name__)
-        return pathlib.Path(pathlib.Pure{kind}Path(*args).as_posix())
-    pathlib.{kind}Path.__new__ = staticmethod(pymw_new)
+        text = pathlib.Pure{kind}Path(*args).as_posix()
+        return pymw_native(text) if cls is pymw_foreign else pymw_native.__new__(cls, text)
+    def pymw_init(self, *args):
+        pymw_native.__init__(self, pathlib.Pure{kind}Path(*args).as_posix())
+    pymw_foreign.__bases__ = (pymw_native,)
+    pymw_foreign.__new__ = staticmethod(pymw_new)
+    pymw_foreign.__reduce__ = lambda self: (type(self), (self.as_posix(),))
+    if sys.version_info >= (3, 12):
+        pymw_foreign.__init__ = pymw_init
 """
 
 

@@ -181,6 +181,23 @@ def test_a_script_that_was_cut_off_does_nothing(computer: Computer) -> None:
     assert computer.run("head -n -1 join.sh | sh") == ""
 
 
+@pytest.mark.parametrize("shell", ["bash", "dash"])
+def test_it_does_not_close_a_shell_that_reads_it(join_script: bytes, tmp_path: Path, shell: str) -> None:
+    (tmp_path / "join.sh").write_bytes(join_script)
+    ended = subprocess.run(
+        [shell, "-i"],
+        input='. ./join.sh --help\necho "status $?"\n',
+        env={"HOME": str(tmp_path), "PATH": os.defpath},
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=60,
+        check=True,
+        start_new_session=True,  # or it would take this terminal
+    )
+    assert "status 2" in ended.stdout and 'start this script with "sh join.sh"' in ended.stderr
+
+
 def test_it_refuses_windows_line_ends(computer: Computer, join_script: bytes) -> None:
     computer.put("changed.sh", join_script.replace(b"\n", b"\r\n"))
     assert re.fullmatch("pymw: .* Windows line ends.*\n", computer.run("sh < changed.sh", status=2))

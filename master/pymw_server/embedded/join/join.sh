@@ -1,6 +1,8 @@
 #!/bin/sh
 # Lends this computer to a PyMW project, until the script is stopped. It needs no root, and leaves no files.
 # It contains the volunteers' key, so keep it private. `pymw project join-script` has written it.
+# With `. join.sh`, every `exit` would close the user's own shell.
+case $- in *i*) echo 'pymw: start this script with "sh join.sh", not inside your own shell.' >&2; return 2 ;; esac #
 # After a copy by way of Windows, the next line ends with a carriage return. The last "#" hides another.
 line_end=
 [ -z "$line_end" ] || { echo 'pymw: this script has Windows line ends. Copy it unchanged, with scp.' >&2; exit 2; } #

@@ -7,6 +7,7 @@ from __future__ import annotations
 import importlib
 import os
 import re
+import select
 import shlex
 import sys
 from collections.abc import Callable
@@ -71,6 +72,14 @@ def is_terminal(stream: IO[str] | None) -> bool:
     """Return whether one of the program's standard streams, which may be anything, goes to a terminal."""
     with suppress(AttributeError, OSError, ValueError):
         return stream is not None and unwrapped(stream).isatty() is True
+    return False
+
+
+def is_paused(descriptor: int) -> bool:
+    """Return whether a write would block, as after Ctrl-S."""
+    with suppress(OSError, ValueError):  # Windows can ask that only of sockets
+        _, writable, _ = select.select([], [descriptor], [], 0)
+        return not writable
     return False
 
 

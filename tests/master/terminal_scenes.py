@@ -12,6 +12,7 @@ import time
 from pathlib import Path
 
 import pymw
+from pymw.system import thread_warnings
 
 CALLS = 6
 
@@ -118,7 +119,9 @@ def square(number, options, go):
 
 
 def changing(master):
-    """Cause a warning in the thread that submits a map's later calls."""
+    """Cause warnings in this thread, and in the one that submits a map's later calls."""
+    logging.getLogger("pymw").warning("in the program's thread")
+    thread_warnings.warn("careful")
     options = []
     values = master.map(square, range(CALLS), [options] * CALLS, [Path("go").resolve()] * CALLS)
     options.append("changed")

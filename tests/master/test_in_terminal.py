@@ -92,7 +92,7 @@ def test_a_paused_terminal_does_not_stop_a_silent_program(tmp_path, display, int
         assert terminal.received.count(b"UserWarning: draw draws from") == 1
 
 
-def test_a_warning_about_a_map_does_not_stop_it_in_a_paused_terminal(tmp_path):
+def test_warnings_do_not_stop_a_map_in_a_paused_terminal(tmp_path):
     with Terminal() as terminal:
         terminal.type(PAUSE)
         start(terminal, tmp_path, "changing", "on")
@@ -103,6 +103,8 @@ def test_a_warning_about_a_map_does_not_stop_it_in_a_paused_terminal(tmp_path):
         terminal.type(RESUME)
         assert terminal.finish() == 0
         assert terminal.received.count(b"UserWarning: the program has changed argument 2") == 1
+        assert terminal.received.count(b"in the program's thread") == 1
+        assert terminal.received.count(b"UserWarning: careful") == 1
 
 
 def test_ctrl_c_ends_a_program_and_erases_the_bar(tmp_path):

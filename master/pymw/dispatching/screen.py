@@ -158,7 +158,7 @@ class _Screen:
         if has_texts:
             self._write_texts()
         # A draw that is stuck would come out just before the program's next lines, too late to be erased.
-        if wants_footer and device is not None and not device.is_paused():
+        if wants_footer and device is not None and not terminal.is_paused(device.descriptor):
             self._draw([row for status in statuses for row in status.rows], device)
 
     def _choose_form(self, statuses: list[_Status], device: Device | None) -> bool:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import io
 import os
 import re
-import select
 import sys
 import unicodedata
 from contextlib import suppress
@@ -60,13 +59,6 @@ class Device:
     def is_free(self) -> bool:
         """Return False in a background job, and while a line editor, pager or debugger has the terminal."""
         return not (self._is_in_background() or self._has_mode("ICANON") is False)
-
-    def is_paused(self) -> bool:
-        """Return whether a write would block."""
-        with suppress(OSError, ValueError):  # Windows can ask that only of sockets
-            _, writable, _ = select.select([], [self.descriptor], [], 0)
-            return not writable
-        return False
 
     def insert(self, lines: str) -> None:
         """Write whole lines above the cursor's row, which stays whole: it may hold a prompt or a bar."""

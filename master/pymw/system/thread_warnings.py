@@ -1,8 +1,11 @@
-"""Keeps a paused terminal from stopping PyMW's threads when they warn.
+"""Keeps a paused terminal from stopping a program when PyMW warns.
 
 A write to the terminal blocks after Ctrl-S. In the dispatcher's or an interface's thread, that would stop all
 tasks. So another thread gives these warnings, in their order, to the program's own handlers and filters. The
 program's exit waits for that thread, because a warning may be about the values.
+
+The program's own threads use that one only while the terminal is paused, because they may be catching
+warnings, or expect them before their next lines.
 """
 
 from __future__ import annotations
@@ -21,6 +24,8 @@ from typing import Any
 from pymw import terminal
 
 _PATIENCE = 1.0  # seconds; usually a warning is out before its thread continues
+_STDERR = 2
+_THREAD = "warnings of pymw"
 _OUR_PACKAGES = ("pymw", "pymw_packager", "pymw_server", "contextlib")  # which runs our `with` blocks
 
 
@@ -42,7 +47,7 @@ class _Relay:
         """
         is_stuck = self._last is not None and not self._last.done()
         try:
-            self._executor = self._executor or concurrent.futures.ThreadPoolExecutor(1, "warnings of pymw")
+            self._executor = self._executor or concurrent.futures.ThreadPoolExecutor(1, _THREAD)
             self._last = last = self._executor.submit(copy_context().run, show)
         except RuntimeError:
             return False
@@ -57,7 +62,7 @@ if hasattr(os, "register_at_fork"):
 
 
 def give(show: Callable[[], object]) -> None:
-    """Call a function that warns, and that raises nothing. PyMW's threads do not wait long for it."""
+    """Call a function that warns, and that raises nothing. It does not wait long for a paused terminal."""
     if not (_must_not_block() and _relay.takes(show)):
         show()
 
@@ -109,4 +114,7 @@ def _is_for_this_thread(record: logging.LogRecord) -> bool:
 
 
 def _must_not_block() -> bool:
-    return threading.current_thread().name.startswith("pymw ") and terminal.is_terminal(sys.stderr)
+    thread = threading.current_thread().name
+    if thread.startswith(_THREAD) or not terminal.is_terminal(sys.stderr):
+        return False
+    return thread.startswith("pymw ") or terminal.is_paused(_STDERR)

@@ -400,18 +400,19 @@ class Dispatcher(Owner):
         if self._integers:
             self._integers.check(task, end)
         report = file_report.take(end)
+        has_report = bool(report)  # only once, because this runs for every task
         # An Executor shows the output itself, and a command's output is its value.
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
             self.printed.show(task.work.name, end)
-        lacking = self._differences.lacking(task, report) if report else []
-        if report:
+        lacking = self._differences.lacking(task, report) if has_report else []
+        if has_report:
             self._shared_files.before_outputs(task, report)
         if task.options.outputs:
             end = self._files.keep(task, end, report)
-        if report:
+        if has_report:
             self._shared_files.after_outputs(task, end, report)
         value, error = results.value_of(end, self._read)
-        if report or error is not None:
+        if has_report or error is not None:
             self._differences.tell(task, end, error, report, lacking)
         end.advise(error)
         return value, error, end

@@ -2,7 +2,7 @@
 
 app_version_1.3.0.tar.xz is from commit 55ac0e7b:
 `pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.30`.
-test_staying_worker.py describes that of 1.4.0.
+test_staying_worker.py describes the later ones.
 """
 
 import platform
@@ -27,7 +27,7 @@ JOBS = 4  # of quorum_program.py
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.parametrize(("release", "number"), [("1.3.0", "1.30"), ("1.4.0", "1.40")])
+@pytest.mark.parametrize(("release", "number"), [("1.3.0", "1.30"), ("1.4.0", "1.40"), ("1.5.0", "1.50")])
 def test_a_released_app_version_agrees_with_a_new_one(
     release: str, number: str, boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:

@@ -1,7 +1,8 @@
-"""The worker of 1.4.0 stays on today's server, and runs what today's master sends.
+"""The workers of earlier releases stay on today's server, and run what today's master sends.
 
 app_version_1.4.0.tar.xz is from commit e9a0bb05:
 `pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.40`.
+app_version_1.5.0.tar.xz is from commit 5cebfebe, with `--app-version 1.50`.
 """
 
 import platform
@@ -48,12 +49,13 @@ with pymw.Pool(2, prepare, (100,), interface="boinc", project=sys.argv[1], files
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-def test_an_app_version_of_1_4_0_runs_several_maps_as_guests(
-    boinc_client: None, packages: Packages, tmp_path: Path
+@pytest.mark.parametrize(("release", "number"), [("1.4.0", "1.40"), ("1.5.0", "1.50")])
+def test_a_released_app_version_runs_several_maps_as_guests(
+    release: str, number: str, boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:
-    with tarfile.open(HERE / "app_version_1.4.0.tar.xz") as archive:
+    with tarfile.open(HERE / f"app_version_{release}.tar.xz") as archive:
         extract(archive, tmp_path)
-    (version,) = tmp_path.glob("apps/pymw/1.40/*")
+    (version,) = tmp_path.glob(f"apps/pymw/{number}/*")
     work = tmp_path / "work"
     work.mkdir()
     (work / "program.py").write_text(PROGRAM)

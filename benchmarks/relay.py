@@ -21,7 +21,18 @@ class Relay:
         self._lock = threading.Lock()
         self._listener = running.enter_context(socket.create_server(("127.0.0.1", 0)))
         self.port = self._listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._accepting = threading.Thread(target=self._accept, daemon=True)
+        self._accepting.start()
+        running.callback(self._stop_accepting)
+
+    def _stop_accepting(self) -> None:
+        """End the thread, which closing its socket would not do.
+
+        After a signal it would wait on whichever socket has that descriptor's number then, usually the next
+        Relay's, and drop a connection. A client repeats a failed download only after two to four minutes.
+        """
+        self._listener.shutdown(socket.SHUT_RDWR)
+        self._accepting.join()
 
     def _accept(self) -> None:
         with suppress(OSError):

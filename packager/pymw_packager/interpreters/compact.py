@@ -24,6 +24,9 @@ UNCHECKED = (1).to_bytes(4, "little")
 # Python never checks it; a true hash would be eight bytes that cannot be compressed.
 NO_HASH = bytes(8)
 
+# The fields of a syntax tree's nodes that lead to further statements. Expressions have no docstrings.
+BLOCKS = ("body", "handlers", "orelse", "finalbody", "cases")
+
 # The table of lines since Python 3.11 (Objects/locations.md): a byte with kind and length, then the numbers.
 NOWHERE, NO_COLUMNS = 0xF8, 0xE8
 MOST_UNITS = 8
@@ -44,8 +47,8 @@ def bare(source: bytes) -> str:
         node = pending.pop()
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
             _remove_docstring(lines, node)
-        # Most nodes are in expressions, which have no docstrings.
-        pending += [child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr)]
+        for field in BLOCKS:
+            pending += getattr(node, field, ())
     return b"\n".join(lines).decode()
 
 

@@ -194,7 +194,12 @@ def _build(options: argparse.Namespace, console: Console) -> int:
     for recipe, outcome in zip(wanted, outcomes, strict=True):
         if isinstance(outcome, PackagerError):
             errors.append(
-                {"platform": recipe.platform.name, "error": str(outcome), "can_pass": outcome.can_pass}
+                {
+                    "platform": recipe.platform.name,
+                    "error": str(outcome),
+                    "can_pass": outcome.can_pass,
+                    "concerns_all": outcome.concerns_all,
+                }
             )
             command.complain(_PROGRAM, f"{recipe.platform.name}: {outcome}")
             continue

@@ -22,9 +22,11 @@ class PackagerError(Exception):
 
     Attributes:
         can_pass: whether the same request may succeed later, because the network or the disk is back.
+        concerns_all: whether the cause is no platform's, so that builds for others would meet it too.
     """
 
     can_pass = False
+    concerns_all = False
 
 
 class UsageError(PackagerError):

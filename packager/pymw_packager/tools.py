@@ -119,20 +119,22 @@ def _install(tool: str, place: Path, say: Say) -> None:
                 {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
             )
         except NoWheelError as error:  # which callers would take for a package that the platform lacks
-            failure = FetchError(_without_wheel(tool, error))
-            failure.can_pass = not error.package  # a wrong hash may come from a broken download
-            raise failure from error
+            raise _without_wheel(tool, error) from error
         cache.settle(target, place)
 
 
-def _without_wheel(tool: str, error: NoWheelError) -> str:
-    """Return what to do if the package index answers, but has no suitable wheel of a tool."""
+def _without_wheel(tool: str, error: NoWheelError) -> FetchError:
+    """Return the error for a package index that answers, but has no suitable wheel of a tool."""
     if error.package and sysconfig.get_config_var("Py_GIL_DISABLED"):
-        return (
-            f"{tool}, which this build needs, has no wheel for a free-threaded Python; run this command with "
-            "an ordinary Python, which may be in another environment than your programs."
+        failure = FetchError(
+            f"{tool}, which this build needs, has no wheel for a free-threaded Python; run PyMW's commands "
+            "and your programs with an ordinary Python."
         )
-    return (
-        f"{str(error).rstrip('.')}; name another mirror {downloads.FOR_PIP}, or, if {tool} has no wheel for "
-        f"this Python on {sysconfig.get_platform()}, use another Python or computer."
-    )
+        failure.concerns_all = True
+    else:
+        failure = FetchError(
+            f"{str(error).rstrip('.')}; name another mirror {downloads.FOR_PIP}, or, if {tool} has no wheel "
+            f"for this Python on {sysconfig.get_platform()}, use another Python or computer."
+        )
+    failure.can_pass = not error.package  # a wrong hash may come from a broken download
+    return failure

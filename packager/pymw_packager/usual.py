@@ -132,7 +132,8 @@ class _Order:
 class Builder:
     """Builds app versions that trust a key, each once, and logs the progress. Any thread may order them.
 
-    A build that lacks the network, the disk or memory is repeated. Any other error is logged once.
+    A build that lacks the network, the disk or memory is repeated. Any other error is logged once, and
+    one that concerns all platforms ends all builds.
 
     Attributes:
         problems: for each app version that was ordered, why its last attempt has failed, or "".
@@ -147,6 +148,7 @@ class Builder:
         self._output = output
         self.problems: dict[str, str] = {}
         self.given_up: set[str] = set()
+        self._problem_of_all = ""
         self._orders: dict[str, _Order] = {}
         self._lock = threading.Condition()
         self._stopped = threading.Event()
@@ -187,7 +189,7 @@ class Builder:
             if self.problems[name] and not (name in missing(self._output) or self._is_due(name)):
                 self.given_up.add(name)  # the owner has built others in the meantime
             else:
-                problem = self.build(name)
+                problem = self._problem_of_all or self.build(name)
                 if self._stopped.is_set():
                     return
                 self.problems[name] = problem
@@ -214,6 +216,8 @@ class Builder:
                 self._orders[name] = _Order(time.monotonic() + delay, min(2 * delay, LONGEST_DELAY))
                 return
             del self._orders[name]
+            if self._problem_of_all:
+                return
             if self._orders:
                 log.info("still to be built: %s", ", ".join(self._orders))
             elif not has_others(self._output) and self.given_up.issuperset(missing(self._output)):
@@ -267,11 +271,20 @@ class Builder:
         if process.returncode == 0:
             return ""
         cause = cause or f"the build ended with the exit status {process.returncode}"
-        if not _has_lasting_error(report.result()):
+        if not _has_error(report.result(), "can_pass", False):
             return f"{cause}; {_AGAIN}"
+        return self._give_up(name, cause, _has_error(report.result(), "concerns_all", True))
+
+    def _give_up(self, name: str, cause: str, concerns_all: bool) -> str:
+        """Make no further attempt at an app version, or at any; return the problem for programs."""
+        problem = f"{cause}; remove the cause, then start the server again"
         self.given_up.add(name)
-        log.warning("%s gets no app version: remove the cause above, then start the server again", name)
-        return f"{cause}; remove the cause, then start the server again"
+        if concerns_all:
+            self._problem_of_all = problem.removeprefix(f"{name}: ")
+            self.given_up.update(_OPTIONS)
+        lack = "no platform gets an app version" if concerns_all else f"{name} gets no app version"
+        log.warning("%s: remove the cause above, then start the server again", lack)
+        return problem
 
     def _stop(self) -> None:
         """End the running build, which removes what it has begun."""
@@ -286,13 +299,13 @@ class Builder:
                 self._process.kill()
 
 
-def _has_lasting_error(report: str) -> bool:
-    """Return whether the output of `pymw-package --json` has an error that another attempt would repeat."""
+def _has_error(report: str, key: str, value: bool) -> bool:
+    """Return whether the output of `pymw-package --json` has an error with this value for a key."""
     try:
         errors = json.loads(report)["errors"]
     except ValueError:  # the process was killed, or ran out of memory
         return False
-    return any(not error["can_pass"] for error in errors)
+    return any(error[key] == value for error in errors)
 
 
 def main() -> None:

@@ -32,6 +32,21 @@ with open("attempts", "a+") as attempts:
         sys.exit("pymw-package: no network")
 os.makedirs(f"apps/pymw/0.01/{sys.argv[2]}")
 """
+# The real `pymw-package`, under a Python for which pip finds no wheel of a tool.
+FREE_THREADED = """
+import sysconfig
+from pymw_packager import app_version, errors, tools, usual
+
+def find_no_wheel(*_):
+    error = errors.NoWheelError("no matching distribution")
+    error.package = "py-rattler"
+    raise error
+
+sysconfig.get_config_vars()["Py_GIL_DISABLED"] = 1
+tools.pip.run = find_no_wheel
+app_version._runtime = lambda *_: tools.folder("py-rattler")
+usual.main()
+"""
 
 
 def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(
@@ -102,6 +117,20 @@ def test_a_lasting_error_is_reported_once(
     assert caplog.text.count("not 3.99") == 1
     assert f"{LINUX} gets no app version" in caplog.text
     assert "trying again" not in caplog.text
+
+
+def test_an_error_that_concerns_all_platforms_is_reported_once_for_all(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(usual, "COMMAND", (sys.executable, "-c", FREE_THREADED))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    caplog.set_level("INFO")
+    with building(tmp_path / "apps", LINUX, "windows_x86_64") as builder:
+        wait_for(lambda: builder.is_idle, "the end of the builds", 100, lambda: caplog.text)
+    assert caplog.text.count("free-threaded") == 1
+    assert "are built" not in caplog.text
+    assert all("ordinary Python" in problem for problem in builder.problems.values()), "programs read these"
+    assert "i686-pc-linux-gnu" in builder.given_up, "or this computer's client would have that built next"
 
 
 def test_waiting_for_the_next_attempt_does_not_delay_the_end(

@@ -66,3 +66,4 @@ def test_waiting_does_not_help_a_python_without_a_wheel(
     with pytest.raises(FetchError, match=advice) as caught:
         tools.folder("hammer")
     assert not caught.value.can_pass
+    assert caught.value.concerns_all == is_free_threaded

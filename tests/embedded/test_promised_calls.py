@@ -480,14 +480,14 @@ def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
     assert night.wait() == 0 and night.computed == dict.fromkeys(range(6), 1)
 
 
-def interrupt_a_loop(night, opening, making):
+def interrupt_a_loop(night, opening, making, reading="next(values)"):
     """Run a notebook's cells up to an exception in the body of a loop whose iterator is in a variable."""
     night.submit(6)
     night.start(f"{opening}\nfor cell in sys.stdin:\n    exec(cell)\n    say('obeyed')")
     night.order(f"values = {making}")
     night.promise()
     night.finish()
-    night.order("next(values); sys.last_value = KeyboardInterrupt()")
+    night.order(f"{reading}; sys.last_value = KeyboardInterrupt()")
     night.finish()
 
 
@@ -497,14 +497,15 @@ def read_all(night, iterator):
     wait_for(lambda: not night.finish() and night.said("obeyed") > before, "the values", SOON, night.tell)
 
 
-MASTER = "master = opened()"
+MASTER, POOL = "master = opened()", "pool = pymw.Pool(interface='boinc', **OPTIONS)"
 
 
 @pytest.mark.parametrize(
     ("opening", "making"),
     [
         (MASTER, "master.map(square, CALLS[0])"),
-        *more((MASTER, "master.map(square, iter(CALLS[0]))")),
+        (POOL, "pool.imap(square, CALLS[0])"),
+        *more((MASTER, "master.map(square, iter(CALLS[0]))"), (POOL, "pool.imap(square, iter(CALLS[0]))")),
     ],
 )
 def test_a_repeated_map_shares_the_calls_of_one_that_is_still_in_a_variable(night, opening, making):
@@ -514,6 +515,13 @@ def test_a_repeated_map_shares_the_calls_of_one_that_is_still_in_a_variable(nigh
     assert night.said("values [0, 1, 4, 9, 16, 25]") and night.computed == dict.fromkeys(range(6), 1)
     read_all(night, making)
     assert night.computed == dict.fromkeys(range(6), 2), "after a completed map, equal calls are new"
+
+
+@pytest.mark.parametrize("making", more("pool.map_async(square, CALLS[0])"))
+def test_a_repeated_map_shares_the_calls_for_which_the_program_was_waiting(night, making):
+    interrupt_a_loop(night, POOL, making, reading="values.wait(0)")
+    read_all(night, f"{making}.get()")
+    assert night.said("values [0, 1, 4, 9, 16, 25]") and night.computed == dict.fromkeys(range(6), 1)
 
 
 def test_an_interrupted_loop_can_be_continued_after_other_calls_and_after_some_of_its_own(night):

@@ -179,6 +179,7 @@ class Pool(multiprocessing.pool.Pool):
         feeder = self._executor.feeder(func, map(as_arguments, items), len(items), chunksize)
         result = MapResult[T](self, self._handler, callback, error_callback)
         if is_async:
+            result.series = feeder.series
             feeder.start(result, first_here=True)
             return result
         try:
@@ -210,7 +211,7 @@ class Pool(multiprocessing.pool.Pool):
             raise ValueError(f"Chunksize must be 1+, not {chunksize}")
         length = len(iterable) if isinstance(iterable, Sized) else None
         feeder = self._executor.feeder(func, map(_single_argument, iterable), length, chunksize)
-        iterator = kind(self, self._handler)
+        iterator = kind(self, self._handler, feeder.series)
         # A generator may wait for something that the caller does next.
         feeder.start(iterator, first_here=length is not None)
         return iterator

@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Any, Generic, TypeVar
 
+from pymw.dispatching.marks import Series
 from pymw.errors import RemoteTraceback
 from pymw.executor import broken_pool
 from pymw.maps.map_piece import Outcomes
@@ -172,7 +173,13 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
 
 
 class MapResult(AsyncResult[list[T]]):
-    """The result of Pool.map_async: it is ready when all calls have ended."""
+    """The result of Pool.map_async: it is ready when all calls have ended.
+
+    Attributes:
+        series: Its calls, which a repeated map shares if the wait for them was interrupted.
+    """
+
+    series: Series | None = None
 
     def __init__(
         self, pool: object, handler: Handler, callback: Callback | None, error_callback: Callback | None
@@ -181,6 +188,13 @@ class MapResult(AsyncResult[list[T]]):
         self._lock = threading.Lock()
         self._pieces: dict[int, Outcomes] = {}
         self._expected: int | None = None
+
+    def wait(self, timeout: float | None = None) -> None:
+        if self.series is not None:
+            self.series.note_reading()
+        super().wait(timeout)
+        if self.series is not None and self.ready():
+            self.series.end_reading()
 
     def take(self, number: int, outcomes: Outcomes) -> None:
         """As in feeder.Receiver."""
@@ -213,8 +227,9 @@ class MapResult(AsyncResult[list[T]]):
 class IMapIterator(Generic[T]):
     """The values of Pool.imap. After a call's exception, it continues with the next call."""
 
-    def __init__(self, pool: object, handler: Handler) -> None:
+    def __init__(self, pool: object, handler: Handler, series: Series | None = None) -> None:
         self._pool = pool  # a program may keep only the iterator
+        self._series = series  # a repeated map shares these calls if the loop was interrupted
         self._handler = handler
         self._changed = interrupts.Condition(threading.RLock())
         # A value or an exception for each call.
@@ -229,6 +244,18 @@ class IMapIterator(Generic[T]):
 
     def next(self, timeout: float | None = None) -> T:
         """Return the next value. Raises multiprocessing.TimeoutError if it takes over `timeout` seconds."""
+        if self._series is None:
+            return self._next(timeout)
+        self._series.note_reading()
+        try:
+            return self._next(timeout)
+        finally:
+            if self._is_complete and not self._ready:
+                self._series.end_reading()
+
+    __next__ = next
+
+    def _next(self, timeout: float | None) -> T:
         with self._changed:
             if not self._ready:
                 seconds = checks.waiting_time("timeout", timeout)
@@ -242,8 +269,6 @@ class IMapIterator(Generic[T]):
         if error is not None:
             raise _as_in_a_pool(error)
         return value
-
-    __next__ = next
 
     @property
     def _is_complete(self) -> bool:

@@ -77,6 +77,11 @@ class Feeder:
         self._unfinished: dict[Piece, None] = {}
         self._unfinished_bytes = 0
 
+    @property
+    def series(self) -> Series | None:
+        """The map's calls, if they outlive the program."""
+        return self._series
+
     def run(self, receiver: Receiver) -> None:
         """Submit all calls in this thread."""
         try:

@@ -408,8 +408,9 @@ class RunDispatcher(Dispatcher):
         """Make all unfinished tasks promised; return False if some have come or gone since the counts."""
         with self._lock:
             is_same = (self.counts["submitted"], self.counts["cancelled"]) == counts[:2] and not self._closing
-            for task in self.tasks() if is_same else ():
-                task.record.is_promised = True
+            if is_same:
+                for task in self.tasks():
+                    task.record.is_promised = True
         return is_same
 
     # Called by futures and the interface.
@@ -478,8 +479,9 @@ class RunDispatcher(Dispatcher):
                 for task in earlier:
                     task.record.handed = False  # another attempt counts as another start
                 cancelled = [task for task in earlier if task.cancelled() and task in self._running]
-        for task in cancelled if not self._is_leaving else ():
-            self._cancel_work(task)
+        if not self._is_leaving:
+            for task in cancelled:
+                self._cancel_work(task)
         for task in earlier:
             task.record.is_promised = task.record.is_promised and task in adopted
         return adopted

@@ -64,8 +64,9 @@ class DaemonExecutor(concurrent.futures.Executor):
             self._is_shut_down = True
             for _ in self._threads:
                 self._calls.put(None)
-        for thread in self._threads if wait else ():
-            thread.join()
+        if wait:
+            for thread in self._threads:
+                thread.join()
 
     def _work(self) -> None:
         for future, function in iter(self._calls.get, None):

@@ -71,8 +71,10 @@ class Replacer:
         if packer is None or not self._interface.has_run or self._table.doubtful():
             return
         with self._turn() as has_turn:
+            if not has_turn:
+                return
             try:
-                for old, new in packer.better_jobs() if has_turn else ():
+                for old, new in packer.better_jobs():
                     self._submitter.replace(old, new, "its number of calls has turned out wrong")
             except (PyMWError, OSError) as error:
                 log.info("waiting jobs cannot be replaced by better ones now: %s", error)

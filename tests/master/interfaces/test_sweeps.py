@@ -37,14 +37,26 @@ SWEEPS = {
 }
 
 
-def new_calls(number):
-    return [pymw.Future(None, None, b"", Options(), None) for _ in range(number)]
+def new_calls(number, arrays=0):
+    """Return calls, of which neighbours share one of so many arrays."""
+    calls = [pymw.Future(None, None, b"", Options(), None) for _ in range(number)]
+    shared = [blobs.Blob(b"data", str(position)) for position in range(arrays)]
+    for position, call in enumerate(calls if shared else []):
+        array = shared[position * arrays // number]
+        array.calls += 1
+        call.call = blobs.naming(b"", [array])
+    return calls
+
+
+def arrays_of(calls):
+    return {blobs.of(call.call) for call in calls}
 
 
 class Project:
     """Processors that take a group's jobs in order, under a fake clock. No job ends before its last call."""
 
-    def __init__(self, processors, cost):
+    def __init__(self, processors, cost, arrays=0):
+        self.arrays = arrays
         self.limits = Limits(seconds=600, processors=processors)
         self.cost = cost
         self.table = job_table.JobTable()
@@ -52,7 +64,7 @@ class Project:
         self.queue = deque()
 
     def submit(self, durations):
-        self.durations = dict(zip(new_calls(len(durations)), durations, strict=True))
+        self.durations = dict(zip(new_calls(len(durations), self.arrays), durations, strict=True))
         self.table.wait(self.durations, self.group.lane)
         self.group.note_arrival()
 
@@ -139,13 +151,32 @@ def test_dealing_leaves_the_program_s_random_numbers_alone():
     assert random.getstate() == state
 
 
-def test_neighbours_that_share_an_array_stay_together():
-    arrays = [blobs.Blob.__new__(blobs.Blob) for _ in range(8)]
-    calls = new_calls(80)
-    for position, call in enumerate(calls):
-        arrays[position // 10].calls = 10
-        call.call = blobs.naming(b"", [arrays[position // 10]])
-    assert [len({blobs.of(call.call) for call in hand}) for hand in deal(calls, 8)] == [1] * 8
+@pytest.mark.parametrize("leaves", [False, True], ids=["waiting", "left"])
+@pytest.mark.parametrize("arrays", [10, 20, 50])
+def test_a_sweep_over_arrays_that_are_sorted_by_size_takes_little_longer_than_in_a_pool(arrays, leaves):
+    durations = [(2 * size / arrays) ** 3 for size in range(1, arrays + 1) for _ in range(20)]
+    assert Project(8, 0.02, arrays).last_value(durations, leaves) < 1.3 * in_pool(durations, 8)
+
+
+@pytest.mark.parametrize("arrays", [4, 8, 24])
+def test_a_dealt_job_has_no_more_arrays_than_a_computer_keeps(arrays):
+    assert [len(arrays_of(hand)) for hand in deal(new_calls(240, arrays), 8)] == [3] * 8
+
+
+def test_neighbours_that_share_one_of_many_arrays_stay_together():
+    assert sum(len(arrays_of(hand)) for hand in deal(new_calls(250, arrays=60), 8)) == 60
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(20, 500)))
+def test_dealing_calls_with_arrays_gives_each_call_one_job_and_each_job_a_call(seed):
+    chance = random.Random(seed)
+    jobs = chance.randrange(1, 20)
+    number = chance.randrange(jobs, 200)
+    calls = new_calls(number, arrays=chance.randint(1, number))
+    hands = [[calls.index(call) for call in hand] for hand in deal(calls, jobs)]
+    assert sorted(position for hand in hands for position in hand) == list(range(number))
+    assert all(hand and hand == sorted(hand) for hand in hands)
 
 
 def test_calls_that_keep_arriving_are_not_spread_into_tiny_jobs():

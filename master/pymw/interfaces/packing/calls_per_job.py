@@ -306,7 +306,7 @@ class Group:
         taken = list(islice(unlimited, size * limits.processors))
         # The last calls go to all processors. But while calls keep arriving, that would make tiny jobs.
         jobs = math.ceil(len(taken) / size) if self._has_new_calls else min(len(taken), limits.processors)
-        return Wave(planned, deque(deal(taken, jobs)))
+        return Wave(planned, deque(hand[:planned] for hand in deal(taken, jobs)))
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""

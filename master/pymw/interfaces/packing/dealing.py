@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
+from itertools import groupby, pairwise
 
 from pymw.files import parcels
 from pymw.interfaces.base import Task
@@ -19,24 +20,35 @@ _MOST_DATA_SETS = 3  # that a job can have as separate files, which a computer k
 
 
 def deal(calls: Sequence[Task], jobs: int) -> list[list[Task]]:
-    """Return the calls of each job, in their order. The jobs' sizes differ by at most one."""
-    if _needs_neighbours(calls):
-        return [list(calls[len(calls) * job // jobs : len(calls) * (job + 1) // jobs]) for job in range(jobs)]
+    """Return the calls of each job, in their order. There must be at least as many calls as jobs."""
+    cards = _cards(calls, jobs)
     hands: list[list[Task]] = [[] for _ in range(jobs)]
     # Each row begins at another job, by chance. With any fixed step, some product(seeds, sizes) would give a
     # job only one size.
     chance = random.Random(len(calls))
     first_job = 0
-    for row in range(0, len(calls), jobs):
-        for job, call in enumerate(calls[row : row + jobs], first_job):
-            hands[job % jobs].append(call)
+    for row in range(0, len(cards), jobs):
+        for job, card in enumerate(cards[row : row + jobs], first_job):
+            hands[job % jobs] += card
         first_job = chance.randrange(jobs)
     return hands
 
 
-def _needs_neighbours(calls: Sequence[Task]) -> bool:
-    """Return whether neighbours share files or arrays, so that dealt jobs would each need all of them."""
-    return len({_shared_data(call) for call in calls}) > _MOST_DATA_SETS
+def _cards(calls: Sequence[Task], jobs: int) -> list[list[Task]]:
+    """Return the portions in which calls are dealt: one by one, unless each job would then need much data.
+
+    Otherwise neighbours that share files or arrays are divided only as far as all jobs have room for these.
+    """
+    if len(set(map(_shared_data, calls))) <= _MOST_DATA_SETS:
+        return [[call] for call in calls]
+    places = min(len(calls), _MOST_DATA_SETS * jobs)
+    cards = []
+    for _, with_same_data in groupby(calls, _shared_data):
+        neighbours = list(with_same_data)
+        parts = max(1, places * len(neighbours) // len(calls))
+        cuts = [len(neighbours) * part // parts for part in range(parts + 1)]
+        cards += [neighbours[start:end] for start, end in pairwise(cuts)]
+    return cards
 
 
 def _shared_data(task: Task) -> frozenset[object]:

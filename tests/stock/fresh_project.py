@@ -53,7 +53,7 @@ class FreshProject:
         (folder / "config.xml").write_text(text, encoding="utf-8")
         (folder / "project.xml").write_bytes((DATA / "project.xml").read_bytes())
         for name in ("code_sign_private", "code_sign_public", "upload_private", "upload_public"):
-            (folder / "keys" / name).write_text("1024\nabcdef\n.\n", encoding="ascii")
+            (folder / "keys" / name).write_text(recorded_tools.KEY, encoding="ascii")
         for name in recorded_tools.NAMES:
             self.replace_tool(name, f'exec {sys.executable} {recorded_tools.__file__} {name} "$@"')
         self.replace_tool("sign_executable", recorded_tools.SIGN_EXECUTABLE)
@@ -72,6 +72,13 @@ class FreshProject:
     def replace_tool(self, name: str, script: str) -> None:
         """Let a program in bin/ do something else."""
         _write_script(self.folder / "bin" / name, script)
+
+    def sign(self, pattern: str, private_key: Path) -> None:
+        """Put a signature beside each file that matches, as an owner does whose key is offline."""
+        for path in [path for path in self.folder.glob(pattern) if path.suffix != ".sig"]:
+            command = [self.folder / "bin" / "sign_executable", path, private_key]
+            signature = subprocess.run(command, capture_output=True, check=False).stdout
+            path.with_name(f"{path.name}.sig").write_bytes(signature)
 
     def setup(
         self, *arguments: object, status: int | None = 0, cwd: Path | None = None, as_program: bool = False

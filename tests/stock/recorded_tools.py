@@ -20,14 +20,17 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 NAMES = ("xadd", "update_versions", "start", "stop")
-# Prints a signature; to say that it cannot, it uses stderr and exit status 1.
-SIGN_EXECUTABLE = """
-if [ "$(head -c 4 "$2")" != 1024 ]; then
+# A key with the exponent 1, whose signatures a shell can compute: they are the padded digests themselves.
+KEY = f"1024\n{'ff' * 128}\n{'00' * 127}01\n.\n"
+# Prints a signature, which is valid only with KEY; to say that it cannot, it uses stderr and exit status 1.
+SIGN_EXECUTABLE = f"""
+if ! {{ read -r bits; read -r modulus; }} < "$2" || [ "$bits" != 1024 ]; then
     echo "can't parse key" >&2
     exit 1
 fi
-digest=$(sha256sum "$1" | cut -c 1-64)
-printf '%s\\n' "$digest" "$digest" "$digest" "$digest" .
+[ "$modulus" = {"ff" * 128} ] && start=0001 || start=0002
+digest=$(md5sum < "$1" | od -An -v -N 32 -t x1 | tr -d ' ')
+printf '%s\\n' "$start"{"ff" * 93}00 "$digest" .
 """
 _NO_DATABASE = "PHP Fatal error:  Uncaught Error: Call to undefined function error_page() in boinc_db.inc:126"
 # What a daemon is here: it waits in its folder until it is told to end, at most as long as a test may take.
@@ -129,9 +132,13 @@ def _add_version(database: Database, app: int, number: int, folder: Path) -> Non
     if database.rows(same, key):
         return
     infos, refs = [], []
-    names = [name.text or "" for name in ET.parse(folder / "version.xml").iter("physical_name")]
-    for name in names:
-        infos.append(f"<file_info>\n<name>{name}</name>\n{_signature(folder, name)}</file_info>\n")
+    for file in ET.parse(folder / "version.xml").iter("file"):
+        name = file.findtext("physical_name", "")
+        url = f"{_setting('download_url')}/{name}"
+        urls = f"<url>{url}</url>\n"
+        if file.find("gzip") is not None:
+            urls += f"<gzipped_url>{url}.gz</gzipped_url>\n"
+        infos.append(f"<file_info>\n<name>{name}</name>\n{urls}{_signature(folder, name)}</file_info>\n")
         refs.append(f"<file_ref>\n    <file_name>{name}</file_name>\n</file_ref>\n")
         _stage(folder / name)
     head = f"<app_version>\n    <app_name>{folder.parts[-3]}</app_name>\n"

@@ -16,11 +16,13 @@ from pymw.boinc.remote import account_key
 from pymw.cli import main as pymw_command
 from pymw.tasks import task_keys
 from pymw_platforms import BROWSER
+from pymw_server.protocol import code_signing
+from pymw_server.stock import scheduler
 from pymw_server.stock.setup import check, uploads
 from pymw_server.stock.setup.installation import read_installation
 
 from tests.stock.fresh_project import QUICK, FreshProject
-from tests.stock.web import DOWN, Web
+from tests.stock.web import DOWN, NO_UPLOADS, Web
 from tests.support.mariadb import MariaDB
 from tests.support.packages import earlier_release
 
@@ -98,6 +100,31 @@ def test_the_limit_on_one_file_is_tried_as_a_program_tries_it(
     web.limits.upload_max_filesize = 8 << 20
     (finding,) = uploads.check(url)
     assert finding.good and finding.text.endswith("accepts input files of 7 MB")
+    web.refused = "submit_rpc_handler.php"
+    (finding,) = uploads.check(url)
+    assert not finding.good and "cannot submit by URL" in finding.text
+
+
+def test_results_that_cannot_be_uploaded_are_a_fault(web: Web) -> None:
+    url = f"http://127.0.0.1:{web.port}/sandbox_cgi/file_upload_handler"
+    web.result_answer = NO_UPLOADS
+    (finding,) = uploads.check_results(url)
+    assert not finding.good and finding.text.endswith("can't write to upload_dir")
+    web.largest_result = 1 << 20
+    (finding,) = uploads.check_results(url)
+    assert finding.remedy.startswith("raise client_max_body_size")
+
+
+def test_only_redirections_that_keep_a_client_s_request_are_followed(web: Web) -> None:
+    url = f"http://127.0.0.1:{web.port}/old"
+    web.moved["/old"] = 301, "/sandbox_cgi/cgi"
+    assert scheduler.probe_url(url) == scheduler.Health(replies=True)
+    web.moved["/old"] = 302, "/sandbox_cgi/cgi"
+    assert "302 Found, a redirection that loses the request" in scheduler.probe_url(url).error
+    web.moved["/old"] = 301, "/sandbox_cgi/file_upload_handler"
+    assert all(finding.good for finding in uploads.check_results(url))
+    web.moved["/old"] = 301, "/old"
+    assert "301" in scheduler.probe_url(url).error
 
 
 def test_the_check_transfers_what_clients_do(project: FreshProject, web: Web) -> None:
@@ -111,6 +138,11 @@ def test_the_check_transfers_what_clients_do(project: FreshProject, web: Web) ->
     web.refused = ""
     web.pages["download/pymw_1.00_windows_intelx86.exe.gz"] = "MZ, as a proxy has unpacked it"
     assert "pymw_1.00_windows_intelx86.exe.gz is not the file" in faults()
+    del web.pages["download/pymw_1.00_windows_intelx86.exe.gz"]
+    project.database.change("UPDATE app_version SET xml_doc = REPLACE(xml_doc, '/download/', '/old/')")
+    assert "404 Not Found; the app versions have an earlier <download_url>" in faults()
+    (project.folder / "keys" / "code_sign_public").write_text(code_signing.generate().public.text())
+    assert sum("signed with another key" in each for each in project.faults()) == len(project.versions())
 
 
 def test_a_fresh_project_has_all_faults(fresh_project: FreshProject) -> None:
@@ -177,6 +209,8 @@ def test_harmless_critical_lines_of_the_file_deleter_are_not_faults(
         "2026-11-25 06:41:21.7439 UTC [CRITICAL] [RESULT#4] missing dir for /srv/projects/lab/upload/30b\n"
         "2026-11-25 06:41:21.7439 UTC [CRITICAL] [RESULT#4] file deletion failed: opendir() failed\n"
         "2026-11-25 06:41:21.7826 [CRITICAL]  Bad FLOP ratio (0.000096): check workunit.rsc_fpops_est\n"
+        "2026-11-25 06:41:21.7901 [CRITICAL] [RESULT#5] outcome=1 client_state=5 No file example_0_r1_0 "
+        "to delete\n"
         "2026-11-25 10:02:08.0695 UTC [CRITICAL] [WU#4] get_file_path: pymw_remote_arguments_"
         "a258cce14cfc4f0e82fd7c4bbafcf142: not found\n",
         encoding="utf-8",

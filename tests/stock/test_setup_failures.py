@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from pymw.boinc.protocol import project_facts
 from pymw_packager.cli import main as package
+from pymw_server.protocol import code_signing
 from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 
 from tests.master.interfaces.tasks import is_alive
@@ -58,6 +59,10 @@ SPOILT: dict[str, tuple[Spoil, str]] = {
     "no URL": (_config("download_url", "other_url"), "config.xml has no <download_url>"),
     "another's": (_give_away, "belongs to #12345: run pymw_setup as that user"),
     "a damaged key": (_damaged_key, "does not sign with"),
+    "another public key": (
+        lambda p: (p.folder / "keys/code_sign_public").write_text(code_signing.generate().public.text()),
+        "does not belong to code_sign_public",
+    ),
     "no key": (lambda p: (p.folder / "keys/code_sign_private").unlink(), "has no code_sign_private"),
     "broken project.xml": (_broken_project, "project.xml is not XML"),
 }
@@ -243,6 +248,5 @@ def test_versions_that_were_signed_elsewhere_need_no_key(
     assert package([*where, *platforms, *QUICK]) == 0
     arguments = ("-p", tmp_path / "tasks", "--key", key, *QUICK)
     assert "sign each file with bin/sign_executable" in fresh_project.setup(*arguments, status=2)
-    for path in fresh_project.folder.glob("apps/pymw/1.00/*/pymw_*"):
-        path.with_name(path.name + ".sig").write_text(f"{'ab' * 128}\n.\n", encoding="ascii")
+    fresh_project.sign("apps/pymw/1.00/*/pymw_*", tmp_path / "offline")
     assert "windows_intelx86 added with ID" in fresh_project.setup(*arguments)

@@ -1,13 +1,13 @@
 """An upgrade keeps the owner's choices, and publishes a version that is signed on another computer."""
 
 import re
-import subprocess
 
 import pytest
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
 from pymw_packager import launcher_config
 from pymw_packager.cli import main as package
+from pymw_server.protocol import code_signing
 from pymw_server.stock.setup import cli, kept_options
 from pymw_server.stock.setup.installation import read_installation
 from pymw_server.stock.setup.plan import make_plan
@@ -85,14 +85,6 @@ def test_the_unknown_options_of_an_earlier_release_are_named_before_the_build(in
     assert "are kept" in planned(installed).note
 
 
-def sign(project, pattern, private_key):
-    for path in project.folder.glob(pattern):
-        if path.suffix != ".sig":
-            command = [project.folder / "bin" / "sign_executable", path, private_key]
-            signature = subprocess.run(command, capture_output=True, check=False).stdout
-            path.with_name(f"{path.name}.sig").write_bytes(signature)
-
-
 def test_the_advice_for_an_offline_key_publishes_a_later_version(installed, tmp_path):
     private_key = (installed.folder / "keys" / "code_sign_private").rename(tmp_path / "offline")
     upgrade = "--upgrade", "--cores", 2
@@ -101,9 +93,12 @@ def test_the_advice_for_an_offline_key_publishes_a_later_version(installed, tmp_
     output = installed.setup(*upgrade, "--build-only")
     assert (installed.folder / "config.xml").read_bytes() == config
     pattern = re.search(f"of each {re.escape(str(installed.folder))}/(.+) beside it", output)[1]
-    sign(installed, pattern, installed.folder / "config.xml")  # that is not a key: the signatures are empty
+    installed.sign(pattern, installed.folder / "config.xml")  # that is not a key: the signatures are empty
     assert "is not signed" in installed.setup(*upgrade, status=2)
-    sign(installed, pattern, private_key)
+    (tmp_path / "other").write_text(code_signing.generate().text())
+    installed.sign(pattern, tmp_path / "other")
+    assert "code_sign_public, so clients would refuse it" in installed.setup(*upgrade, status=2)
+    installed.sign(pattern, private_key)
     installed.setup(*upgrade)
     assert {(101, platform) for platform in PLATFORMS} <= installed.versions().keys()
     (folder,) = installed.folder.glob("apps/pymw/1.01/x86_64-pc-linux-gnu__*")
@@ -115,7 +110,7 @@ def test_a_version_that_was_built_by_hand_is_not_passed_over_in_silence(installe
     platforms = [word for platform in PLATFORMS for word in ("--platform", platform)]
     where = ["--output", str(installed.folder / "apps"), "--key", str(key), "--app-version", "1.01"]
     assert package([*where, *platforms, *QUICK]) == 0
-    sign(installed, "apps/pymw/1.01/*/*", private_key)
+    installed.sign("apps/pymw/1.01/*/*", private_key)
     assert any("volunteers do not get version 1.01" in fault for fault in installed.faults())
     installed.run_typed(re.search("NOT PUBLISHED: .*?`(.+?)`", installed.setup())[1])
     assert (101, PLATFORMS[0]) in installed.versions()

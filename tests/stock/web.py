@@ -10,6 +10,10 @@ from pathlib import Path
 from tests.remote.stock_limits import Limits
 
 NO_FILE = b"<data_server_reply>\n    <status>0</status>\n    <file_size>0</file_size>\n</data_server_reply>"
+NO_UPLOADS = (
+    b"<data_server_reply>\n    <status>1</status>\n    <message>can't write to upload_dir</message>\n"
+    b"</data_server_reply>"
+)
 PAGE = "<html><!-- <scheduler>http://127.0.0.1:{port}/sandbox_cgi/cgi</scheduler> --></html>"
 DOWN = (
     '<scheduler_reply>\n<message priority="low">Server error: feeder not running</message>\n'
@@ -27,6 +31,9 @@ class Web:
         self.pages: dict[str, str] = {}
         self.upload_answer = 200, "no such action"
         self.limits = Limits()
+        self.result_answer = NO_FILE
+        self.largest_result = 1 << 30
+        self.moved: dict[str, tuple[int, str]] = {}  # the status and the new URL, by path
         self.refused = ""  # the ending of the names that the server's configuration forbids
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -40,8 +47,15 @@ class Web:
 
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["Content-Length"]))
-                if b"<get_file_size>" in body:
-                    self._send(200, NO_FILE)
+                if self.path in web.moved:
+                    status, location = web.moved[self.path]
+                    self.send_response(status)
+                    self.send_header("Location", location)
+                    self.end_headers()
+                elif self.path.endswith("/cgi"):
+                    self.do_GET()
+                elif b"<get_file_size>" in body:
+                    self._send(413 if len(body) > web.largest_result else 200, web.result_answer)
                 elif b"query_batches" in body:
                     self._send(200, b"<query_batches>\n</query_batches>")
                 # BOINC looks at the errors of single files only after it has accepted an account key.

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import http.client
 import re
-import urllib.error
-import urllib.request
 from typing import NamedTuple
 
+from pymw.errors import ProjectError
 from pymw.terminal import in_a_line
 
 from pymw_server.stock.home import ServerHome
 
 _TIMEOUT = 5  # seconds: results wait meanwhile
-_LARGEST = 1 << 16  # bytes
 _ADDRESS = re.compile(r"<scheduler>\s*(https?://[^<\s]+)\s*</scheduler>")
 _MESSAGE = re.compile(r"<message[^>]*>([^<]{1,200})")
 
@@ -42,15 +39,15 @@ def probe(home: ServerHome) -> Health:
 
 def probe_url(url: str) -> Health:
     """Probe the scheduler at a URL."""
-    request = urllib.request.Request(url, headers={"User-Agent": "pymw"})
+    from pymw_server.stock import client_requests  # noqa: PLC0415  slow to import
+
     try:
-        with urllib.request.urlopen(request, timeout=_TIMEOUT) as response:
-            reply = response.read(_LARGEST).decode("latin-1")
-    except urllib.error.HTTPError as error:
-        error.close()
-        return Health(error=f"the scheduler {url} answers {error.code} {error.reason}")
-    except (OSError, ValueError, http.client.HTTPException):
+        response = client_requests.post_as_client(url, _TIMEOUT, b"")
+    except ProjectError:
         return Health()
+    if not response.is_success:
+        return Health(error=f"the scheduler {url} answers {client_requests.status_of(response)}")
+    reply = response.content.decode("latin-1")
     if "</scheduler_reply>" not in reply:
         return Health(error=f"{url} does not answer as a scheduler")
     if "<project_is_down" in reply:

@@ -19,7 +19,7 @@ from pymw.boinc.protocol import job_names, project_facts
 from pymw.boinc.remote.rpc import OUTPUT
 from pymw.cli.findings import Finding, fault, ok, repairable
 from pymw.errors import ProjectError
-from pymw_packager import hashing, task_keys
+from pymw_packager import gzip_transfer, hashing, task_keys
 from pymw_packager.check import check as check_version
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import APP, BROWSER_PAGE, WASI, folder_name, platform_of, version_text
@@ -31,22 +31,24 @@ from pymw_server.stock.daemons import DaemonProcess, short_host
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import AGREE, ASSIMILATOR, ServerHome, is_assimilator
 from pymw_server.stock.setup import batch_table, platform_apps, project_files, publishing, scheduling, uploads
-from pymw_server.stock.setup.installation import Installation, InstalledVersion, read_installation
+from pymw_server.stock.setup.installation import Download, Installation, InstalledVersion, read_installation
 from pymw_server.stock.setup.steps import check_assimilator, read_xml
 from pymw_server.stock.task_folder import TaskFolder
 
-_KEYS = ("code_sign_public", "upload_private", "upload_public")
+_KEYS = (publishing.PUBLIC_KEY, "upload_private", "upload_public")
 _STOP_FILES = ("stop_daemons", "stop_sched")
 # The feeder logs a critical message that its ordering options are ignored with --alike. The file_deleter logs
 # two harmless conditions in the same way. A failed task, which never sent its output files, has none to
 # delete, and perhaps no other file has created their folder: then the file_deleter ignores the outcome. And
 # a job that web RPCs cancel, and later remove with its batch (abort_jobs, abort_batch), is passed to it
 # twice: the second time, its arguments are already gone. A validator complains of a task that was much
-# shorter than its estimate, which concerns only its credit.
+# shorter than its estimate, which concerns only its credit. And other applications' assimilators, such as
+# BOINC's sample, move their output files away, so that the file_deleter misses them.
 _HARMLESS = re.compile(
     r".* \[CRITICAL\] (?:"
     r"Note: .*|"
     r" *Bad FLOP ratio .*|"
+    rf"\[RESULT#\d+\] outcome=1 client_state=\d+ No file (?!{APP}_)\S+ to delete|"
     r"\[RESULT#\d+\] (?:missing dir for /.*/[0-9a-f]+|file deletion failed: opendir\(\) failed)"
     rf"|\[WU#\d+\] get_file_path: {job_names.REMOTE_PREFIX}arguments_[0-9a-f]{{32}}: not found)"
 )
@@ -267,6 +269,10 @@ def _version(home: ServerHome, platform: str, version: InstalledVersion, trusted
         copy for file in sorted(version.files) if (copy := publishing.damaged_download(home, folder / file))
     ]:
         problem = f"{name}: {damaged[0]} is missing or damaged"
+    elif not all(
+        publishing.is_signed(home, folder / each.name, each.signature) for each in version.downloads
+    ):
+        problem = f"{name} is signed with another key than {publishing.PUBLIC_KEY}, so that clients refuse it"
     elif trusted is not None and keys != trusted:
         problem = f"{name} runs tasks of other keys than html/user/pymw.json says"
     elif is_outdated(platform_of(platform), [folder / file for file in version.files]):
@@ -394,28 +400,33 @@ def _browser_page(url: str) -> Iterator[Finding]:
 
 def _download(home: ServerHome, state: Installation) -> Iterator[Finding]:
     """Download the application as volunteers do. The web server may refuse or change some kinds of files."""
-    paths = {
-        name: home.folder / "apps" / APP / version_text(version.version_num) / version.folder / name
-        for version in state.current().values()
-        for name in version.files
-    }
-    for name, path in sorted(paths.items()):
-        with _opened(f"{home.download_url}/{name}"):  # browsers take no compressed files
-            pass
-        with contextlib.suppress(OSError):  # the check of the versions reports missing files
-            _compare_download(home, publishing.client_download(home, path))
+    downloads = {each.url: each for version in state.current().values() for each in version.downloads}
+    for url, download in sorted(downloads.items()):
+        try:
+            _compare_download(home, download)
+        except ProjectError as error:
+            if url.startswith(f"{home.download_url}/"):
+                raise
+            yield repairable(f"{error}; the app versions have an earlier <download_url>", "--upgrade")
+            return
     if state.versions:
         yield ok(f"{home.download_url} gives volunteers the application")
 
 
-def _compare_download(home: ServerHome, path: Path) -> None:
-    """Raise ProjectError unless the web server sends a file of the download folder as it is, or OSError."""
-    url, digest = f"{home.download_url}/{path.name}", hashlib.sha256()
+def _compare_download(home: ServerHome, download: Download) -> None:
+    """Raise ProjectError unless the web server sends a file of the download folder as it is."""
+    url, path = download.url, home.download_dir / download.name
+    if download.gzipped_url:
+        with _opened(url):  # browsers take no compressed files
+            pass
+        url, path = download.gzipped_url, path.with_name(path.name + gzip_transfer.SUFFIX)
+    digest = hashlib.sha256()
     with _opened(url) as response:
         while piece := response.read(_LARGEST):
             digest.update(piece)
-    if digest.hexdigest() != hashing.sha256(path):
-        raise ProjectError(f"{url} is not the file {path}, so that clients refuse it")
+    with contextlib.suppress(OSError):  # the check of the versions reports missing files
+        if digest.hexdigest() != hashing.sha256(path):
+            raise ProjectError(f"{url} is not the file {path}, so that clients refuse it")
 
 
 def _get(url: str) -> str:

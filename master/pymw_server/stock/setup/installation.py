@@ -17,7 +17,21 @@ from pymw_server.stock.home import ServerHome
 
 _COMMON = "x86_64-pc-linux-gnu"  # some other platforms never have a Python
 _NAME = re.compile(r"<file_name>\s*([^<\s]+)\s*</file_name>")
-_SIGNATURE = re.compile(r"<file_signature>([^<]*)</file_signature>")
+_FILE_INFO = re.compile(r"<file_info>(.*?)</file_info>", re.DOTALL)
+
+
+@dataclass(frozen=True)
+class Download:
+    """What the scheduler tells clients about a file of an app version, as it was when that was published.
+
+    Attributes:
+        gzipped_url: what clients download instead of `url`; "" if the file is not compressed.
+    """
+
+    name: str
+    url: str
+    gzipped_url: str
+    signature: str
 
 
 @dataclass(frozen=True)
@@ -31,6 +45,7 @@ class InstalledVersion:
         files: names of its files in the download folder.
         signed: whether each file has a signature. Clients reject unsigned ones, but update_versions adds
         them.
+        downloads: those files, as clients know them.
     """
 
     id: int
@@ -40,6 +55,7 @@ class InstalledVersion:
     deprecated: bool
     files: frozenset[str]
     signed: bool
+    downloads: tuple[Download, ...]
 
 
 @dataclass(frozen=True)
@@ -140,8 +156,8 @@ def _versions(database: Database, app: int) -> tuple[InstalledVersion, ...]:
             continue
         text = (xml or b"").decode("utf-8", "replace")
         files = frozenset(_NAME.findall(text))
-        signatures = [signature for signature in _SIGNATURE.findall(text) if signature.strip()]
-        signed = len(signatures) >= len(files) > 0
+        downloads = tuple(map(_download, _FILE_INFO.findall(text)))
+        signed = sum(bool(each.signature) for each in downloads) >= len(files) > 0
         versions.append(
             InstalledVersion(
                 version_id,
@@ -151,9 +167,18 @@ def _versions(database: Database, app: int) -> tuple[InstalledVersion, ...]:
                 bool(deprecated),
                 files,
                 signed,
+                downloads,
             )
         )
     return tuple(versions)
+
+
+def _download(file_info: str) -> Download:
+    def text_of(tag: str) -> str:
+        element = re.search(f"<{tag}>([^<]*)</{tag}>", file_info)
+        return element[1].strip() if element else ""
+
+    return Download(text_of("name"), text_of("url"), text_of("gzipped_url"), text_of("file_signature"))
 
 
 def _folders(app: Path) -> set[tuple[int, str]]:

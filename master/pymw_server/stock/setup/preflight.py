@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import xml.etree.ElementTree as ET
+from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -19,8 +20,10 @@ from pymw_server.stock import applications, plan_classes, tools
 from pymw_server.stock.applications import MOST_APPS, MOST_VERSIONS
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
+from pymw_server.stock.setup import publishing
 from pymw_server.stock.setup.installation import Installation
 from pymw_server.stock.setup.plan import SIGNING_KEY, Plan
+from pymw_server.stock.setup.publishing import PUBLIC_KEY
 from pymw_server.stock.task_folder import TaskFolder
 
 MODULE = "pymw.stock.assimilator"  # old_paths.py: scripts of projects name it, whatever moves
@@ -107,10 +110,19 @@ def check_plan(home: ServerHome, plan: Plan) -> None:
 
 
 def check_signatures(home: ServerHome, state: Installation, plan: Plan) -> None:
-    """Check that update_versions can sign the new app versions, or need not. Raises ProjectError."""
+    """Check that the new app versions will have signatures that clients accept. Raises ProjectError."""
+    built = list(_files_to_publish(home, state, plan))
+    # update_versions prefers FILE.sig to the key, and publishes whatever it contains.
+    for path in built:
+        signature = _signature_of(path)
+        if signature is not None and not publishing.is_signed(home, path, signature):
+            raise ProjectError(
+                f"{path} is not signed with the key that belongs to {home.key_dir / PUBLIC_KEY}, so clients "
+                f"would refuse it: replace {path.name}.sig with the output of `sign_executable FILE KEY`"
+            )
     if os.access(home.key_dir / SIGNING_KEY, os.R_OK):
         _check_signing(home)
-    elif unsigned := _first_unsigned(home, state, plan):
+    elif unsigned := next((path for path in built if _signature_of(path) is None), None):
         build = "" if unsigned.is_file() else "first add --build-only to this command; then "
         raise ProjectError(
             f"{home.key_dir} has no {SIGNING_KEY}, and {unsigned} is not signed: bring the key for this "
@@ -213,32 +225,32 @@ def check_waiting_programs(home: ServerHome, task_dir: Path) -> None:
 
 def _check_signing(home: ServerHome) -> None:
     """Check that update_versions can sign. With a damaged key, it adds versions that clients reject."""
-    _, output = tools.run(
-        home.folder, "sign_executable", str(home.folder / "project.xml"), str(home.key_dir / SIGNING_KEY)
-    )
+    sample, key = home.folder / "project.xml", home.key_dir / SIGNING_KEY
+    _, output = tools.run(home.folder, "sign_executable", str(sample), str(key))
     if not _SIGNATURE.fullmatch(output):
+        raise ProjectError(f"bin/sign_executable does not sign with {key}: {tools.error_line(output)}")
+    if not publishing.is_signed(home, sample, output):
         raise ProjectError(
-            f"bin/sign_executable does not sign with {home.key_dir / SIGNING_KEY}: {tools.error_line(output)}"
+            f"{key} does not belong to {PUBLIC_KEY} beside it, so clients would refuse what it signs: "
+            "restore the project's pair of keys"
         )
 
 
-def _first_unsigned(home: ServerHome, state: Installation, plan: Plan) -> Path | None:
-    """Return a file for update_versions that no other computer has signed, or a folder without files."""
+def _files_to_publish(home: ServerHome, state: Installation, plan: Plan) -> Iterator[Path]:
+    """Yield the files for update_versions that are built already, and each folder that has none yet."""
     for platform in plan.platforms:
         folder = home.folder / "apps" / APP / plan.version / plan.folder_name(platform)
         if state.version(version_num(plan.version), folder.name):
             continue
         files = sorted(path for path in folder.glob(f"{APP}_*") if path.suffix != ".sig")
         if not files and platform.name not in plan.optional:
-            return folder
-        if unsigned := next((path for path in files if not _has_signature(path)), None):
-            return unsigned
-    return None
+            yield folder
+        yield from files
 
 
-def _has_signature(path: Path) -> bool:
-    """A sign_executable that fails leaves an empty FILE.sig, which update_versions would publish."""
+def _signature_of(path: Path) -> str | None:
+    """Return the content of FILE.sig; None if there is none."""
     try:
-        return bool(_SIGNATURE.fullmatch(path.with_name(f"{path.name}.sig").read_text(encoding="latin-1")))
+        return path.with_name(f"{path.name}.sig").read_text(encoding="latin-1")
     except OSError:
-        return False
+        return None

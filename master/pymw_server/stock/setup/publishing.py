@@ -14,16 +14,19 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from pymw.errors import ProjectError
 from pymw.system import files
-from pymw_packager import gzip_transfer, version_xml
+from pymw_packager import gzip_transfer, hashing, version_xml
 from pymw_packager.names import APP, BROWSER_PAGE, VERSION_XML, hash_in, version_num
 
+from pymw_server.protocol import code_signing
 from pymw_server.stock import tools
 from pymw_server.stock.home import ServerHome
 from pymw_server.stock.setup import project_files
 from pymw_server.stock.setup.installation import Installation
 from pymw_server.stock.xml_edit import XmlText
 
+PUBLIC_KEY = "code_sign_public"
 # update_versions of release 1.2 ignores --noconfirm, and asks about the key and each version that it sees.
 _ANSWERS = b"y\n" * 200
 _SIGNATURE = ".sig"
@@ -67,10 +70,17 @@ def damaged_download(home: ServerHome, path: Path) -> Path | None:
     return None
 
 
-def client_download(home: ServerHome, path: Path) -> Path:
-    """Return the file that a BOINC client downloads for a file of an app version. Raises OSError."""
-    published = home.download_dir / path.name
-    return _gzipped(published) if _is_gzipped(path) else published
+def is_signed(home: ServerHome, path: Path, signature: str) -> bool:
+    """Return whether clients accept a file with this signature. Raises ProjectError."""
+    key_path = home.key_dir / PUBLIC_KEY
+    with files.error_context(key_path, "read"):
+        key_text = key_path.read_text(encoding="latin-1")
+    try:
+        key = code_signing.read_public(key_text)
+    except ProjectError as error:
+        raise ProjectError(f"{key_path} is damaged: {error}") from error
+    with files.error_context(path, "read"):
+        return code_signing.signed_digest(signature, key) == hashing.hashes(path).md5
 
 
 def _put_into_download(home: ServerHome, path: Path) -> None:

@@ -1,5 +1,6 @@
 """A stock server finishes a run whose program is away, and `pymw status` sees how far it is."""
 
+import time
 from contextlib import closing
 
 import pymw
@@ -64,3 +65,30 @@ def test_status_advises_a_start_for_the_last_calls_and_that_ends_the_run(
     served.active = 2
     with pymw.Master("boinc", project=served.home.folder, run=run) as master:
         assert list(master.map(same, ["first", "last"], timeout=120)) == ["first", "last"]
+
+
+def test_status_gives_no_time_that_the_project_cannot_keep(served, tmp_path, monkeypatch, capsys):
+    def set_silence(seconds):
+        with closing(Database(served.home.database)) as database:
+            database.change("REPLACE INTO host (id, rpc_time) VALUES (1, UNIX_TIMESTAMP() - %s)", (seconds,))
+
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr(at_project, "_SECONDS_EACH", "SELECT 60")  # the fake computers report no run times
+    set_silence(0)
+    served.active, served.suspended, run = 1, {1}, tmp_path / "sweep"
+    master = pymw.Master("boinc", project=served.home.folder, run=run)
+    try:
+        master.submit(same, "taken")
+        wait_for(lambda: at_project.ask(run, 0.0).running, "the computer to take a call", 60)
+        served.active = 0
+        master.submit(same, "waiting")
+        wait_for(lambda: at_project.ask(run, 0.0).waiting, "a call that waits", 60)
+    finally:
+        master.detach()
+    assert commands.main(["status", str(run)]) == 0
+    assert "stop changing, start the program" in capsys.readouterr().out
+    just_left = time.time() + 3600  # however slow this test is
+    assert at_project.ask(run, just_left).seconds_left
+    assert not at_project.ask(run, time.time() - 3600).seconds_left, "all should have ended by now"
+    set_silence(7200)
+    assert not at_project.ask(run, just_left).seconds_left, "the project knows that nobody asks for work"

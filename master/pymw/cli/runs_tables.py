@@ -64,6 +64,8 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     if project["seconds_left"]:
         line += f" About {duration(project['seconds_left'])} left."
     yield line
+    if project["caveat"]:
+        yield project["caveat"]
     yield from (f"waiting: {reason}" for reason in project["waits"])
     if project["failed"]:
         yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."

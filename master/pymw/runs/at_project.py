@@ -25,6 +25,10 @@ _LAST_CALLS = (
     "the last calls are on computers, and a stock server waits for one that is switched off until the "
     "deadline, by default a week. Start the program, which gives overdue calls to other computers"
 )
+_WHILE_ON = (
+    "A stock server cannot tell that a computer is switched off, and waits for its calls. If these numbers "
+    "stop changing, start the program, which gives overdue calls to other computers."
+)
 
 _HANDLES = f"SELECT handle FROM newest WHERE state = {store.HANDED} AND handle > '' ORDER BY number"
 _SECONDS_EACH = f"SELECT AVG(elapsed) FROM newest WHERE state = {store.FINISHED}"
@@ -40,6 +44,7 @@ class AtProject:
         running, waiting: Computers have them, or not yet.
         seconds_left: An estimate; None if there is none.
         waits: Why none is computed, or what the user should fix.
+        caveat: What the project cannot know, so that the calls may take much longer; "" if nothing.
         keep_batches: The days after which the project deletes values that nobody collects; 0 for never.
         problem: Why the project could not be asked; the numbers are then 0.
     """
@@ -50,6 +55,7 @@ class AtProject:
     waiting: int = 0
     seconds_left: int | None = None
     waits: list[str] = field(default_factory=list)
+    caveat: str = ""
     keep_batches: float = 0.0
     problem: str = ""
 
@@ -112,7 +118,11 @@ def _count(backend: Backend, left: _Left) -> AtProject:
     counts.waits = list(telling.values())
     if taken and not unsent and not backend.is_embedded:
         counts.waits.append(_LAST_CALLS)  # any estimate could be wrong by a week
-    elif is_computed:
+        return counts
+    if taken and not backend.is_embedded:
+        counts.caveat = _WHILE_ON
+    # Calls that wait for a remedy end at no time that the others' pace could tell.
+    if is_computed and not any(reasons[job].is_fixable for job in unsent if job in reasons):
         processors = min(len(taken), backend.processors() or len(taken))
         counts.seconds_left = _seconds_left(counts, left, processors)
     return counts
@@ -121,6 +131,9 @@ def _count(backend: Backend, left: _Left) -> AtProject:
 def _seconds_left(counts: AtProject, left: _Left, processors: int) -> int | None:
     """Estimate from the project's pace since the program has left, or else from the calls' run times."""
     unfinished = counts.running + counts.waiting
+    away = time.time() - left.since
     if counts.done:
-        return max(1, round(unfinished * (time.time() - left.since) / counts.done))
-    return max(1, round(unfinished * left.seconds_each / processors)) if left.seconds_each else None
+        return max(1, round(unfinished * away / counts.done))
+    seconds = unfinished * (left.seconds_each or 0.0) / processors
+    # If all should have ended by now and none has, the run times say nothing about these computers.
+    return max(1, round(seconds)) if seconds > max(away, 0.0) else None

@@ -25,6 +25,7 @@ VARIABLE = "PYMW_BOINC_PROJECT"
 ROOT = Path(__file__).parents[2]
 # The module has moved, but every release can import it by this path (old_paths.py).
 _SETUP = "import sys; from pymw.stock.setup.cli import main; sys.exit(main())"
+_PACKAGES = ("master", "packager", "platforms", "worker")
 _ASK = 5.0  # seconds between requests: after a failed task, clients wait for minutes by themselves
 _SAID = 2000  # characters of each log that are told
 
@@ -43,6 +44,7 @@ class RealServer:
         self.database = Database(self.home.database)
         self.folder = folder
         self.clients: list[Volunteer] = []
+        self._started = 0  # clients, including those that were switched off
         self._running = ExitStack()
         self._running.callback(self.stop)
         self.database.change("UPDATE host SET rpc_time = 0")  # the clients of earlier tests are gone
@@ -69,7 +71,7 @@ class RealServer:
     def start_clients(self, number: int, gpus: bool = False, processors: int = 1) -> None:
         """Start clients of the project's first account, and let them ask for work again and again."""
         for _ in range(number):
-            folder = self.folder / f"client{len(self.clients)}"
+            folder = self.folder / f"client{self._started}"
             self._start(Volunteer(folder, self.home.master_url, self.account, processors, gpus=gpus))
 
     def start_32_bit_client(self, chroot: Chroot) -> None:
@@ -82,11 +84,17 @@ class RealServer:
         client.start()
         self._running.callback(client.stop, 10)
         self.clients.append(client)
-        if len(self.clients) == 1:
+        self._started += 1
+        if self._started == 1:
             thread = threading.Thread(target=self._ask)
             thread.start()
             self._running.callback(thread.join)
             self._running.callback(self._closing.set)
+
+    def switch_off(self, client: Volunteer) -> None:
+        """Stop a client, which keeps its jobs."""
+        self.clients = [each for each in self.clients if each is not client]
+        client.stop(10)
 
     @contextmanager
     def only_for(self, client: Volunteer | None) -> Iterator[None]:
@@ -105,6 +113,12 @@ class RealServer:
         done = self._call_setup("--restart", *options, release=release)
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
+
+    def refusal(self, *options: object) -> str:
+        """Run pymw_setup, which must fail; returns its sentence."""
+        done = self._call_setup(*options)
+        assert done.returncode == 2, done.stdout + done.stderr
+        return done.stderr
 
     def check(self) -> str:
         """What pymw_setup --check says."""
@@ -149,7 +163,7 @@ class RealServer:
     def _ask(self) -> None:
         while not self._closing.wait(_ASK):
             # The first to ask takes all waiting jobs, so a fixed order would starve the others.
-            for client in random.sample(self.clients, len(self.clients)):
+            for client in sorted(self.clients, key=lambda _: random.random()):
                 client.update()
 
 
@@ -158,6 +172,15 @@ def make_lost_task_dir(home: ServerHome) -> None:
     if home.has_task_dir and not (home.task_dir / LOCK).exists():
         command = [sys.executable, "-c", _SETUP, "--project-home", str(home.folder)]
         subprocess.run(command, timeout=300, check=True)
+
+
+def environment_of(commit: str, folder: Path) -> dict[str, str]:
+    """Unpack an earlier PyMW into a folder, and return the environment in which programs import it."""
+    archive = subprocess.run(
+        ["git", "archive", commit, *_PACKAGES], cwd=ROOT, capture_output=True, check=True
+    )
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(str(folder / name) for name in _PACKAGES)}
 
 
 def wanted() -> Path | None:

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -13,7 +11,6 @@ from tests.layers.index import as_only_index
 from tests.stock import real_server
 from tests.stock.real_conformance import needs_server
 from tests.stock.real_neighbour import LONG, example_application, opened, output_of, started
-from tests.stock.real_server import ROOT
 from tests.support.chroot import Chroot
 
 _PROJECT = real_server.wanted()
@@ -26,7 +23,6 @@ pytestmark = [
 ]
 
 RELEASE = "5fd31074"
-PACKAGES = ("master", "packager", "platforms", "worker")
 # It submits its last task after the upgrade, with the variants that it believes to have written.
 PROGRAM = """
 import os, sys, time, pymw
@@ -55,14 +51,10 @@ WHERE a.name = 'pymw'"""
 def test_tasks_in_flight_survive_and_the_variants_go(
     tmp_path_factory: pytest.TempPathFactory, tmp_path: Path, chroot: Chroot, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    archive = subprocess.run(
-        ["git", "archive", RELEASE, *PACKAGES], cwd=ROOT, capture_output=True, check=True
-    )
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
     as_only_index(tmp_path, monkeypatch).add("fitter")
     (tmp_path / "program.py").write_text(PROGRAM)
     with opened(tmp_path_factory) as server:
-        release = {**os.environ, "PYTHONPATH": os.pathsep.join(str(tmp_path / name) for name in PACKAGES)}
+        release = real_server.environment_of(RELEASE, tmp_path)
         project = server.home.folder
         assert not server.home.facts.exists(), "this test needs a project without PyMW"
         # What 1.1.0 asks of an owner with other applications.

@@ -11,6 +11,7 @@ import math
 import os
 import secrets
 import shutil
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
@@ -22,6 +23,7 @@ from pymw.system import files
 from pymw_packager import client_folder, client_programs, usual
 from pymw_packager.client_process import LOG_FILE, ClientProcess
 from pymw_packager.errors import PackagerError
+from pymw_worker.windows import short_path
 
 from pymw_server.embedded import private_client
 from pymw_server.embedded.layout import Layout
@@ -33,6 +35,8 @@ _SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
 _REPLIES = "sched_reply_*.xml"  # where it keeps the last reply of each project
 _HIDING = "hidden_programs"  # the folder in which its PATH finds them first
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
+# On Windows, a client asks the network for a proxy, and would use it even for a project on this computer.
+_NO_PROXY = "<proxy_info><no_autodetect>1</no_autodetect></proxy_info>"
 
 log = logging.getLogger("pymw.server")
 
@@ -81,10 +85,12 @@ def _run(
     if stopped.is_set():
         return ""
     folder = layout.folder / FOLDER
-    # On Windows, a client without --dir takes the installed client's folder.
-    options = ("--dir", str(folder), *private_client.RETRY_DELAYS)
     path = f"{folder / _HIDING}{os.pathsep}{environment['PATH']}"
     try:
+        with files.error_context(folder, "written"):
+            folder.mkdir(mode=0o700, exist_ok=True)
+        # On Windows, a client without --dir takes the installed client's folder.
+        options = ("--dir", _spelled_for_client(folder), *private_client.RETRY_DELAYS)
         client = ClientProcess(folder, options, gpus=True, environment={**environment, "PATH": path})
         client.stop_leftover(_STOP_SECONDS)
         _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
@@ -96,6 +102,23 @@ def _run(
         return "" if stopped.is_set() else f"BOINC's client has ended. {client.last_words()}"
     finally:
         client.stop(_STOP_SECONDS)
+
+
+def _spelled_for_client(folder: Path) -> str:
+    """Return a path of an existing folder that the client can use. Raises ProjectError.
+
+    On Windows, the client knows only the letters of the ANSI code page.
+    """
+    if sys.platform != "win32":
+        return str(folder)
+    path: str = short_path.of(str(folder))
+    try:
+        path.encode("mbcs")
+    except UnicodeEncodeError:
+        raise ProjectError(
+            f"BOINC's client cannot open {folder}: move the project to a path that has only English letters"
+        ) from None
+    return path
 
 
 def _watch(client: ClientProcess, layout: Layout, url: str, stopped: threading.Event) -> None:
@@ -129,11 +152,10 @@ def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
     account = private_client.account_name(url)
     contents = {
         client_folder.PASSWORD_FILE: secrets.token_hex(16),
-        **private_client.files(url, key, processors),
+        **private_client.files(url, key, processors, options=_NO_PROXY),
         LOG_FILE: "",
     }
     with files.error_context(folder, "written"):
-        folder.mkdir(mode=0o700, exist_ok=True)
         for earlier in folder.glob("account_*.xml"):
             if earlier.name != account:  # the project's URL has changed
                 earlier.unlink()

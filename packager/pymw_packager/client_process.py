@@ -144,7 +144,8 @@ class ClientProcess:
         if not answers(self._port) or self.answer("--quit") is None:  # only ours takes this folder's password
             return
         deadline = time.monotonic() + seconds
-        while answers(self._port):
+        # It closes its port first. Its log is free only when it has ended.
+        while answers(self._port) or _is_locked(self.folder / LOG_FILE):
             if time.monotonic() > deadline:
                 raise ClientError(f"An earlier BOINC client still runs in {self.folder}.")
             time.sleep(POLL_SECONDS)
@@ -213,6 +214,15 @@ class ClientProcess:
     def last_words(self) -> str:
         """Return the end of the log, for messages."""
         return f"The end of {self.folder / LOG_FILE}:\n" + "\n".join(self.log().splitlines()[-15:])
+
+
+def _is_locked(path: Path) -> bool:
+    """Return whether a file cannot be replaced, as on Windows while a process has it open."""
+    try:
+        path.replace(path)
+    except OSError as error:
+        return isinstance(error, PermissionError)
+    return False
 
 
 def _find(program: str, environment: Mapping[str, str] | None) -> str:

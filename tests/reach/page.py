@@ -34,8 +34,8 @@ were signed, and the client's data directory was named `BOINC größe`. On Windo
 was `C:\\Python25`, and the rows with an embedded Python had none.
 
 For the README's steps, the program, `pymw project serve` and a volunteer's client were all on Windows. That
-run used the 64-bit launcher, and the other runs on Windows used the 32-bit one. Only the code page 1252 has
-been tried.
+run used the 64-bit launcher, and the other runs on Windows used the 32-bit one. With `--compute`, the client
+was in the project's directory, whose path had Cyrillic letters. Only the code page 1252 has been tried.
 """
 PAYLOADS = """\
 On each of these systems, which had no Python, the launcher unpacked the embedded Python and the worker ran a

@@ -36,9 +36,14 @@ def install_python(wine: Wine) -> None:
     shutil.copytree(path_of(WINDOWS_PYTHON), wine.c / "Python25")
 
 
+def install_client(wine: Wine) -> None:
+    """Put the client and boinccmd where their installer does."""
+    shutil.copytree(path_of(WINDOWS_CLIENT), wine.c / "Program Files" / "BOINC")
+
+
 def windows_client(wine: Wine, url: str, key: str) -> Volunteer:
     """Install the client on a 64-bit Windows, attached to a project; the caller starts and stops it."""
-    shutil.copytree(path_of(WINDOWS_CLIENT), wine.c / "Program Files" / "BOINC")
+    install_client(wine)
     folder = wine.c / DATA_FOLDER
     prefix = [*wine.chroot.prefix(folder, wine.environment()), "sh", "-c", _START.format(folder=DATA_FOLDER)]
     client = Volunteer(folder, url, key, prefix=prefix)

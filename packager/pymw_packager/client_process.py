@@ -81,6 +81,21 @@ class ClientProcess:
         match = re.search(r"Starting (BOINC client) version (\S+)", self.log())
         return " ".join(match.groups()) if match else "a BOINC client"
 
+    def release(self) -> str:
+        """Return the number of BOINC's release, such as ``7.20.5``, before any start; "" if it is unknown."""
+        try:
+            said = subprocesses.run(
+                [self._boinccmd, "--version"],
+                ClientError,
+                "no answer",
+                environment=self._environment,
+                seconds=_COMMAND_SECONDS,
+            )
+        except (ClientError, OSError):
+            return ""
+        match = re.search(r"\d+\.\d+\.\d+", said)
+        return match[0] if match else ""
+
     def start(self) -> None:
         """Launch the client, and wait until it answers.
 

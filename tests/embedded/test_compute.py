@@ -93,6 +93,9 @@ def test_the_client_is_the_same_computer_after_each_kind_of_end(
             try:
                 wait_for(project.hosts, "the first request", SOON, server.log.read_text)
                 assert [(host.id, host.ncpus) for host in project.hosts()] == [(1, 3)]
+                assert not any(project.folder.glob("client/master_*")), "the front page costs seven seconds"
+                replies = f"client/{own_client._REPLIES}"
+                wait_for(lambda: any(project.folder.glob(replies)), "the reply", SOON, server.log.read_text)
                 first = client_of(server)
                 assert b"a secret" not in Path(f"/proc/{first}/environ").read_bytes()
                 os.kill(first, signal.SIGKILL)

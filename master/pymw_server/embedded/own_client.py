@@ -32,7 +32,7 @@ FOLDER = "client"  # in the project's
 _STOP_SECONDS = 10.0  # for its tasks to save their checkpoints
 _LOOK_SECONDS = 1.0  # between checks whether it still runs
 _SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
-_REPLIES = "sched_reply_*.xml"  # where it keeps the last reply of each project
+_REPLIES = "statistics_*.xml"  # it writes one for each reply; a failed request leaves a sched_reply_*.xml too
 _HIDING = "hidden_programs"  # the folder in which its PATH finds them first
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
 # On Windows, a client asks the network for a proxy, and would use it even for a project on this computer.
@@ -94,6 +94,7 @@ def _run(
         client = ClientProcess(folder, options, gpus=True, environment={**environment, "PATH": path})
         client.stop_leftover(_STOP_SECONDS)
         _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
+        _write_first_state(client, url)
         client.launch()
     except (PackagerError, ProjectError, OSError) as error:
         return str(error)
@@ -164,6 +165,15 @@ def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
         for name, text in contents.items():
             files.write_durably(folder / name, text.encode(), files.PRIVATE)
         _hide_programs(folder / _HIDING)
+
+
+def _write_first_state(client: ClientProcess, url: str) -> None:
+    """Let a new client ask for work at once, and not seven seconds later, after the front page."""
+    if any(client.folder.glob("client_state*.xml")):  # it also reads its backups
+        return
+    with files.error_context(client.folder, "written"):
+        for name, text in private_client.first_state(url, version=client.release()).items():
+            files.write_durably(client.folder / name, text.encode(), files.PRIVATE)
 
 
 def _hide_programs(folder: Path) -> None:

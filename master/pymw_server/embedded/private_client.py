@@ -69,22 +69,22 @@ def files(
     }
 
 
-def first_state(url: str, signing_key: str, identity: str, version: str = "") -> dict[str, str]:
-    """Return the state file for a new folder, by its name. With it, the client trusts no other signing key.
+def first_state(url: str, signing_key: str = "", identity: str = "", version: str = "") -> dict[str, str]:
+    """Return the state file for a new folder, by its name.
 
     Args:
-        signing_key: The text of the project's public code signing key.
-        identity: As the function of that name returns it.
+        signing_key: The text of the project's public code signing key. The client then trusts no other.
+        identity: Of a script's computer, as the function of that name returns it.
         version: As `boinc --version` prints it. A client that finds another one first reads the project's
             front page, and asks for work only five seconds later.
     """
-    project = block(
-        "project",
-        _elements(master_url=url, scheduler_url=ProjectUrls(url).scheduler, cross_project_id=identity),
-        # Since 7.24, a client sends that id only if it has these too (BOINC's client/client_types.cpp).
-        _elements(email_hash=identity, user_create_time=1),
-        block("code_sign_key", f"{signing_key.strip()}\n"),
-    )
+    known = _elements(master_url=url, scheduler_url=ProjectUrls(url).scheduler)
+    if identity:
+        # Since 7.24, a client sends the first only if it has the others (BOINC's client/client_types.cpp).
+        known += _elements(cross_project_id=identity, email_hash=identity, user_create_time=1)
+    if signing_key:
+        known += block("code_sign_key", f"{signing_key.strip()}\n")
+    project = block("project", known)
     numbers = version.partition(" ")[0].split(".") if version else ()
     tags = ("core_client_major_version", "core_client_minor_version", "core_client_release")
     return {STATE_FILE: block("client_state", project, *map(element, tags, numbers))}

@@ -284,6 +284,7 @@ def test_joblib_with_few_jobs_at_a_time_gets_no_promise(night):
     night.submit(60)
     night.start(JOBLIB.format("n_jobs=8"))
     night.hear("finishes only while this program is running: joblib")
+    wait_for(lambda: len(night.open_calls()) >= 16, "16 calls", SOON, night.tell)
     assert len(night.open_calls()) == 16 and not night.said(PROMISE)
 
 

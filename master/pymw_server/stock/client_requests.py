@@ -6,10 +6,10 @@ import ssl
 from typing import Any
 from urllib.parse import urlsplit
 
-import httpx
 from pymw.boinc.remote.http import is_loopback
 from pymw.errors import ProjectError
 from pymw_packager import proxies
+from pymw_packager.quiet_http import hide_own_requests, httpx
 
 # After any other redirection, the client's libcurl asks again with GET, and without its request.
 _KEEP_POST = (301, 307, 308)
@@ -23,6 +23,7 @@ def post(url: str, timeout: float, **content: Any) -> httpx.Response:
         timeout: seconds without progress.
         content: as for httpx.
     """
+    hide_own_requests()
     try:
         connections = httpx.HTTPTransport if is_loopback(urlsplit(url).hostname or "") else proxies.Transport
         transport = connections(verify=ssl.create_default_context())

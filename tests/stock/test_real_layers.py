@@ -111,7 +111,8 @@ def test_a_full_feeder_is_noticed_and_cancelling_frees_it(server: RealServer) ->
         pymw.Master("boinc", project=server.home.master_url) as clogging,
         pymw.Master("boinc", project=server.home.master_url) as master,
     ):
-        huge = [clogging.options(memory=10**12).submit(abs, number) for number in range(300)]
+        # Jobs with much memory would wait outside the feeder, for a 64-bit platform.
+        huge = [clogging.options(disk=10**13).submit(abs, number) for number in range(300)]
         server.wait_for(lambda: "slots are full" in server.check(), LONG, "the check to notice")
         waiting = master.submit(abs, -3)
         server.wait_for(lambda: "slots are full" in master.why(), LONG, "the reason")

@@ -58,17 +58,18 @@ SERVERS = """\
 [These tests of a real server](testing.md) ran on servers that were compiled from BOINC's sources, with
 Apache, PHP 8.2 and MariaDB. The clients were Linux clients.
 
-**PyMW 1.5.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-30. All of this worked:
+**PyMW 1.6.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-31. All of this worked:
 
 * By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, a killed
-  program that finds its jobs again, and a task that brings numpy.
+  program that finds its jobs again, a task that brings numpy, and a run whose program leaves and comes back.
 * `pymw_setup` and its check, `monte_pi.py`, and a new app version that takes over from the old one.
-* Clients downloaded the launcher and the worker compressed.
-* Agreement within a tolerance, the wasi runtime with a quorum, and `--gpu` on a GPU that software simulates.
+* An app version of 1.5.0, an upgrade that keeps its packages, and a code signing key that is offline.
+* The remedy for a transitioner that exits with "Duplicate entry".
+* Agreement within a tolerance, and `--gpu` on a GPU that software simulates.
 * Everything in the table below.
 
-These last ran with PyMW 1.4.0, on the same release: large data, turns between two programs with packages, and
-an upgrade from 1.3.0 while tasks were unfinished.
+On the same release, the wasi runtime with a quorum last ran with PyMW 1.5.0. These last ran with 1.4.0: large
+data, turns between two programs with packages, and an upgrade from 1.3.0 while tasks were unfinished.
 
 **PyMW 1.2.0 was tried on three releases and on BOINC's development version**, on 2026-12-27. BOINC's example
 application got work on the same project during the tests. A 64-bit and a 32-bit client were attached, except

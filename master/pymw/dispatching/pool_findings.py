@@ -77,13 +77,16 @@ class PoolFindings:
 
     def take(self, function: str, reports: Sequence[tuple[str, str]]) -> Iterator[Difference]:
         """Yield the differences that one job shows, given its findings with the text after each."""
-        # Changes come first, because they tell how the job's function uses a variable.
-        for finding, text in sorted(reports, key=lambda report: report[0] != pool_state.CHANGE):
-            token, *words = (word[:_MAX_WORD] for word in text.split(" "))
+        parsed = [(finding, [word[:_MAX_WORD] for word in text.split(" ")]) for finding, text in reports]
+        # Changes are noted first, because they tell how the job's function uses a variable.
+        for finding, (token, *words) in parsed:
+            if finding == pool_state.CHANGE and len(words) == 1:
+                self._changers.add(words[0], token, function)
+        for finding, (token, *words) in parsed:
             if finding == pool_state.START:
                 yield from self._take_start(function, token, words)
             elif finding == pool_state.CHANGE and len(words) == 1:
-                yield from self._take_change(function, token, *words)
+                yield from self._take_change(token, *words)
             elif finding == pool_state.DRAW and len(words) == 2:
                 yield from self._take_draw(function, token, *words)
         if any(finding == pool_state.START for finding, _ in reports):
@@ -96,8 +99,7 @@ class PoolFindings:
             if self._changers.functions(variable, except_of=token) and self._may_miss(function, variable):
                 yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, function, variable)
 
-    def _take_change(self, function: str, token: str, variable: str) -> Iterator[Difference]:
-        self._changers.add(variable, token, function)
+    def _take_change(self, token: str, variable: str) -> Iterator[Difference]:
         for reader in self._readers.functions(variable, except_of=token):
             if self._may_miss(reader, variable):
                 yield Difference((pool_state.CHANGE, variable), _LOST_CHANGE, reader, variable)

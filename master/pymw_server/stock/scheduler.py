@@ -42,16 +42,15 @@ def probe_url(url: str) -> Health:
     from pymw_server.stock import client_requests  # noqa: PLC0415  slow to import
 
     try:
-        response = client_requests.post_as_client(url, _TIMEOUT, b"")
+        answer = client_requests.post_as_client(url, _TIMEOUT, b"")
     except ProjectError:
         return Health()
-    if not response.is_success:
-        return Health(error=f"the scheduler {url} answers {client_requests.status_of(response)}")
-    reply = response.content.decode("latin-1")
-    if "</scheduler_reply>" not in reply:
+    if not answer.is_success:
+        return Health(error=f"the scheduler {url} answers {answer.describe()}")
+    if "</scheduler_reply>" not in answer.text:
         return Health(error=f"{url} does not answer as a scheduler")
-    if "<project_is_down" in reply:
-        message = _MESSAGE.search(reply)
+    if "<project_is_down" in answer.text:
+        message = _MESSAGE.search(answer.text)
         cause = in_a_line(message[1]) if message else "it is down"
         return Health(True, f"the scheduler gives no tasks: {cause}")
     return Health(True)

@@ -126,15 +126,7 @@ class HttpClient:
         self.url = url.rstrip("/") + "/"
         host = _check_url(self.url).hostname or ""
         self.silence = Silence()
-        hide_own_requests()
-        connections = httpx.HTTPTransport if is_loopback(host) else proxies.Transport
-        transport = connections(
-            verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE
-            limits=httpx.Limits(keepalive_expiry=_FRESH),
-        )
-        # A small compressed reply could expand beyond the available memory.
-        headers = {"Accept-Encoding": "identity"}
-        self._client = httpx.Client(transport=transport, timeout=_TIMEOUT, headers=headers)
+        self._client = new_client(host, _TIMEOUT)
 
     def __enter__(self) -> HttpClient:
         return self
@@ -229,7 +221,20 @@ class HttpClient:
         raise Unreachable(f"{old} has moved to {url}")
 
 
-def is_loopback(host: str) -> bool:
+def new_client(host: str, timeout: float) -> httpx.Client:
+    """Return the connections to a project's host; `timeout` is in seconds without progress."""
+    hide_own_requests()
+    connections = httpx.HTTPTransport if _is_loopback(host) else proxies.Transport
+    transport = connections(
+        verify=ssl.create_default_context(),  # the system's certificates, and SSL_CERT_FILE
+        limits=httpx.Limits(keepalive_expiry=_FRESH),
+    )
+    # A small compressed reply could expand beyond the available memory.
+    headers = {"Accept-Encoding": "identity"}
+    return httpx.Client(transport=transport, timeout=timeout, headers=headers)
+
+
+def _is_loopback(host: str) -> bool:
     """Return whether a host is this computer, by a name that cannot mean another computer."""
     try:
         return host == "localhost" or ipaddress.ip_address(host).is_loopback
@@ -245,7 +250,7 @@ def _check_url(url: str) -> SplitResult:
         raise ProjectError(f"{url!r} is not a URL: {error}") from error
     if parts.username is not None or parts.query or parts.fragment or not host or not url.isascii():
         raise ProjectError("the URL of a project is http(s)://HOST/PATH/, without a user, a query or a #")
-    if parts.scheme == "https" or is_loopback(host) or os.environ.get(PLAIN_HTTP) == "1":
+    if parts.scheme == "https" or _is_loopback(host) or os.environ.get(PLAIN_HTTP) == "1":
         return parts
     raise ProjectError(
         f"{url} is not encrypted, so anybody on the way could read the account key: use https, or set "

@@ -17,7 +17,7 @@ from pymw.cli.findings import Finding, fault, ok
 from pymw.errors import KeyFileError, ProjectError
 from pymw.terminal import in_a_line
 
-from pymw_server.stock.client_requests import post, post_as_client, status_of
+from pymw_server.stock.client_requests import post, post_as_client
 
 _TIMEOUT = 15  # seconds without progress
 _REQUEST = "<pymw_check><nothing/></pymw_check>"  # PHP takes an empty element for a failure to parse
@@ -38,15 +38,15 @@ _FOR_PROGRAMS = "see what the project needs in docs/owners/remote.md, and the we
 
 def check_results(upload_url: str) -> Iterator[Finding]:
     """Begin to upload a result as a client does, with the size of a large one. Raises ProjectError."""
-    response = post_as_client(upload_url, _TIMEOUT, _SIZE_QUERY.ljust(limits.LARGEST_UPLOAD))
-    if setting := limits.exceeded_setting(response.status_code, ""):
+    answer = post_as_client(upload_url, _TIMEOUT, _SIZE_QUERY.ljust(limits.LARGEST_UPLOAD))
+    if setting := limits.exceeded_setting(answer.status, ""):
         yield fault(
             f"{upload_url} refuses results of {size(limits.LARGEST_UPLOAD)}, so their tasks never end",
             f"raise {setting} above the size of your largest result, and to at least 8 MB",
         )
-    elif "<data_server_reply>" not in response.text:
-        raise ProjectError(f"clients cannot upload results: {upload_url} answers {status_of(response)}")
-    elif refusal := _HANDLER_ERROR.search(response.text):
+    elif "<data_server_reply>" not in answer.text:
+        raise ProjectError(f"clients cannot upload results: {upload_url} answers {answer.describe()}")
+    elif refusal := _HANDLER_ERROR.search(answer.text):
         yield fault(
             f"clients cannot upload results: {upload_url} says: {in_a_line(refusal[1])}",
             "remove the project's file stop_upload if it exists, and let the web server write to the "
@@ -63,18 +63,18 @@ def check(master_url: str) -> Iterator[Finding]:
     """
     url = urljoin(master_url, JOB_FILE)
     files = {"file_0": ("padding", bytes(limits.LARGEST_UPLOAD))}
-    response = post(url, _TIMEOUT, data={"request": _REQUEST}, files=files)
-    reason = replies.error_reason(response.text)
+    answer = post(url, _TIMEOUT, data={"request": _REQUEST}, files=files)
+    reason = replies.error_reason(answer.text)
     largest = size(limits.LARGEST_UPLOAD)
-    if setting := limits.exceeded_setting(response.status_code, reason):
+    if setting := limits.exceeded_setting(answer.status, reason):
         yield fault(
             f"{url} refuses uploads of {largest}, so programs cannot send packages by URL",
             f"raise {setting} to at least 8 MB",
         )
     elif reason == _NO_ACTION:
         yield _largest_file(master_url, url)
-    elif not response.is_success:
-        raise ProjectError(f"programs cannot submit by URL: {url} answers {status_of(response)}")
+    elif not answer.is_success:
+        raise ProjectError(f"programs cannot submit by URL: {url} answers {answer.describe()}")
 
 
 def _largest_file(master_url: str, url: str) -> Finding:

@@ -8,12 +8,13 @@ import queue
 import threading
 import time
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol.backend import Backend, JobState
-from pymw.boinc.protocol.waiting_reasons import spread
+from pymw.boinc.protocol.waiting_reasons import Reason, spread
 from pymw.errors import PyMWError
 from pymw.interfaces.boinc import backends
 from pymw.runs import store
@@ -69,6 +70,30 @@ class _Left:
     seconds_each: float | None
 
 
+@dataclass(frozen=True)
+class _OpenJobs:
+    """The names of the jobs that computers have, and of those that wait; and why some of them take long."""
+
+    taken: list[str]
+    unsent: list[str]
+    reasons: Mapping[str, Reason]
+
+    def is_computed(self) -> bool:
+        """Return whether some job may be running now."""
+        return any(job not in self.reasons or self.reasons[job].is_running is not False for job in self.taken)
+
+    def needs_remedy(self) -> bool:
+        """Return whether some job gets no computer until the user acts."""
+        return any(self.reasons[job].is_fixable for job in self.unsent if job in self.reasons)
+
+    def waits(self) -> list[str]:
+        """Return one sentence for each kind of reason; while jobs run, only those that the user can fix."""
+        is_computed = self.is_computed()
+        telling = [reason for reason in self.reasons.values() if reason.is_fixable or not is_computed]
+        by_kind = {reason.kind: reason.text for reason in telling}
+        return list(by_kind.values())
+
+
 def ask(folder: Path, last_change: float) -> AtProject | None:
     """Return what the project says; None if the run's interface has none. Raises RunError."""
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
@@ -108,24 +133,25 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         waiting=calls[JobState.UNSENT],
         keep_batches=backend.kept_days(),
     )
-    taken = [job for job in left.calls if states.get(job) is JobState.TAKEN]
-    unsent = [job for job in left.calls if states.get(job) is JobState.UNSENT]
-    reasons = backend.reasons([*spread(taken, _SAMPLE), *spread(unsent, _SAMPLE)]) if taken or unsent else {}
-    is_computed = any(job not in reasons or reasons[job].is_running is not False for job in taken)
-    telling = {
-        reason.kind: reason.text for reason in reasons.values() if reason.is_fixable or not is_computed
-    }
-    counts.waits = list(telling.values())
-    if taken and not unsent and not backend.is_embedded:
-        counts.waits.append(_LAST_CALLS)  # any estimate could be wrong by a week
-        return counts
-    if taken and not backend.is_embedded:
+    jobs = _open_jobs(backend, left, states)
+    counts.waits = jobs.waits()
+    if jobs.taken and not backend.is_embedded:
+        if not jobs.unsent:
+            counts.waits.append(_LAST_CALLS)  # any estimate could be wrong by a week
+            return counts
         counts.caveat = _WHILE_ON
     # Calls that wait for a remedy end at no time that the others' pace could tell.
-    if is_computed and not any(reasons[job].is_fixable for job in unsent if job in reasons):
-        processors = min(len(taken), backend.processors() or len(taken))
+    if jobs.is_computed() and not jobs.needs_remedy():
+        processors = min(len(jobs.taken), backend.processors() or len(jobs.taken))
         counts.seconds_left = _seconds_left(counts, left, processors)
     return counts
+
+
+def _open_jobs(backend: Backend, left: _Left, states: Mapping[str, JobState]) -> _OpenJobs:
+    taken = [job for job in left.calls if states.get(job) is JobState.TAKEN]
+    unsent = [job for job in left.calls if states.get(job) is JobState.UNSENT]
+    sample = [*spread(taken, _SAMPLE), *spread(unsent, _SAMPLE)]
+    return _OpenJobs(taken, unsent, backend.reasons(sample) if sample else {})
 
 
 def _seconds_left(counts: AtProject, left: _Left, processors: int) -> int | None:

@@ -84,7 +84,7 @@ class ClientProcess:
     def release(self) -> str:
         """Return the number of BOINC's release, such as ``7.20.5``, before any start; "" if it is unknown."""
         try:
-            said = subprocesses.run(
+            version_line = subprocesses.run(
                 [self._boinccmd, "--version"],
                 ClientError,
                 "no answer",
@@ -93,7 +93,7 @@ class ClientProcess:
             )
         except (ClientError, OSError):
             return ""
-        match = re.search(r"\d+\.\d+\.\d+", said)
+        match = re.search(r"\d+\.\d+\.\d+", version_line)
         return match[0] if match else ""
 
     def start(self) -> None:

@@ -98,8 +98,8 @@ class Submitter:
     def _start(self, tasks: list[Task]) -> None:
         named: dict[Job, _Made] = {}
         try:
-            made = {task: self._make_or_hold(task) for task in tasks}
-            for task, each in made.items():
+            by_task = {task: self._make_or_hold(task) for task in tasks}
+            for task, each in by_task.items():
                 job = self._table.job_of(task)
                 if job and each and self._table.name(job, each.request.name, each.terms):
                     named[job] = each
@@ -122,35 +122,35 @@ class Submitter:
         Call it with `making` held, in the thread that collects results: it must not miss a new job's end.
         Raises PyMWError, OSError.
         """
-        made = {job: each for job in new if (each := self._make(job.task, self._new_name())) is not None}
+        named = {job: each for job in new if (each := self._make(job.task, self._new_name())) is not None}
         is_exchanged = False
         try:
-            self._submit(made)
-            is_exchanged = self._exchange(old, made, reason)
+            self._submit(named)
+            is_exchanged = self._exchange(old, named, reason)
         finally:
             if not is_exchanged:
-                self._table.add_cancelled(each.request.name for each in made.values())
+                self._table.add_cancelled(each.request.name for each in named.values())
 
     def stop_replacing(self) -> None:
         """Let all jobs stay as they are, even if the project still confirms a replacement."""
         with self._exchanging:
             self._may_exchange = False
 
-    def _exchange(self, old: Collection[Job], made: Mapping[Job, _Made], reason: str) -> bool:
+    def _exchange(self, old: Collection[Job], named: Mapping[Job, _Made], reason: str) -> bool:
         """Move calls into jobs that the project has confirmed; return False after `stop_replacing`."""
         with self._exchanging:
             if not self._may_exchange:
                 return False
-            self._save(made)  # only now, so that a later program never looks for a job that has not arrived
-            names = {job: (each.request.name, each.terms) for job, each in made.items()}
+            self._save(named)  # only now, so that a later program never looks for a job that has not arrived
+            names = {job: (each.request.name, each.terms) for job, each in named.items()}
             with self._table.lock:  # the promise must not come between these steps
                 self._table.exchange(old, names, reason)
-                self._doubt_renewed(made)
+                self._doubt_renewed(named)
         return True
 
-    def _doubt_renewed(self, made: Mapping[Job, _Made]) -> None:
+    def _doubt_renewed(self, named: Mapping[Job, _Made]) -> None:
         """Doubt the jobs whose calls have got other options while they were made: `renew` has missed them."""
-        for job, each in made.items():
+        for job, each in named.items():
             others = (call.options for call in job.open_calls() if call.options is not each.options)
             if any(options != each.options for options in others):
                 self._table.doubt([job])

@@ -136,8 +136,8 @@ class Packer(Interface):
                 if job.task not in existing:
                     self._table.end(job, "the earlier program's job was not found")
                     del calls_by_job[job.name]
-        found = [task for task, _ in without_handle if task in existing]
-        return found + [task for calls in calls_by_job.values() for task in calls.values()]
+        singles = [task for task, _ in without_handle if task in existing]
+        return singles + [task for calls in calls_by_job.values() for task in calls.values()]
 
     def cancel(self, task: Task) -> None:
         """Stop a task; its job continues as long as one of its calls is needed."""

@@ -1,11 +1,9 @@
 """Provides the shared fixtures, the marks of faults and the limits of tests to every test."""
 
 import gc
-import logging
 import os
-import signal
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Generator
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,6 +13,7 @@ from pymw_packager import locks
 
 pytest_plugins = [
     "tests.support.fixtures",
+    "tests.support.leftovers",
     "tests.support.limits",
     "tests.support.one_program",
     "tests.support.parts",
@@ -38,13 +37,6 @@ sys.dont_write_bytecode = False
 hypothesis.settings.register_profile("pymw", deadline=None)
 hypothesis.settings.load_profile("pymw")
 
-# Cron, nohup and a script's `make test &` start pytest with signals ignored, and what tests start would
-# ignore them, too.
-signal.signal(signal.SIGINT, signal.default_int_handler)
-for name in ("SIGCHLD", "SIGHUP"):
-    if hasattr(signal, name):
-        signal.signal(getattr(signal, name), signal.SIG_DFL)
-
 
 def _prepare_path() -> None:
     """Let launchers find this Python in PATH, and spare them pyenv's shims.
@@ -63,22 +55,6 @@ def _prepare_path() -> None:
 
 
 _prepare_path()
-
-
-@pytest.fixture(autouse=True)
-def _same_root_logger() -> Iterator[None]:
-    """Restore the root logger after each test.
-
-    A test that runs a task's code in this process gives that logger a handler for stderr, as a worker does.
-    Later tests would find each of PyMW's warnings in their stderr.
-    """
-    root = logging.getLogger()
-    handlers = set(root.handlers)
-    level = root.level
-    yield
-    for handler in set(root.handlers) - handlers:
-        root.removeHandler(handler)
-    root.setLevel(level)
 
 
 @pytest.hookimpl(wrapper=True)

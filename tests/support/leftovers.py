@@ -1,0 +1,68 @@
+"""Undoes what tests leave in their process.
+
+Timing decides which files share one of pytest's processes. So whatever one of them leaves makes another one
+fail only now and then, and far from the cause.
+"""
+
+import logging
+import signal
+from collections.abc import Iterator
+
+import pytest
+from pymw.system import program_end
+from pymw_worker.task_process import library_settings
+
+
+@pytest.hookimpl(tryfirst=True)  # other plugins start processes
+def pytest_configure() -> None:
+    """Cron, nohup and a script's `make test &` ignore signals, and what tests start would inherit that."""
+    _reset_signals()
+
+
+def _reset_signals() -> None:
+    """Let signals do what they do in a new program."""
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    for name in ("SIGCHLD", "SIGHUP", "SIGTERM"):
+        if hasattr(signal, name):
+            signal.signal(getattr(signal, name), signal.SIG_DFL)
+
+
+@pytest.fixture(autouse=True)
+def _default_signals() -> Iterator[None]:
+    """Remove the handlers of a command that has run in this process, in a test or in a wider fixture.
+
+    A command keeps them until its process ends. A fork that inherits them can survive SIGTERM, and then
+    `multiprocessing.Pool.terminate` waits for it forever.
+    """
+    _reset_signals()
+    yield
+    _reset_signals()
+
+
+@pytest.fixture(autouse=True)
+def _same_root_logger() -> Iterator[None]:
+    """Restore the root logger after each test.
+
+    A test that runs a task's code in this process gives that logger a handler for stderr, as a worker does.
+    Later tests would find each of PyMW's warnings in their stderr.
+    """
+    root = logging.getLogger()
+    handlers = set(root.handlers)
+    level = root.level
+    yield
+    for handler in set(root.handlers) - handlers:
+        root.removeHandler(handler)
+    root.setLevel(level)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def _program_ends() -> Iterator[None]:
+    """After each file, close its masters as a program's end would, and undo the settings of its tasks.
+
+    Programs need not close their masters, and the joblib backend keeps its last one on purpose.
+    """
+    yield
+    for dispatcher in list(program_end._dispatchers):
+        if not dispatcher._ended:
+            dispatcher.close()
+    library_settings.leave()

@@ -250,7 +250,15 @@ class Dispatcher(Owner):
             return
         if self._repairer:
             self._repairer.close()
-        self._close_interface()  # first, so that no other task starts in place of a stopped one
+        try:
+            self._close_interface()  # first, so that no other task starts in place of a stopped one
+        except Exception:  # but not Ctrl-C: after that, the program's end must close the interface
+            self._stop_tasks()
+            raise
+        self._stop_tasks()
+
+    def _stop_tasks(self) -> None:
+        """Cancel the remaining tasks, and end all that has served them."""
         with self._lock:
             tasks = [*self._running, *self._queue.tasks()]
             self._running.clear()

@@ -261,3 +261,19 @@ def test_a_subclass_is_closed_although_its_cleanup_fails() -> None:
     with pytest.raises(LookupError, match="cannot tidy up"):
         Master(Untidy(1)).shutdown()
     assert closed
+
+
+def test_tasks_end_and_nothing_is_repeated_if_the_cleanup_fails() -> None:
+    cleanups = []
+
+    class Untidy(interfaces.GenericInterface):
+        def _cleanup(self) -> None:
+            cleanups.append(True)
+            raise LookupError("cannot tidy up")
+
+    with pytest.raises(LookupError, match="cannot tidy up"), Master(Untidy(1)) as master:
+        futures = [master.submit(sleep_long) for _ in range(3)]
+        raise KeyError
+    assert all(future.done() for future in futures)
+    master.shutdown()  # as the program's end does
+    assert len(cleanups) == 1

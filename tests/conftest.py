@@ -11,6 +11,8 @@ import hypothesis
 import pytest
 from pymw_packager import locks
 
+from tests.support import signals
+
 pytest_plugins = [
     "tests.support.fixtures",
     "tests.support.leftovers",
@@ -36,6 +38,10 @@ sys.dont_write_bytecode = False
 # An example takes as long as the machine lets it; limits.py ends a test that hangs.
 hypothesis.settings.register_profile("pymw", deadline=None)
 hypothesis.settings.load_profile("pymw")
+
+# Cron, nohup and a script's `make test &` start pytest with signals ignored, and what tests start would
+# ignore them, too.
+signals.reset()
 
 
 def _prepare_path() -> None:

@@ -5,26 +5,13 @@ fail only now and then, and far from the cause.
 """
 
 import logging
-import signal
 from collections.abc import Iterator
 
 import pytest
 from pymw.system import program_end
 from pymw_worker.task_process import library_settings
 
-
-@pytest.hookimpl(tryfirst=True)  # other plugins start processes
-def pytest_configure() -> None:
-    """Cron, nohup and a script's `make test &` ignore signals, and what tests start would inherit that."""
-    _reset_signals()
-
-
-def _reset_signals() -> None:
-    """Let signals do what they do in a new program."""
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    for name in ("SIGCHLD", "SIGHUP", "SIGTERM"):
-        if hasattr(signal, name):
-            signal.signal(getattr(signal, name), signal.SIG_DFL)
+from tests.support import signals
 
 
 @pytest.fixture(autouse=True)
@@ -34,9 +21,9 @@ def _default_signals() -> Iterator[None]:
     A command keeps them until its process ends. A fork that inherits them can survive SIGTERM, and then
     `multiprocessing.Pool.terminate` waits for it forever.
     """
-    _reset_signals()
+    signals.reset()
     yield
-    _reset_signals()
+    signals.reset()
 
 
 @pytest.fixture(autouse=True)

@@ -156,6 +156,8 @@ _STEPS = (
 def test_the_triggers_count_as_those_of_version_2(tmp_path):
     layout, chance = stored("ead91b51", tmp_path), random.Random(0)
     with opened(upgrade(layout)) as earlier, opened(layout.database) as db:
+        old, new = columns(earlier), columns(db)
+        in_both = {table: old[table].keys() & new[table].keys() for table in old.keys() & new.keys()}
         for number in range(1500):
             step = re.sub(r"{(.*?)}", lambda found: chance.choice(found[1].split("|")), chance.choice(_STEPS))
             values = {"n": number}
@@ -166,7 +168,7 @@ def test_the_triggers_count_as_those_of_version_2(tmp_path):
                 earlier.execute(statement, values)
                 db.execute(statement, values)
             if number % 50 == 49:
-                for table in columns(db).keys() - {"pause"} if number % 500 == 499 else ("tally", "program"):
-                    names = [name for name in columns(db)[table] if name != "ended"]  # from the real clock
+                for table in in_both if number % 500 == 499 else ("tally", "program"):
+                    names = sorted(in_both[table] - {"ended"})  # from the real clock
                     assert rows(db, table, names) == rows(earlier, table, names), table
         assert db.execute("SELECT count(*) FROM workunit WHERE raised").fetchone()[0] > 1

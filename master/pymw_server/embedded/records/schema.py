@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 
-SCHEMA = 3  # PRAGMA user_version
+SCHEMA = 4  # PRAGMA user_version
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
 HOUR = 3600
 DAY = 86_400
@@ -95,6 +95,10 @@ CREATE TABLE host (
     usage REAL NOT NULL DEFAULT 1,  -- the share of processor time to which the volunteer throttles tasks
     short_pauses REAL NOT NULL DEFAULT 0,  -- the length of its latest series of them (load_pauses.py)
     last_short_pause REAL NOT NULL DEFAULT 0,
+
+    -- Its join script, if one has started it (departures.py).
+    script_heard REAL,  -- when that has last asked
+    allocation_end REAL,  -- when its batch job reaches the time limit; NULL if it has none
 
     -- Its workers.
     sandbox TEXT NOT NULL DEFAULT '',  -- what its sandbox stops (sandboxes.py)

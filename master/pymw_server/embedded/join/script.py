@@ -16,8 +16,12 @@ from pymw_server.embedded.records import database
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
 
 
-def text(layout: Layout, url: str, archives: Sequence[Archive]) -> str:
-    """Return the script, which contains the volunteers' key. Raises ProjectError."""
+def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: bytes = b"") -> str:
+    """Return the script, which contains the volunteers' key. Raises ProjectError.
+
+    Args:
+        shared_key: The public task key whose calls may leave the sandbox, if they have `shared_disk=True`.
+    """
     with (
         database.error_context("read", layout.database),
         closing(database.connect_to_read(layout.database)) as db,
@@ -28,6 +32,7 @@ def text(layout: Layout, url: str, archives: Sequence[Archive]) -> str:
     settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release $platform")
     values = {
         "@URL@": url,
+        "@SHARED_KEY@": shared_key.hex(),
         "@ARCHIVES@": "\n        ".join(map(_case, archives)),
         "@SETTINGS@": _here_documents(settings),
         "@IDENTITY_PREFIX@": IDENTITY_PREFIX,

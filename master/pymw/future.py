@@ -7,7 +7,6 @@ use. Here they are created when they are first used, so that a million waiting t
 from __future__ import annotations
 
 import concurrent.futures
-import logging
 import os
 import sys
 import threading
@@ -23,7 +22,7 @@ from pymw_worker import text
 from pymw_worker.task_api import reports
 
 from pymw.errors import NotFinished
-from pymw.system import interrupts
+from pymw.system import doubts, interrupts, unread
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 
@@ -35,7 +34,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-log = logging.getLogger("pymw")
 
 PENDING, RUNNING, FINISHED = "PENDING", "RUNNING", "FINISHED"
 CANCELLED = "CANCELLED_AND_NOTIFIED"  # concurrent.futures' name for "cancelled, and all who wait know it"
@@ -269,12 +267,14 @@ class Future(concurrent.futures.Future[T]):
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Wait like `result`, and return the exception that it would raise; None if there is a value."""
-        if self._state == FINISHED:
-            return self._exception
-        try:
-            return super().exception(checks.waiting_time("timeout", timeout))
-        except concurrent.futures.TimeoutError:
-            raise NotFinished(f"the task has not ended after {timeout:g} s") from None
+        if self._state != FINISHED:
+            try:
+                super().exception(checks.waiting_time("timeout", timeout))
+            except concurrent.futures.TimeoutError:
+                raise NotFinished(f"the task has not ended after {timeout:g} s") from None
+        if self._exception is not None:
+            unread.note_read(self._exception)
+        return self._exception
 
     def cancel(self) -> bool:
         """Stop the task, even while it runs; returns False if it has ended already."""
@@ -300,6 +300,7 @@ class Future(concurrent.futures.Future[T]):
         finally:
             if is_new:
                 self._call_back()
+        unread.dismiss(self._exception)
         return self._state == CANCELLED
 
     # For the code that runs the task.
@@ -330,6 +331,8 @@ class Future(concurrent.futures.Future[T]):
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
         """Set the value or exception, and wake all waiters; return False if the task has ended already."""
+        if error is not None and not self.done():
+            self.owner.note_failure(self, error, end)
         if not self._end(FINISHED, value, error, end):
             return False
         self._call_back()
@@ -404,6 +407,12 @@ class Attempt(NamedTuple):
         return self.task, replace(end, attempt=self.number)
 
 
+def peek_error(future: concurrent.futures.Future[Any]) -> BaseException | None:
+    """Return `exception()` of a future that has ended, without counting it as read by the program."""
+    error = future._exception
+    return future.exception() if error is None else error
+
+
 def _is_in_asyncio(frame: FrameType | None) -> bool:
     """Return whether this is the code with which asyncio wraps a future."""
     return frame is not None and frame.f_globals.get("__name__") == "asyncio.futures"
@@ -430,6 +439,9 @@ class Owner:
 
     def note_cancelled(self, task: Future[Any]) -> None:
         """Stop working on a task that was cancelled."""
+
+    def note_failure(self, task: Future[Any], error: BaseException, end: Ending) -> None:
+        """Note the error that a task is about to get."""
 
     def is_promised(self, task: Future[Any]) -> bool:
         """Return whether only the user may cancel a task, because its project was to finish it."""
@@ -496,7 +508,7 @@ class Reports:
         try:
             self._values.append(read(data))
         except Exception as error:
-            log.warning("skipped an unreadable report of a task: %s", text.message_of(error))
+            doubts.log(f"skipped an unreadable report of a task: {text.message_of(error)}")
 
 
 __all__ = ["Attempt", "CancelledError", "Future", "Owner"]

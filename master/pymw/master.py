@@ -36,7 +36,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
-from pymw.system.thread_warnings import warn
+from pymw.system.doubts import warn
 from pymw.tasks import checks
 from pymw.tasks.declarations import Support
 from pymw.tasks.options import Options, TaskOptions

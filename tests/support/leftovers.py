@@ -8,7 +8,7 @@ import logging
 from collections.abc import Iterator
 
 import pytest
-from pymw.system import program_end
+from pymw.system import program_end, unread
 from pymw_worker.task_process import library_settings
 
 from tests.support import signals
@@ -52,4 +52,5 @@ def _program_ends() -> Iterator[None]:
     for dispatcher in list(program_end._dispatchers):
         if not dispatcher._ended:
             dispatcher.close()
+    unread.report_all()  # or pytest's own end would print them
     library_settings.leave()

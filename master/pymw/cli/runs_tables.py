@@ -47,6 +47,10 @@ def print_status(facts: dict[str, Any]) -> None:
     for failure in facts["failures"]:
         kind, example = (in_a_line(failure[name][:_EXAMPLE]) for name in ("type", "example"))
         _line(f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:\n  {example}")
+    for doubt in facts["doubts"]:
+        _line(
+            f"\n{doubt['count']:,} in doubt, such as task {doubt['task']}:\n  {in_a_line(doubt['message'])}"
+        )
 
 
 def _at_project(facts: dict[str, Any]) -> Iterator[str]:

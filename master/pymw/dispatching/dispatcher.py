@@ -24,6 +24,7 @@ The threads share the queue, the limits, the set `_running` and the counts, unde
 
 from __future__ import annotations
 
+import copy
 import logging
 import threading
 import time
@@ -43,7 +44,7 @@ from pymw.dispatching.task_findings import TaskFindings
 from pymw.dispatching.task_queue import Limits, TaskQueue
 from pymw.dispatching.time_left import TaskSources
 from pymw.dispatching.width import Width
-from pymw.errors import InterfaceError, UntrustedResult
+from pymw.errors import InterfaceError, PyMWError, UntrustedResult
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
 from pymw.files.returning.output_files import FOLDER, OutputFiles
@@ -52,7 +53,8 @@ from pymw.files.task_folder import TaskFolders
 from pymw.future import Owner, Reports
 from pymw.interfaces.base import Interface, Task
 from pymw.programs.command import Command
-from pymw.system import interrupts, program_end
+from pymw.system import doubts, interrupts, program_end
+from pymw.system.unread import UnreadFailures
 from pymw.tasks import ending
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.ending import Ending
@@ -111,6 +113,7 @@ class Dispatcher(Owner):
         self._differences = Differences(workers, self._files.in_place.has_written)
         self._shared_files = SharedFiles()
         self.findings = TaskFindings()
+        self._unread = UnreadFailures()
         self._repairer: Repairer | None = None
         self._repetitions: Repetitions | None = None
         self._integers: NumpyIntegers | None = None
@@ -125,7 +128,7 @@ class Dispatcher(Owner):
         self._match = match
         self._limits = Limits()
         # By function: whether its first value was refused. If so, the program can't use any of its values.
-        self._refused: weakref.WeakKeyDictionary[Any, UntrustedResult | None] = weakref.WeakKeyDictionary()
+        self._refused: weakref.WeakKeyDictionary[Any, BaseException | None] = weakref.WeakKeyDictionary()
         self._wakeups = 0  # counts the events that may give the thread something to do
         self._closing = self._ended = False
         self.is_to_finish = False
@@ -243,6 +246,7 @@ class Dispatcher(Owner):
                 self._thread.join(_END_TIMEOUT)
         finally:  # even if Ctrl-C is pressed again
             self._end()
+        self._unread.report_overlooked()
 
     def _end(self) -> None:
         """Close the interface and cancel the remaining tasks."""
@@ -302,6 +306,10 @@ class Dispatcher(Owner):
     def note_cancelled(self, task: Task) -> None:
         self._cancel_work(task)
         self._count({(task.work.name, "cancelled"): 1})
+
+    def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
+        if isinstance(error, PyMWError) and end.status != ending.EXCEPTION:
+            self._unread.add(task.work.name, error, task.submitted if task.work.map_name else None)
 
     def _cancel_work(self, task: Task) -> None:
         """Remove a task from the queue or the interface."""
@@ -373,16 +381,19 @@ class Dispatcher(Owner):
         settled: list[Settled] = []
         refused: list[Any] = []
         for task, end in reported:
-            if self._repeats_on_64_bits(task, end):
-                continue
-            value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
+            with doubts.Collecting(end.doubts):
+                if self._repeats_on_64_bits(task, end):
+                    continue
+                value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
                 self._files.drop(task, end)
             if end.status in (ending.VALUE, ending.UNREAD) and task.work not in self._refused:
-                self._refused[task.work] = error if isinstance(error, UntrustedResult) else None
-                if self._refused[task.work] is not None:
+                is_refused = isinstance(error, UntrustedResult)
+                # A copy, because the error itself must live only while the program can read it.
+                self._refused[task.work] = copy.copy(error) if is_refused else None
+                if is_refused:
                     refused.append(task.work)
         if settled:
             self.keep(settled)
@@ -404,7 +415,8 @@ class Dispatcher(Owner):
         if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
             task.started = end.started
         if end.stderr:
-            self.findings.take(task.work.name, task.work.function, end)
+            with doubts.Collecting(task.work.doubts):  # a process reports each finding only once
+                self.findings.take(task.work.name, task.work.function, end)
         if self._integers:
             self._integers.check(task, end)
         report = file_report.take(end)
@@ -438,7 +450,7 @@ class Dispatcher(Owner):
                 if threading.current_thread() is threading.main_thread():  # Ctrl-C, or sys.exit
                     raised = cause
                 else:
-                    log.exception("a callback of the program (add_done_callback) failed")
+                    doubts.log_exception("a callback of the program (add_done_callback) failed")
             if settled_now:
                 ended[work.name, "finished" if error is None else "failed"] += 1
         self._count(ended)
@@ -504,7 +516,8 @@ class Dispatcher(Owner):
             group = work if work.shares_jobs else None
             task.bundle = self._folders.placed(task.bundle, options, group, task.writes)
         if not self.may_have_values:
-            self._interface.check(task)
+            with doubts.Collecting(work.doubts):
+                self._interface.check(task)
 
     @property
     def may_have_values(self) -> bool:
@@ -546,7 +559,7 @@ class Dispatcher(Owner):
             try:
                 self._turn()
             except BaseException as error:
-                log.exception("starting tasks failed")
+                doubts.log_exception("starting tasks failed")
                 wakeups = self._wakeups
                 self._fail_all(error)
                 self._rest(wakeups)  # or the same failure would repeat endlessly without any task
@@ -563,7 +576,7 @@ class Dispatcher(Owner):
             began = self._refuse_all(error)
         except Exception as cause:
             message = f"the interface failed when it was asked for room: {type(cause).__name__}: {cause}"
-            log.exception("the interface failed when it was asked for room")
+            doubts.log_exception("the interface failed when it was asked for room")
             began = self._refuse_all(_caused(message, cause))
         self._enforce_limits()
         if not began:
@@ -637,7 +650,7 @@ class Dispatcher(Owner):
         try:
             task, worker = self._match(list(tasks), list(workers))
         except Exception:
-            log.exception("the scheduler function failed: the first task goes to the first worker")
+            doubts.log_exception("the scheduler function failed: the first task goes to the first worker")
             return tasks[0], workers[0]
         return task or None, worker if worker in workers else workers[0]
 

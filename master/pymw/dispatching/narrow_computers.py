@@ -17,13 +17,13 @@ from collections.abc import Collection
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from pymw_packager.warn_once import WarnOnce
-
 from pymw import results
 from pymw.errors import PyMWError
 from pymw.interfaces import task_imports
 from pymw.interfaces.base import Interface, Task
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.code_bundle import CodeBundle
+from pymw.system import doubts
 from pymw.tasks import ending, platform_names
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -121,7 +121,7 @@ class ExcludedPlatforms:
     """
 
     def __init__(self) -> None:
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
 
     def check(self, task: Task, end: Ending) -> None:
         """Look at an attempt that has ended, before a repetition changes the task's options."""
@@ -139,12 +139,12 @@ class NumpyIntegers:
     """Warns once if numpy's default integer was narrower in a task than it is in the program."""
 
     def __init__(self) -> None:
-        self._warnings = WarnOnce()
-        self._without_numpy: set[tuple[str, tuple[str, ...]]] = set()  # digests of bundles, and packages
+        self._warnings = doubts.Doubts()
+        self._needs_numpy: dict[tuple[str, tuple[str, ...]], bool] = {}  # by bundle's digest and packages
 
     def check(self, task: Task, end: Ending) -> None:
         """Look at an attempt that has ended."""
-        if end.status not in (ending.VALUE, ending.EXCEPTION) or self._warnings.has_warned(_TOPIC):
+        if end.status not in (ending.VALUE, ending.EXCEPTION):
             return
         name = end.facts.get(_PLATFORM)
         platform = platform_names.known().get(name) if name else None
@@ -164,21 +164,26 @@ class NumpyIntegers:
     def _uses_numpy(self, task: Task) -> bool:
         """Return whether a task's code or arguments need numpy, or a library that needs it."""
         bundle, packages = task.bundle, task.options.packages
-        if bundle is None or (bundle.unbound_digest, packages) in self._without_numpy:
+        if bundle is None:
             return False
+        key = bundle.unbound_digest, packages
+        answer = self._needs_numpy.get(key)
+        if answer is None:
+            if len(self._needs_numpy) >= _MAX_CHECKED:
+                self._needs_numpy.clear()
+            answer = self._needs_numpy[key] = self._leads_to_numpy(bundle, packages)
+        return answer
+
+    def _leads_to_numpy(self, bundle: CodeBundle, packages: tuple[str, ...]) -> bool:
         try:
             imports = task_imports.of(bundle)
             modules = imports.certain | imports.optional
             if "numpy" in bundle.speaks_of or "numpy" in modules:
                 return True
-            if (modules or packages) and "numpy" in self._catalogue.sent_with(modules, packages):
-                return True
+            return bool(modules or packages) and "numpy" in self._catalogue.sent_with(modules, packages)
         except Exception:  # the program's own finders may raise anything, and the task must still end
             log.debug("the packages of a task cannot be looked up", exc_info=True)
-        if len(self._without_numpy) >= _MAX_CHECKED:
-            self._without_numpy.clear()
-        self._without_numpy.add((bundle.unbound_digest, packages))
-        return False
+            return False
 
     @cached_property
     def _catalogue(self) -> Catalogue:

@@ -8,12 +8,11 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
 from pymw_worker.task_process import call_checks
 
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
-from pymw.system import thread_warnings
+from pymw.system import doubts
 from pymw.tasks.ending import Ending
 
 LOADED_MODULES = "modules"  # the fact with the modules that a task of a run may have imported by name
@@ -62,7 +61,7 @@ class TaskFindings:
     """
 
     def __init__(self) -> None:
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
         self._count = 0
         self.of_pool = PoolFindings()
 
@@ -97,4 +96,4 @@ class TaskFindings:
             called = partials.wrapped.get(called, called)  # without a pool's initializer
         code = getattr(called, "__code__", None)
         file, line = (code.co_filename, code.co_firstlineno) if code else ("pymw", 0)
-        thread_warnings.give(partial(thread_warnings.warn_at, message, file, line))
+        doubts.warn_at(message, file, line)

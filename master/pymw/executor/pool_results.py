@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import multiprocessing
 import multiprocessing.pool
 import queue
@@ -17,14 +16,13 @@ from typing import Any, Generic, TypeVar
 from pymw.dispatching.marks import Series
 from pymw.errors import RemoteTraceback
 from pymw.executor import broken_pool
+from pymw.future import peek_error
 from pymw.maps.map_piece import Outcomes
-from pymw.system import interrupts
+from pymw.system import doubts, interrupts, unread
 from pymw.tasks import checks
 
 T = TypeVar("T")
 Callback = Callable[[Any], object]
-
-log = logging.getLogger("pymw")
 
 
 class Handler:
@@ -117,6 +115,7 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
         self._event = threading.Event()
         self._success = False
         self._value: Any = None  # or the exception
+        self._error: BaseException | None = None  # that exception as its task has it
         handler.count(1)
 
     def ready(self) -> bool:
@@ -143,27 +142,33 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
         if not self.ready():
             raise multiprocessing.TimeoutError
         if not self._success:
+            unread.note_read(self._error)
             raise self._value
         value: T = self._value
         return value
 
     def take_future(self, future: Future[T]) -> None:
         """Take the value or exception of a task that has ended."""
-        error = CancelledError() if future.cancelled() else future.exception()
-        self._settle(error is None, future.result() if error is None else _as_in_a_pool(error))
+        error = CancelledError() if future.cancelled() else peek_error(future)
+        self._settle(error is None, future.result() if error is None else error)
 
     def _settle(self, success: bool, value: Any) -> None:
-        self._success, self._value = success, value
+        self._success = success
+        self._error = None if success else value
+        self._value = value if success else _as_in_a_pool(value)
         callback = self._callback if success else self._error_callback
+        if callback is None and self._callback is not None:
+            unread.note_missed_callback(self._error)
         if callback is None or not self._handler.call_soon(partial(self._call_back, callback)):
             self._become_ready()
 
     def _call_back(self, callback: Callback) -> None:
         try:
             if not self._handler.is_stopped:
+                unread.note_read(self._error)
                 callback(self._value)
         except BaseException:  # in multiprocessing it ends the thread, and the pool hangs
-            log.exception("a callback of the pool failed")
+            doubts.log_exception("a callback of the pool failed")
         self._become_ready()
 
     def _become_ready(self) -> None:
@@ -218,7 +223,7 @@ class MapResult(AsyncResult[list[T]]):
         for number in range(len(pieces)):
             piece = pieces[number]
             if piece.failures:
-                self._settle(False, _as_in_a_pool(piece.failures[min(piece.failures)]))
+                self._settle(False, piece.failures[min(piece.failures)])
                 return
             values += piece.values
         self._settle(True, values)
@@ -267,6 +272,7 @@ class IMapIterator(Generic[T]):
             value: T
             value, error = self._ready.popleft()
         if error is not None:
+            unread.note_read(error)
             raise _as_in_a_pool(error)
         return value
 

@@ -26,7 +26,8 @@ from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.command import Command
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.notices import ReplacedPool
-from pymw.system import program_end
+from pymw.programs.user_function import UserFunction
+from pymw.system import program_end, unread
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -261,9 +262,10 @@ class Executor(Master, ProcessPoolExecutor):
         try:
             future = super().submit(fn, *args, **kwargs)
         except FunctionError as error:
-            refused = Future[T](_NOTHING, None, None, self._options, self._dispatcher)
+            work = UserFunction(fn, self._options)  # which names the failure if it is never read
+            refused = ExecutorFuture[T](work, None, None, self._options, self._dispatcher)
             end = Ending(ending.REFUSED, message=str(error), finished=time.time())
-            refused.settle(None, broken_pool.matching(error), end)
+            refused.settle(None, error, end)
             return refused
         if kwargs or not are_atoms(args):
             # Arguments live until the task ends, as in a ProcessPoolExecutor: one may own a temporary folder.
@@ -292,9 +294,10 @@ class Executor(Master, ProcessPoolExecutor):
         """
         for mapping in list(self._maps):
             mapping.end_submission()
-        error = InterfaceError("the program has killed the executor's workers")
+        error = broken_pool.InterfaceError("the program has killed the executor's workers")
         for task in reversed(self._dispatcher.tasks()):  # or a waiting one would take the place of another
             self._dispatcher.withdraw(task, error, Ending(ending.REFUSED, finished=time.time()))
+        unread.dismiss(error)  # the program has asked for it
         self._close()
 
     terminate_workers = kill_workers

@@ -23,7 +23,6 @@ from typing import Any, NamedTuple, Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
-from pymw_packager.warn_once import WarnOnce
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle
 
@@ -49,6 +48,7 @@ from pymw.programs.command import FileName
 from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules import named_modules, unloaded
 from pymw.programs.user_function import UserFunction
+from pymw.system import doubts
 from pymw.tasks.options import Options
 
 Task = Future[Any]
@@ -183,7 +183,7 @@ class NamedFiles:
     def __init__(self, interface: Interface) -> None:
         self._interface = interface
         self._lock = threading.RLock()
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
         self._consent = Consent()
         self._reader = used_paths.Reader()
         self._parcel_memory = parcels.Memory()
@@ -232,7 +232,7 @@ class NamedFiles:
         plain = code.without_arguments or code
         arguments = [*args, *kwargs.values()]
         texts = set(strings.in_values(arguments))
-        with self._lock:
+        with self._lock, doubts.Collecting(task.work.doubts):
             function = self._function(task.work, plain)
             uses = self._reader.of_call(task.work.function, args, kwargs, function.uses)
             search = search.with_old_outputs() if uses.is_complete else search

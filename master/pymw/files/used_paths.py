@@ -8,8 +8,6 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pymw_packager.warn_once import WarnOnce
-
 from pymw import terminal
 from pymw.files import strings
 from pymw.files.search import NamedPath, Search, Wanted
@@ -19,6 +17,7 @@ from pymw.files.uses.record import INPUTS, OUTPUTS, Doubt, Kind, Use
 from pymw.files.uses.values import ANY, DIGITS, perhaps
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import shown_name
+from pymw.system import doubts
 
 WITHOUT_SOURCE = "PyMW cannot read all of the code, and a string has its name"
 
@@ -58,7 +57,7 @@ class Reader:
     """
 
     def __init__(self) -> None:
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
 
     def of_function(self, function: Callable[..., Any], code: CodeBundle) -> FunctionUses:
         """Return what is known of a function before its arguments are."""

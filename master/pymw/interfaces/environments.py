@@ -19,7 +19,6 @@ from pymw_packager.errors import PackagerError, PostponedError
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.wanted import Reported, Request
-from pymw_packager.warn_once import WarnOnce
 from pymw_platforms import this_host
 from pymw_worker.formats import bundle
 
@@ -30,6 +29,7 @@ from pymw.interfaces.base import Task
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin, shipped_modules
+from pymw.system import doubts
 from pymw.tasks import platform_names
 from pymw.tasks.options import HERE, Options
 
@@ -100,7 +100,7 @@ class Environments:
         is_rehearsal: bool = False,
         limits: Callable[[Options], tuple[str, ...]] = lambda options: (),
     ) -> None:
-        self.warnings = WarnOnce()
+        self.warnings = doubts.Doubts()
         self._targets = targets
         self._remedy = remedy
         self._preparation = preparation

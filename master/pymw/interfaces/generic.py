@@ -43,7 +43,7 @@ from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.own_modules import module_origin
 from pymw.programs.user_function import UserFunction
 from pymw.results.worker_files import Outputs, read_ending
-from pymw.system import files
+from pymw.system import doubts, files
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -350,7 +350,8 @@ class GenericInterface(Interface):
             self._bundles[number] = code
         options += self._process_options(task, number, plan)
         self._last_functions[number] = task.work.name
-        self._prepare_bundle(code, task.options, plan, folder)
+        with doubts.Collecting(task.work.doubts):
+            self._prepare_bundle(code, task.options, plan, folder)
         resident = self._residents.get(number) or self._started(folder, number)
         if not self._run(task, code, number, resident, options):
             self._ended(number, Ending(ending.LOST))

@@ -10,11 +10,11 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
 from pymw_worker.pickling import state_comparison, tables
 
 from pymw import results
 from pymw.errors import UntrustedResult
+from pymw.system import doubts
 
 # What comparisons leave out, by the beginning of a class's full name: attributes, and places in a state. Most
 # are caches, which a library fills when it is first asked.
@@ -127,7 +127,7 @@ class VolunteerCheck:
 
     def __init__(self, allow: Iterable[type | str]) -> None:
         self._read = results.untrusted_reader(allow)
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
         self._began, self._seconds = time.monotonic(), 0.0
 
     def check(self, data: bytes, value: Any) -> None:

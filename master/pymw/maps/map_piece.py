@@ -15,7 +15,7 @@ from pymw_worker.wrappers.calls import load
 from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
 from pymw.files.returning import file_hints
-from pymw.future import PENDING, Future
+from pymw.future import PENDING, Future, peek_error
 from pymw.interfaces.packing import job
 from pymw.maps import call_note
 from pymw.maps.chunking import Arguments
@@ -24,6 +24,7 @@ from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
 from pymw.results import Reader
+from pymw.system import unread
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -188,7 +189,7 @@ class Piece:
             data = getattr(getattr(future, "end", None), "data", None)
             if isinstance(data, bytes):
                 size += len(data)
-            elif not future.cancelled() and future.exception() is None:
+            elif not future.cancelled() and peek_error(future) is None:
                 value = future.result()
                 size += sum(map(sys.getsizeof, value[0] if self._is_chunk else [value]))
         return size
@@ -207,7 +208,7 @@ class Piece:
     def _outcomes_of_each(self) -> Outcomes:
         outcomes = Outcomes([], {})
         for number, future in enumerate(self._futures):
-            error = future.exception()
+            error = peek_error(future)
             outcomes.values.append(future.result() if error is None else None)
             if error is not None:
                 outcomes.failures[number] = error
@@ -216,7 +217,7 @@ class Piece:
         return outcomes
 
     def _outcomes_of_chunk(self, future: AnyFuture[Any]) -> Outcomes:
-        if (error := future.exception()) is not None:
+        if (error := peek_error(future)) is not None:
             return Outcomes([None] * self.size, dict.fromkeys(range(self.size), error))
         values, failures, *others = future.result()
         outcomes = Outcomes(values, {})
@@ -259,7 +260,7 @@ class Piece:
         for number, future in enumerate(self._futures):
             if future.cancelled():
                 continue
-            if future.exception() is None:
+            if peek_error(future) is None:
                 failures = future.result()[1] if self._is_chunk else None
                 failed += sorted(failures or ())
                 continue
@@ -272,7 +273,7 @@ class Piece:
 
     def _is_replaced(self, future: AnyFuture[Any]) -> bool:
         """Look at the end of a chunk; returns whether other tasks have taken its place."""
-        error = future.exception()
+        error = peek_error(future)
         if error is None:
             values, _, *others = future.result()
             self.seconds = others[1] if others else None
@@ -286,6 +287,7 @@ class Piece:
             with suppress(*_CLOSED):  # it stays as it is
                 self._futures = self._tasks.each(self._calls)
                 self._is_chunk = False
+                unread.dismiss(error)
                 self.listen()
                 return True
         return False
@@ -293,7 +295,7 @@ class Piece:
 
 def _checked(chunk: AnyFuture[Any], calls: int) -> AnyFuture[Any]:
     """Return a chunk that has ended; a failed one if a volunteer has returned anything but its calls."""
-    if chunk.exception() is not None or is_result(chunk.result(), calls):
+    if peek_error(chunk) is not None or is_result(chunk.result(), calls):
         return chunk
     failed: AnyFuture[Any] = AnyFuture()
     failed.set_exception(ResultLost("the result is damaged: it does not have the values of the task's calls"))

@@ -18,6 +18,7 @@ from pymw.errors import NotFinished
 from pymw.maps.chunking import BYTES_AT_ONCE, MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
 from pymw.system import interrupts
+from pymw.system.unread import note_read
 from pymw.tasks import dependence
 from pymw.tasks.dependence import Dependence
 
@@ -385,6 +386,8 @@ class Map:
             self._chunking.read(piece.weight)
         self.files = piece.files()
         values, failures = piece.outcomes()
+        for error in failures.values():
+            note_read(error)
         if self._tasks.returns_errors:
             for number, error in failures.items():
                 values[number] = error

@@ -12,7 +12,7 @@ from pymw.programs.graph.call_arguments import are_atoms
 from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store, Stored
 from pymw.programs.pickles.pickled_call import PickledCall
-from pymw.system import thread_warnings
+from pymw.system import doubts
 
 # Arrays are stored ahead of their tasks until there are this many, or they have this many bytes.
 _AHEAD, _BYTES_AHEAD = 32, 1 << 29
@@ -55,7 +55,7 @@ class WaitingArguments:
             digest_now, stored_now = _state(value, store)
             if digest_now != digest or not all(map(_are_equal, stored, stored_now)):
                 self._due.clear()
-                thread_warnings.warn(
+                doubts.warn(
                     f"the program has changed argument {position} of a map, a {type(value).__name__}, before "
                     "all calls were sent, and later calls have the new value: give `map` a copy"
                 )

@@ -19,9 +19,7 @@ from enum import Enum, auto
 from types import CodeType
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
-
-from pymw.system import current_folder, thread_warnings
+from pymw.system import current_folder, doubts
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _SECRET_WORD = re.compile(
@@ -86,7 +84,7 @@ class Workers:
     sent_generators: dict[tuple[int, int], Any] = field(default_factory=dict)
     first_places: dict[object, set[tuple[str, ...]]] = field(default_factory=dict)
     _environment: _Environment = field(default_factory=_Environment)
-    _warnings: WarnOnce = field(default_factory=WarnOnce)
+    _warnings: doubts.Doubts = field(default_factory=doubts.Doubts)
 
     @property
     def is_private(self) -> bool:
@@ -115,7 +113,7 @@ class Workers:
     def warn(self, message: str) -> None:
         """Warn that their tasks may differ from the program, unless this was said before."""
         if not self.is_program:
-            self._warnings.warn(message, show=thread_warnings.warn)
+            self._warnings.warn(message, show=doubts.warn)
 
     def warn_of_volunteers(self, message: str) -> None:
         """Log what may fail for volunteers. A warning could be an error, and stop a program that works."""

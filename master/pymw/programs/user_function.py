@@ -27,6 +27,7 @@ from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.map_bundles import MapBundles, RecentMaps
 from pymw.programs.notices import Workers
 from pymw.programs.pickles.qualified_names import is_found_as
+from pymw.system import doubts
 from pymw.tasks.options import HERE, Options
 
 _MAX_FUNCTIONS = 128  # of a master, whose bundles are kept; a program may create a lambda for each task
@@ -63,6 +64,7 @@ class UserFunction:
         name: Its name, for messages.
         shares_jobs: Whether an interface may put several of its tasks into one job.
         map_name: Tells the map that it is for from all others; "" if it is for single calls.
+        doubts: Why any of its values may be wrong.
     """
 
     def __init__(
@@ -78,6 +80,7 @@ class UserFunction:
         self.name = shown_name(function)
         self.shares_jobs = shares_jobs
         self.map_name = os.urandom(8).hex() if isinstance(bundles, MapBundles) else ""
+        self.doubts: list[str] = []
         self._bundles = bundles or BundleCache(function, options, workers or Workers())
         self._recent_calls: dict[tuple[int, ...], _RecentCall] = {}  # by the ids of their objects
 
@@ -91,6 +94,10 @@ class UserFunction:
 
         For SeveralCalls the one argument is a list of calls: results of `pack_one`, or immutable arguments.
         """
+        with doubts.Collecting(self.doubts):
+            return self._pack(args, kwargs)
+
+    def _pack(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> tuple[CodeBundle, bytes]:
         if isinstance(self.function, SeveralCalls):
             return self._pack_several(self.function.stops, *args)
         if not self._bundles.is_source and has_only_atoms(args, kwargs):  # the quick way for most calls
@@ -119,7 +126,8 @@ class UserFunction:
         # that the calls have the same bytes object, which the task then gets only once.
         objects = tuple(value for value in args if type(value) not in ATOMS)
         atoms_and_gaps = tuple(value if type(value) in ATOMS else ... for value in args)
-        _, call = self._pack_call(objects, {})
+        with doubts.Collecting(self.doubts):
+            _, call = self._pack_call(objects, {})
         call = self._reuse_if_equal(objects, call)
         return call._replace(item=[atoms_and_gaps, call.item])
 

@@ -11,6 +11,7 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.runs import earlier_keys
 from pymw.runs.store import Store
+from pymw.system import doubts
 from pymw.tasks.options import Options
 
 
@@ -21,6 +22,7 @@ class FunctionKeys:
         self._store = store
         self._compared: set[str] = set()  # names of functions
         self._warnings = WarnOnce()
+        self._doubts = doubts.Doubts()
         self._last_of_earlier_programs = max(store.functions.values(), default=0)
         self._calls_modules: dict[str, set[bytes]] = {}  # those in the stored bundles, by their entry
         if not store.setting("earlier functions"):  # the number of the last one that 1.0.0 or older has added
@@ -67,7 +69,7 @@ class FunctionKeys:
         if first in ("", stated):
             return ""
         if not options.packages:  # as on this computer's cores, which need none
-            self._warnings.warn(f"using results of {entry} with packages={first}: start a new run for others")
+            self._doubts.warn(f"using results of {entry} with packages={first}: start a new run for others")
             return ""
         return stated
 
@@ -87,7 +89,7 @@ class FunctionKeys:
             elif digest != old_digest:
                 changes.append(f"other files of {package} {version}".strip())
         if changes and self._store.has_results(key):
-            self._warnings.warn(
+            self._doubts.warn(
                 f"using results from {'; '.join(changes)}: start a new run to compute them again"
             )
             kept = before
@@ -100,7 +102,7 @@ class FunctionKeys:
         key, python = (source and self._store.by_source(source)) or (None, bundle.python)
         if python == bundle.python:
             return None
-        self._warnings.warn(f"using results from Python {python}: start a new run to compute them again")
+        self._doubts.warn(f"using results from Python {python}: start a new run to compute them again")
         return key
 
     def _of_earlier_release(self, key: bytes, bundle: CodeBundle, options: Options) -> bytes | None:

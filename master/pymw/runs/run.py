@@ -45,8 +45,9 @@ from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.leftovers import StoredLeftovers
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
+from pymw.runs.saved_doubts import SavedDoubts
 from pymw.runs.store import Change, Store, StoredTask
-from pymw.system import interrupts
+from pymw.system import doubts, interrupts
 from pymw.tasks import dependence, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
@@ -88,6 +89,8 @@ class RunDispatcher(Dispatcher):
         self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
         self._calls = Marks(self._note_marks)
         self._warnings = WarnOnce()
+        self._doubts = doubts.Doubts()
+        self._saved_doubts = SavedDoubts()
         self._naming = threading.Lock()
         self._keys: FunctionKeys | None = None
         self._known: dict[bytes, tuple[bytes, int]] = {}  # functions that this program has called
@@ -322,6 +325,7 @@ class RunDispatcher(Dispatcher):
         if error is not None and not is_refused:
             log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
             return False
+        self._saved_doubts.repeat(task, end)
         task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
         with interrupts.delayed:
             with self._lock:
@@ -521,6 +525,7 @@ class RunDispatcher(Dispatcher):
             record.note_files(end, self._store.folder)
             if error is None:
                 self._note_changed_input(task, end)
+            self._saved_doubts.save(task, end)
         settled = [_keepable(ended) for ended in settled]
         if not self._recorder.end([(ended[0].record, ended) for ended in settled]):
             assert self._recorder.error is not None
@@ -536,7 +541,8 @@ class RunDispatcher(Dispatcher):
                 "another version than that at submit, and the run will not use its value again: give each "
                 "version of an input its own name"
             )
-            self._warnings.warn(terminal.visible(message), topic=originals.CHANGED)
+            with doubts.Collecting(end.doubts):
+                self._doubts.warn(terminal.visible(message), topic=originals.CHANGED)
 
     def _has_nested_pickles(self, task: Task) -> bool:
         """Return whether a process pool has made several calls in a task: it pickles each value apart."""

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.errors import RunError
-from pymw.runs import live_account, run_folder, store
+from pymw.runs import live_account, run_folder, saved_doubts, store
 from pymw.runs.run_folder import error_context
 
 LATELY = 600.0  # the longest period that counts as "lately"
@@ -106,7 +106,7 @@ def status(folder: Path) -> dict[str, Any]:
     `per_minute` covers the time from the first submission to the last change, and is None if there are too
     few results. `seconds_left` is the working program's estimate; None without one. `needs_program` has the
     calls of maps that are not tasks yet, and the reasons and platforms of a Dependence; it is None unless the
-    last program has used a project. Raises RunError.
+    last program has used a project. `doubts` has the warnings about its values. Raises RunError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         connection.execute("BEGIN")  # a consistent snapshot
@@ -120,6 +120,7 @@ def status(folder: Path) -> dict[str, Any]:
             {"type": kind, "count": number, "example": message, "task": task}
             for kind, number, message, task in connection.execute(_FAILURES)
         ]
+        facts["doubts"] = saved_doubts.summary(connection)
     return facts
 
 

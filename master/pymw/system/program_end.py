@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from typing import Protocol
 
-from pymw.system import interrupts
+from pymw.system import interrupts, unread
 
 
 class Closable(Protocol):
@@ -92,6 +92,7 @@ def _wait_for_all() -> None:
 @atexit.register
 def _close_all() -> None:
     with ExitStack() as stack:  # calls all of them, the last one first, even if one raises
+        stack.callback(unread.report_all)
         for dispatcher in list(_dispatchers):
             stack.callback(dispatcher.close)
         for cleanup in list(_cleanups):

@@ -19,6 +19,7 @@ import warnings
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
+from types import FrameType
 from typing import Any
 
 from pymw import terminal
@@ -67,22 +68,36 @@ def give(show: Callable[[], object]) -> None:
         show()
 
 
-def warn(message: str) -> None:
+def warn(message: str, through: Callable[[Callable[[], object]], object] = lambda show: show()) -> None:
     """Warn about the program's use of pymw, at the line that caused it; once for each line.
+
+    Args:
+        through: Calls the function that warns, in the thread that may do so.
 
     Raises:
         UserWarning: The program has made such warnings errors.
     """
-    level, frame = 1, sys._getframe()
-    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] in _OUR_PACKAGES:
-        level, frame = level + 1, frame.f_back
     if not _must_not_block() or _may_be_error():  # an error must reach the caller, and writes nothing
-        warnings.warn(message, UserWarning, level)
+        through(partial(_warn_now, message))
         return
+    _, frame = _line_of_program()
     file, line = frame.f_code.co_filename, frame.f_lineno
     module = frame.f_globals.get("__name__", "<string>")
     shown = frame.f_globals.setdefault("__warningregistry__", {})
-    give(partial(warn_at, message, file, line, module=module, registry=shown))
+    give(partial(through, partial(warn_at, message, file, line, module=module, registry=shown)))
+
+
+def _warn_now(message: str) -> None:
+    level, _ = _line_of_program()
+    warnings.warn(message, UserWarning, level)
+
+
+def _line_of_program() -> tuple[int, FrameType]:
+    """Return the innermost frame outside of PyMW, after its `stacklevel` for the caller."""
+    level, frame = 1, sys._getframe(1)
+    while frame.f_back is not None and frame.f_globals.get("__name__", "").partition(".")[0] in _OUR_PACKAGES:
+        level, frame = level + 1, frame.f_back
+    return level, frame
 
 
 def warn_at(message: str, file: str, line: int, **of_module: Any) -> None:

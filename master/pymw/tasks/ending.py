@@ -54,6 +54,7 @@ class Ending:
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
         is_local: whether it has failed for a reason on this computer, although its result may be whole.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
+        doubts: why its value or files may be wrong. The calls of a job share this list, as they do the log.
     """
 
     status: str
@@ -75,6 +76,7 @@ class Ending:
     is_repaired: bool = False
     is_local: bool = False
     attempt: int = 0
+    doubts: list[str] = field(default_factory=list)
 
     @property
     def is_function_unloadable(self) -> bool:

@@ -102,7 +102,7 @@ class Planner:
     Args:
         here: the program's minor version of Python.
         remedy: returns the command that builds packages into app versions; it may ask the server.
-        warnings: knows the messages that earlier plans have shown.
+        warnings: shows how tasks differ from the program, unless earlier plans have.
         progress: shows the long steps.
         is_rehearsal: whether the tasks run on this computer, as on the interface `generic`.
     """
@@ -118,6 +118,7 @@ class Planner:
         self._here = here
         self._remedy = remedy
         self._warnings = warnings
+        self._told = WarnOnce()
         self._progress = progress or Progress()
         self._is_rehearsal = is_rehearsal
 
@@ -208,7 +209,7 @@ class Planner:
         hashes = [layer.sha256 for each in with_layers.values() for layer in each.all_layers]
         key = f"{cache.digest([message, *hashes])}-told"
         if not store.recall(key):
-            self._warnings.warn(message, show=PlainProgress().say)
+            self._told.warn(message, show=PlainProgress().say)
             with suppress(PackagerError):  # then the next program says it again
                 store.remember(key, True)
 

@@ -29,6 +29,7 @@ from pymw.errors import PyMWError
 from pymw.interfaces import task_imports
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.environments import NotReadyError
+from pymw.system import doubts
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 
@@ -72,6 +73,7 @@ class Repairer:
         self._ended = ended
         self._computer = ThisComputer()
         self._warnings = WarnOnce()
+        self._doubts = doubts.Doubts()
         self._closing = threading.Event()
         self._lock = threading.Lock()
         self._additions: dict[str, Additions] = {}  # by the function's name
@@ -164,7 +166,7 @@ class Repairer:
             end.advice = note or end.advice
             return bool(note)
         if not self._interface.on_volunteers and (warning := local_objects.of_rehearsal(task, end)):
-            self._warnings.warn(warning)
+            self._doubts.warn(warning)
         return False
 
     def _is_news(self, task: Task, reported: list[Lack]) -> bool:
@@ -189,7 +191,7 @@ class Repairer:
         listed = dict(task.options.listed_files)
         programs = [path for path in causes.programs if Path(path).name not in listed]
         if packages or programs:
-            self._warnings.warn(notes.of_rehearsal(task, packages, programs))
+            self._doubts.warn(notes.of_rehearsal(task, packages, programs))
 
     def _note_success(self, task: Task, end: Ending, reported: list[Lack]) -> None:
         if not self._is_news(task, reported):
@@ -204,7 +206,8 @@ class Repairer:
         if task.options.runtime or task.options.environment is False:  # the user wants none
             packages = []
         if causes.modules or packages or causes.programs:
-            self._warnings.warn(notes.of_success(task, causes.modules, packages, causes.programs))
+            with doubts.Collecting(task.work.doubts):  # a process reports each lack only once
+                self._doubts.warn(notes.of_success(task, causes.modules, packages, causes.programs))
 
     # The thread.
 
@@ -223,7 +226,7 @@ class Repairer:
                 continue
             except Exception:  # otherwise the task would never end
                 if not self._closing.is_set():
-                    log.exception("the packages that a task has lacked cannot be added")
+                    doubts.log_exception("the packages that a task has lacked cannot be added")
             self._give_back(task, held.end)
 
     def _wait(self, reason: str) -> None:
@@ -244,7 +247,7 @@ class Repairer:
         try:
             self._ended([(task, end)])
         except Exception:  # this thread must stay for the other tasks
-            log.exception("the end of a task cannot be handled")
+            doubts.log_exception("the end of a task cannot be handled")
             task.stop()
         with self._lock:
             if self._held[task].end is end:  # its next attempt may have ended already

@@ -31,12 +31,13 @@ from pymw.files.file_names import as_typed, name_in_home, path_of, relative_name
 from pymw.files.returning import file_hints, wanted_files, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.implied_outputs import given_options, listed_patterns, matching
-from pymw.files.returning.naming import Naming
+from pymw.files.returning.naming import Naming, sentence
 from pymw.files.returning.wanted_files import Named, NamedByTasks
 from pymw.files.task_folder import is_hidden
 from pymw.future import Future
 from pymw.programs.command import Command
 from pymw.programs.user_function import UserFunction
+from pymw.system import doubts
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -57,6 +58,13 @@ class Workers(NamedTuple):
     on_volunteers: bool
 
 
+class _Comparison(NamedTuple):
+    """The Unix time at which a listing was compared, and the first path that the task lacked, if any."""
+
+    moment: float
+    lacking: list[Path]
+
+
 class Differences:
     """Compares the reports of one master's tasks.
 
@@ -68,11 +76,12 @@ class Differences:
     def __init__(self, workers: Workers, is_output: Callable[[Path], bool]) -> None:
         self._workers = workers
         self._is_output = is_output
-        self._warnings = WarnOnce()
+        self._warnings = doubts.Doubts()
+        self._advice = WarnOnce()
         self._naming = Naming()
         self._named = NamedByTasks()
         self._missed: WeakKeyDictionary[UserFunction, list[str]] = WeakKeyDictionary()
-        self._compared: dict[tuple[str, str, int], float] = {}  # the Unix time of each comparison
+        self._compared: dict[tuple[str, str, int], _Comparison] = {}
 
     def lacking(self, task: Task, report: FileReport) -> list[Path]:
         """Return the program's paths that a task has looked for in vain. Call it before its files arrive."""
@@ -119,13 +128,16 @@ class Differences:
         for pattern, count in islice(report.of_kind(file_watch.LISTED).items(), _MAX_PATTERNS):
             question = task.work.name, pattern, count
             # Every call of a map may list the same large folder, but a later map may find more in it.
-            if task.submitted < self._compared.get(question, 0):
+            last = self._compared.get(question)
+            if last and task.submitted < last.moment:
+                yield from last.lacking  # so that this value has the same doubt
                 continue
-            if question in self._compared or len(self._compared) < _MAX_COMPARED:
-                self._compared[question] = time.time()
+            moment = time.time()
             names = _matches(pattern, budget)
-            if len(names) > count:
-                yield from self._not_seen(task, names, count)
+            lacking = self._not_seen(task, names, count) if len(names) > count else []
+            if last or len(self._compared) < _MAX_COMPARED:
+                self._compared[question] = _Comparison(moment, lacking[:1])
+            yield from lacking
 
     def _not_seen(self, task: Task, names: list[str], count: int) -> list[Path]:
         """Return what matters of the entries that a listing has here, if the task has seen only `count`."""
@@ -301,24 +313,28 @@ class Differences:
         topic = task.work.name, "left"
         if names := self._naming.new(topic, names):
             wanted = [*names[:_MAX_LACKING], *others]
-            remedy = file_hints.outputs_line(wanted, given_options(task), _is_from_shell(task))
-            self._naming.warn(
-                topic,
-                f"{task.work.name} wrote ",
-                names,
-                " to its current directory. Such files are lost with interfaces that give each task a "
-                f"separate directory (generic, boinc): to get them, set {remedy}",
-            )
+            self._naming.warn(topic, f"{task.work.name} wrote ", names, _how_to_get(task, wanted))
 
     def _advise_outputs(self, task: Task, report: FileReport) -> None:
-        """Say once what a task that runs in the program's folder would need elsewhere."""
-        if report.left and task.writes is None and not self._warnings.has_warned((task.work.name, "left")):
-            self._warnings.warn("", (task.work.name, "left"), lambda _: self._tell_left(task, report.left))
+        """Say once what a task that runs in the program's folder would need elsewhere. Nothing is lost."""
+        function = task.work.name
+        if report.left and task.writes is None and not self._advice.has_warned(function):
+            after = _how_to_get(task, report.left[:_MAX_LACKING])
+            self._advice.warn(sentence(f"{function} wrote ", report.left, after), topic=function)
 
     def _named_by(self, task: Task) -> Named:
         with suppress(Exception):  # the program may be changing the variables that it reads
             return self._named.of(task, self._workers.on_volunteers)
         return Named()
+
+
+def _how_to_get(task: Task, names: list[str]) -> str:
+    """Return the end of a warning about files that a task has left in its folder."""
+    remedy = file_hints.outputs_line(names, given_options(task), _is_from_shell(task))
+    return (
+        " to its current directory. Such files are lost with interfaces that give each task a "
+        f"separate directory (generic, boinc): to get them, set {remedy}"
+    )
 
 
 def _remedy_for(task: Task, paths: list[str]) -> str:

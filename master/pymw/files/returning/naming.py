@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-import logging
 import re
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 
 from pymw import terminal
 from pymw.files.file_names import as_typed
-
-log = logging.getLogger("pymw")
+from pymw.system import doubts
 
 _MAX_WARNINGS = 5  # of one topic
 _MAX_SHOWN = 10  # names in a warning
@@ -22,10 +20,10 @@ _NUMBERED = re.compile(r"(?P<stem>\D+)\d+")
 
 @dataclass
 class _Topic:
-    """The forms of the names that were shown, and in how many warnings."""
+    """The warning that has shown each form of name, and all warnings."""
 
-    forms: set[str] = field(default_factory=set)
-    warnings: int = 0
+    forms: dict[str, str] = field(default_factory=dict)
+    warnings: list[str] = field(default_factory=list)
 
 
 class Naming:
@@ -35,11 +33,19 @@ class Naming:
         self._topics: dict[Hashable, _Topic] = {}
 
     def new(self, topic: Hashable, names: Iterable[str]) -> list[str]:
-        """Return the names that still need a warning. One for run_1.txt also covers run_2.txt."""
+        """Return the names that still need a warning. One for run_1.txt also covers run_2.txt.
+
+        For the other names, the doubt that covers them is collected again.
+        """
         known = self._topics.setdefault(topic, _Topic())
-        if known.warnings >= _MAX_WARNINGS:
-            return []
-        return [name for name in dict.fromkeys(names) if _form(name) not in known.forms]
+        for_the_rest = known.warnings[-1] if len(known.warnings) >= _MAX_WARNINGS else ""
+        new = []
+        for name in dict.fromkeys(names):
+            if warning := known.forms.get(_form(name), for_the_rest):
+                doubts.collect(warning)
+            else:
+                new.append(name)
+        return new
 
     def warn(self, topic: Hashable, before: str, names: Iterable[str], after: str) -> None:
         """Show a sentence about those of the names that are `new`, if there are any."""
@@ -47,14 +53,20 @@ class Naming:
         if not new:
             return
         known = self._topics[topic]
-        known.forms.update(map(_form, new))
-        known.warnings += 1
-        shown = ", ".join(map(as_typed, new[:_MAX_SHOWN]))
-        if len(new) > _MAX_SHOWN:
-            shown += f" and {len(new) - _MAX_SHOWN:,} more"
-        if known.warnings == _MAX_WARNINGS:
+        if len(known.warnings) + 1 == _MAX_WARNINGS:
             after += ". Further files like these are not named"
-        log.warning("%s", terminal.in_a_line(before + shown + after))
+        warning = sentence(before, new, after)
+        known.forms.update(dict.fromkeys(map(_form, new), warning))
+        known.warnings.append(warning)
+        doubts.log(warning)
+
+
+def sentence(before: str, names: list[str], after: str) -> str:
+    """Return a line with the first few of some names."""
+    shown = ", ".join(map(as_typed, names[:_MAX_SHOWN]))
+    if len(names) > _MAX_SHOWN:
+        shown += f" and {len(names) - _MAX_SHOWN:,} more"
+    return terminal.in_a_line(before + shown + after)
 
 
 def _form(name: str) -> str:

@@ -39,7 +39,7 @@ from pymw.interfaces.boinc.submitter import Submitter
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.job_table import Job
 from pymw.programs.code_bundle import CodeBundle
-from pymw.system import patience
+from pymw.system import doubts, patience
 from pymw.tasks import agreement as agreements
 from pymw.tasks import dependence, ending
 from pymw.tasks.agreement import Agreement
@@ -524,7 +524,7 @@ class BOINCInterface(Interface):
             except Exception as cause:  # otherwise the program would wait forever
                 if self._closing.is_set():  # it has stopped waiting for this thread, and closed the backend
                     return
-                log.exception("results cannot be collected")
+                doubts.log_exception("results cannot be collected")
                 failure = InterfaceError(f"results cannot be collected: {type(cause).__name__}: {cause}")
                 failure.__cause__ = cause
                 self._fail(failure)

@@ -20,6 +20,7 @@ from pymw.interfaces.boinc.terms import Terms
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.advance import PORTION
+from pymw.system import doubts
 from pymw.tasks.options import Options
 
 _MOST_AT_A_TIME = 10 * PORTION  # jobs; results are collected between two such steps
@@ -183,7 +184,9 @@ class Replacer:
                 self._submitter.refuse(jobs, error.error if isinstance(error, Refused) else error)
             else:
                 self._table.clear_doubt(jobs)
-                self._warnings.warn(f"waiting tasks keep their earlier options and packages: {error}")
+                self._warnings.warn(
+                    f"waiting tasks keep their earlier options and packages: {error}", show=doubts.log
+                )
 
     def _remade(self, job: Job) -> list[Job]:
         """Return new jobs with the calls of an old one."""

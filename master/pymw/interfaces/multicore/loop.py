@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import selectors
 import socket
 import sys
@@ -19,7 +18,7 @@ from pymw.interfaces.multicore.worker import Entry, Worker
 from pymw.interfaces.multicore.worker_pool import Reports, WorkerPool
 from pymw.interfaces.pool import batch as pool_batch
 from pymw.interfaces.pool import logged
-from pymw.system import thread_warnings
+from pymw.system import doubts, thread_warnings
 
 # Seconds between checks: while a task with a time limit is about to start, while tasks are short, while long
 # ones run. If a process has ended, but its child keeps the socket open, only such a check notices it.
@@ -30,8 +29,6 @@ _LEAK = (
     "a worker process has grown by 300 MB and is replaced: the tasks may have a memory leak; look for "
     "variables and caches that grow with each task"
 )
-
-log = logging.getLogger("pymw")
 
 
 def _warn_of_leak() -> None:
@@ -107,7 +104,7 @@ class Loop:
                 self._turn()
         except BaseException as error:
             if not self._pool.closed:
-                log.exception("the multicore interface failed")
+                doubts.log_exception("the multicore interface failed")
                 message = (
                     f"the multicore interface failed: {type(error).__name__}: {error}; create a new master"
                 )
@@ -158,7 +155,7 @@ class Loop:
                     stream = sys.stdout if kind == pool_batch.PRINTED[0] else sys.stderr
                     terminal.show(stream, data.decode("utf-8", "replace"))
             except Exception:  # from one of the program's handlers
-                log.exception("cannot show the output of a task")
+                doubts.log_exception("cannot show the output of a task")
         if self._pool.has_leaked and self._pool.settings.warns_of_leaks:
             self._pool.settings.warns_of_leaks = False
             thread_warnings.give(_warn_of_leak)
@@ -173,7 +170,7 @@ class Loop:
             elif freed:
                 self._listener.room_again()
         except BaseException:
-            log.exception("a callback at the end of a task failed")
+            doubts.log_exception("a callback at the end of a task failed")
 
     # Sockets and processes.
 
@@ -242,7 +239,7 @@ class Loop:
                     continue
                 process.cut_at = self._wakes_at = time.monotonic()
         except Exception:  # a task has written to the socket, or there is not enough memory for a message
-            log.exception("%s sent an invalid message and is being replaced", worker.name)
+            doubts.log_exception(f"{worker.name} sent an invalid message and is being replaced")
             process.kill()
             process.cut_at = self._wakes_at = time.monotonic()
         if process.cut_at is not None:

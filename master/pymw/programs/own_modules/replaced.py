@@ -12,7 +12,7 @@ from __future__ import annotations
 import os
 import sys
 
-from pymw_packager.warn_once import WarnOnce
+from pymw.system import doubts
 
 # ruff: noqa: PTH116, PTH118, PTH120, PTH123, PTH208  each import comes here, and pathlib is slow
 
@@ -20,7 +20,7 @@ Stamp = tuple[int, int, int]
 
 _imported: dict[str, tuple[str, Stamp | None]] = {}  # the file of each top-level module, and its state then
 _unchecked: set[str] = set()  # imported before PyMW, and so perhaps replaced before their stamp was taken
-_warnings = WarnOnce()
+_warnings = doubts.Doubts()
 
 
 def note(name: str, path: str, is_late: bool = False) -> None:

@@ -35,7 +35,7 @@ from pymw.programs.settings.evidence import Verdict
 from pymw.programs.settings.program_text import Dotted, Text
 from pymw.programs.settings.registrations import Registration, Unrepeated
 from pymw.programs.settings.statements import ANY_LIBRARY, Repeated
-from pymw.system import thread_warnings
+from pymw.system import doubts
 
 _WITH_ACCESSORS = ("DataFrame", "Index", "Series")
 
@@ -185,13 +185,13 @@ def _is_in_loop(line: float, registration: Registration) -> bool:
 def _warn_of_doubts(registration: Registration, name: str, line: float, text_effects: Effects) -> None:
     """Warn if repeating a statement may not do what it did in the program, which has reached `line`."""
     if _is_in_loop(line, registration) or not registration.is_exact:
-        thread_warnings.warn(
+        doubts.warn(
             f"PyMW cannot tell whether {name} has run, so tasks may differ: move it out of its block, or "
             "into the function that the task calls"
         )
     for variable in sorted(registration.variables):
         if registration.last_line < text_effects.last_assignments.get(variable, 0) < line:
-            thread_warnings.warn(
+            doubts.warn(
                 f"tasks repeat {name} with the value that {variable} has now, which may be another than it "
                 "had then: give the later value another name"
             )

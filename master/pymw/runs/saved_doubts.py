@@ -1,0 +1,70 @@
+"""Keeps doubts with the values that they concern, for later starts and `pymw status`.
+
+They are a fact of the task's log. So they are written and replaced together with the value, and older
+versions ignore them.
+"""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any
+
+from pymw import terminal
+from pymw.runs import store
+from pymw.system.doubts import Doubts
+from pymw.tasks.ending import Ending
+
+if TYPE_CHECKING:
+    from pymw.interfaces.base import Task
+
+_FACT = "doubts"  # has a line for each
+_DOUBTED = f"""
+SELECT number, log FROM newest JOIN endings ON endings.task = number
+WHERE state = {store.FINISHED} AND INSTR(log, '"{_FACT}": ') ORDER BY number
+"""
+
+
+class SavedDoubts:
+    """The doubts of one program in its run."""
+
+    def __init__(self) -> None:
+        self._shown = Doubts()
+        # By the function's number. A later map may reuse the code bundle, and so not raise them again.
+        self._of_function: defaultdict[int, dict[str, None]] = defaultdict(dict)
+
+    def save(self, task: Task, end: Ending) -> None:
+        """Put the doubts about a value and its function into the facts that the run saves."""
+        messages = [*self._raised_for(task), *map(terminal.in_a_line, end.doubts)]
+        if messages:
+            end.facts = {**end.facts, _FACT: "\n".join(dict.fromkeys(messages))}
+        elif _FACT in end.facts:  # forged by a volunteer
+            end.facts = {name: fact for name, fact in end.facts.items() if name != _FACT}
+
+    def repeat(self, task: Task, end: Ending) -> None:
+        """Show the doubts about a saved value, except those that this program has raised itself."""
+        if _FACT not in end.facts:
+            return
+        end.doubts = end.facts[_FACT].splitlines()
+        raised = self._raised_for(task)
+        for message in end.doubts:
+            if message not in raised:
+                self._shown.warn(f"the run returns values that had this warning: {terminal.visible(message)}")
+
+    def _raised_for(self, task: Task) -> list[str]:
+        known = self._of_function[task.record.function]
+        # An Executor's task drops its function when it has ended, as by being withdrawn just now.
+        for message in getattr(task.work, "doubts", ()):
+            known[terminal.in_a_line(message)] = None
+        return list(known)
+
+
+def summary(connection: sqlite3.Connection) -> list[dict[str, Any]]:
+    """Return each doubt about a run's present values: its `message`, their `count`, and the first `task`."""
+    by_message: dict[str, dict[str, Any]] = {}
+    for number, log in connection.execute(_DOUBTED):
+        for message in json.loads(log)["facts"].get(_FACT, "").splitlines():
+            doubt = by_message.setdefault(message, {"message": message, "count": 0, "task": number})
+            doubt["count"] += 1
+    return list(by_message.values())

@@ -71,6 +71,7 @@ _LOG_PAGES = 4000  # of 4 KiB; then the log is copied into the database, which c
 
 # Whether a task had finished before it was handed over again, for example because its files were missing.
 _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = number) = '')"
+_RELEASED = f"CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END"
 _NO_HANDLE = "IFNULL(handle, '') = ''"
 # A handle may have the position of a call after the job's name.
 _UNFINISHED_JOBS = f"""SELECT SUBSTR(handle, 1, INSTR(handle || ':', ':') - 1) FROM tasks
@@ -100,6 +101,7 @@ class StoredTask:
     attempts: int
     worker: str | None
     handle: str | None
+    has_value: bool
 
 
 class Change(Enum):
@@ -112,13 +114,14 @@ class Change(Enum):
     NEW = """INSERT INTO tasks (number, key, function, state, attempts, submitted, arguments)
         VALUES (?, ?, ?, ?, ?, ?, ?)"""
     AGAIN = f"UPDATE tasks SET state = {WAITING} WHERE number = ? AND state = {FAILED}"
-    HAND_OVER = f"UPDATE tasks SET state = {HANDED}, attempts = attempts + ? WHERE number = ?"
+    # The handle of a job that has ended or was cancelled must not pass for that of the new one.
+    HAND_OVER = f"""UPDATE tasks SET state = {HANDED}, attempts = attempts + ?,
+        handle = CASE WHEN state = {HANDED} THEN handle END WHERE number = ?"""
     HANDLE = "UPDATE tasks SET handle = ? WHERE number = ?"
     END = "UPDATE tasks SET state = ?, started = ?, finished = ?, elapsed = ?, worker = ? WHERE number = ?"
     ENDING = "INSERT OR REPLACE INTO endings (task, status, kind, message, log, data) VALUES (?,?,?,?,?,?)"
     # The interface had the task, and there is no end to save.
-    RELEASE = f"""UPDATE tasks SET state = CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END
-        WHERE number = ? AND state = {HANDED}"""
+    RELEASE = f"UPDATE tasks SET state = {_RELEASED} WHERE number = ? AND state = {HANDED}"
 
 
 Changes = defaultdict[Change, list[Row]]
@@ -216,7 +219,8 @@ class Store:
         """
         write = self._writer.execute
         write("BEGIN IMMEDIATE")
-        write(f"UPDATE tasks SET state = {FINISHED} WHERE state < {FINISHED} AND {_HAS_VALUE}")
+        has_no_job = f"(state = {WAITING} OR (state = {HANDED} AND {_NO_HANDLE}))"
+        write(f"UPDATE tasks SET state = {FINISHED} WHERE {has_no_job} AND {_HAS_VALUE}")
         lost = 0 if adopts else 1  # whether the tasks that the earlier program handed over are lost
         gone = f"(state = {WAITING} OR (state = {HANDED} AND {lost} AND {_NO_HANDLE}))"
         begun = write(
@@ -280,7 +284,9 @@ class Store:
     def release_all(self) -> None:
         """Record that interfaces have no tasks. Raises RunError."""
         with error_context(self.folder, "written"):
-            self._writer.execute(f"UPDATE tasks SET state = {WAITING}, handle = NULL WHERE state = {HANDED}")
+            self._writer.execute(
+                f"UPDATE tasks SET state = {_RELEASED}, handle = NULL WHERE state = {HANDED}"
+            )
 
     def write(self, changes: Changes) -> None:
         """Write all changes, or none. Raises RunError."""
@@ -298,7 +304,8 @@ class Store:
 
     def find(self, key: bytes) -> StoredTask | None:
         """Return a task from the run, if it exists. Raises RunError."""
-        rows = self._rows("SELECT number, state, attempts, worker, handle FROM tasks WHERE key = ?", key)
+        query = f"SELECT number, state, attempts, worker, handle, {_HAS_VALUE} FROM tasks WHERE key = ?"
+        rows = self._rows(query, key)
         return StoredTask(*rows[0]) if rows else None
 
     def ending(self, number: int) -> Ending | None:

@@ -262,8 +262,12 @@ class Future(concurrent.futures.Future[T]):
         """
         if self._state == FINISHED and self._exception is None:
             return self._result  # type: ignore[return-value]
-        self.exception(timeout)  # waits; only there can a timeout be told from a task's own TimeoutError
-        return super().result()
+        try:
+            self.exception(timeout)  # waits; only there can a timeout be told from a task's own TimeoutError
+            return super().result()
+        except BaseException as error:
+            self.owner.note_exception(error)
+            raise
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
         """Wait like `result`, and return the exception that it would raise; None if there is a value."""
@@ -446,6 +450,13 @@ class Owner:
     def is_promised(self, task: Future[Any]) -> bool:
         """Return whether only the user may cancel a task, because its project was to finish it."""
         return False
+
+    def overtakes(self, task: Future[Any]) -> bool:
+        """Return whether a task must go before earlier ones, because the program had left their loop."""
+        return False
+
+    def note_exception(self, error: BaseException) -> None:
+        """Note that an exception ends the program's wait for a value."""
 
     def mark(self, task: Future[Any]) -> None:
         """Treat a promised task like the call of a loop that the program has left."""

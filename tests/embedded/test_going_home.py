@@ -224,7 +224,7 @@ def ctrl_c_while_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Map, "_wait_for", interrupt)
 
 
-@pytest.mark.usefixtures("ctrl_c_while_waiting")
+@pytest.mark.usefixtures("ctrl_c_while_waiting", "before_the_promise")
 def test_a_program_that_catches_ctrl_c_leaves_its_calls_unless_it_maps_again(project: Project, run: Path):
     with opened(project, run) as master:
         for calls in (7, 5):
@@ -255,7 +255,7 @@ def test_a_break_only_marks_calls_until_the_program_submits_others(
 
 
 @pytest.mark.parametrize(("calls", "new_tasks"), [(1, 1), (2, 1)], ids=["read to its end", "left by break"])
-def test_a_value_that_was_read_is_computed_anew_unless_an_exception_has_ended_its_map(
+def test_a_value_that_was_read_is_computed_anew_unless_ctrl_c_has_ended_its_map(
     calls, new_tasks, project, run, new_client, tmp_path
 ) -> None:
     with opened(project, run) as master:

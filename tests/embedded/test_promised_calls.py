@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 import sqlite3
 import time
 from contextlib import ExitStack, closing
@@ -277,7 +278,8 @@ def test_a_timeout_of_asyncio_counts_as_a_break(night):
     night.start(TIMEOUT)
     night.promise()
     night.leave("go on")
-    assert night.said("at once True") and night.said("has withdrawn 3 tasks") and not night.open_calls()
+    assert night.said("at once True") and not night.open_calls()
+    assert sum(map(int, re.findall(r"has withdrawn (\d+) task", "".join(night.lines)))) == 3
 
 
 def test_joblib_with_few_jobs_at_a_time_gets_no_promise(night):
@@ -481,14 +483,22 @@ def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
     assert night.wait() == 0 and night.computed == dict.fromkeys(range(6), 1)
 
 
+CELLS = """
+import code
+for cell in sys.stdin:
+    code.InteractiveInterpreter(globals()).runsource(cell)
+    say("obeyed")
+"""
+
+
 def interrupt_a_loop(night, opening, making, reading="next(values)"):
     """Run a notebook's cells up to an exception in the body of a loop whose iterator is in a variable."""
     night.submit(6)
-    night.start(f"{opening}\nfor cell in sys.stdin:\n    exec(cell)\n    say('obeyed')")
+    night.start(opening + CELLS)
     night.order(f"values = {making}")
     night.promise()
     night.finish()
-    night.order(f"{reading}; sys.last_value = KeyboardInterrupt()")
+    night.order(f"{reading}; raise KeyboardInterrupt")
     night.finish()
 
 

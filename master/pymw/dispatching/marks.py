@@ -2,30 +2,34 @@
 
     for value in master.map(simulate, seeds):
         if value > 0.5:
-            break                      # or Ctrl-C, or an error: Python does not tell a generator which
+            break                      # or Ctrl-C, or an error: Python does not tell an iterator which
 
-So nothing is cancelled here. What the program does next decides: other calls, or a master that is closed
-without an exception, cancel the marked calls. If it submits the same calls again, it takes them over.
+A wrong guess at the exit (loop_exits.py) must be harmless, so these rules hold:
 
-A call is identified by its key and by the number of equal calls before it. Marking frees these numbers, so a
-repeated map gets the same keys, and finds the marked tasks or their saved values. After a `break`, only the
-calls with unread values are freed: a loop that draws random values must not get the same ones again.
+* A repeated map takes over the unread calls. Calls whose values were read are computed anew, because they may
+  draw random numbers. Only after Ctrl-C are these values reused, and the program says so.
+* Other calls, or a master that is closed, cancel the marked calls. But after a known exception, the promised
+  ones stay.
+* Marked calls go behind those that the program waits for (runs/left_calls.py).
 
-In a notebook, an exception may end a loop whose iterator lives on in a variable. The user may continue it, so
-its calls are never marked or cancelled. But if the next map repeats them, both loops share them.
+A call is identified by its key and by the number of equal calls before it. Marking *frees* these identities,
+so a repeated map gets them again, and finds the marked tasks or their saved values.
+
+A loop is only *paused* if the program may still want its calls: its iterator lives on in a variable, or it
+belongs to a Pool, which makes all calls. They are marked too, but never cancelled.
 """
 
 from __future__ import annotations
 
 import heapq
-import sys
 import threading
 import weakref
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
-from functools import cached_property
-from typing import NamedTuple
+from collections.abc import Collection, Iterable
+from enum import Enum, auto
+from typing import NamedTuple, Protocol
 
+from pymw.dispatching import loop_exits
+from pymw.dispatching.loop_exits import Exit
 from pymw.interfaces.base import Task
 from pymw.tasks.dependence import Dependence
 
@@ -37,271 +41,375 @@ class Identity(NamedTuple):
     ordinal: int
 
 
-_Calls = dict[Identity, "weakref.ref[Task]"]  # weak, because a task keeps its value in memory
+class Listener(Protocol):
+    """Acts on what the marks decide. It is never called with their lock held."""
+
+    def note_marks(self) -> None:
+        """Note that tasks have been marked, or that a paused loop continues."""
+
+    def cancel(self, tasks: list[Task]) -> None:
+        """Cancel tasks, in this order."""
+
+    def tell_reuse(self, is_shared: bool) -> None:
+        """Say that the program gets values a second time; `is_shared` if a paused loop continues."""
 
 
-def _last_uncaught() -> BaseException | None:
-    """Return the exception that has last reached the prompt of a notebook or an interactive session."""
-    return getattr(sys, "last_value", None)
-
-
-@dataclass(eq=False)
-class Mark:
-    """The calls of one loop.
-
-    Attributes:
-        tasks: Those that have not ended.
-        read: Those whose values the program has read, until it is known whether they are freed.
-        unsubmitted: Those that have not become tasks.
-        has_raised: Whether an exception has passed through the loop's iterator.
-        is_ctrl_c: Whether that was Ctrl-C. Then the user goes home, even before the promise.
-    """
-
-    tasks: list[Task]
-    read: list[Identity]
-    unsubmitted: Dependence
-    has_raised: bool
-    is_ctrl_c: bool
-    _uncaught_before: BaseException | None = field(default_factory=_last_uncaught)
-
-    @property
-    def is_interrupted(self) -> bool:
-        """Whether it is known that an exception has ended the loop, and not a `break`."""
-        return self.has_raised or _last_uncaught() is not self._uncaught_before
-
-
-class _Pause:
-    """The time since the program has asked a loop for a value."""
-
-    def __init__(self, calls: _Calls) -> None:
-        self._calls = calls
-        self._uncaught_before = _last_uncaught()
-
-    @property
-    def is_interrupted(self) -> bool:
-        """Whether an exception has reached the prompt in this time."""
-        return _last_uncaught() is not self._uncaught_before
-
-    @cached_property
-    def identities(self) -> dict[bytes, list[Identity]]:
-        """The loop's calls by their keys, the first one last."""
-        by_key: dict[bytes, list[Identity]] = {}
-        for identity in reversed(self._calls):
-            by_key.setdefault(identity.call_key, []).append(identity)
-        return by_key
+class _State(Enum):
+    ACTIVE = auto()
+    PAUSED = auto()
+    LEFT = auto()  # this is final
 
 
 class Marks:
     """Numbers the equal calls of one run's program, and keeps its marked tasks. Any thread may use it.
 
-    Args:
-        changed: Is called when tasks have been marked.
+    Attributes:
+        lock: Also guards each Series.
     """
 
-    def __init__(self, changed: Callable[[], None]) -> None:
+    def __init__(self, listener: Listener) -> None:
         # The garbage collector may end a loop's iterator in a thread that holds the lock.
-        self._lock = threading.RLock()
-        self._changed = changed
+        self.lock = threading.RLock()
+        self.listener = listener
         self._equal_calls: dict[bytes, int] = {}
-        self._free_ordinals: dict[bytes, list[int]] = {}  # heaps
-        self._marks: dict[Mark, None] = {}
-        self._unsettled: list[Mark] = []  # of which it is not decided whether their read calls are freed
+        self._free: dict[Identity, Series] = {}  # with the loop that has freed each
+        self._free_ordinals: dict[bytes, list[int]] = {}  # heaps; they may have some that are no longer free
+        self._read_before: set[Identity] = set()  # freed after Ctrl-C
+        self._shared: set[Identity] = set()  # two loops read them, so neither may free or cancel them
         self._tasks: dict[Identity, Task] = {}  # marked and unfinished
-        self._pauses: dict[Series, _Pause] = {}
+        self._unwanted: set[Identity] = set()  # those of them whose loops are not merely paused
+        self._watched: dict[Series, None] = {}  # loops to which the next exception may belong
+        self._left: dict[Series, None] = {}  # of which it is not decided whether their tasks are cancelled
+        self._unsettled: dict[Series, None] = {}  # the same, whether their read calls are freed
+        self._uncaught = loop_exits.last_uncaught()
+        self._has_told_reuse = False
+
+    # Questions.
 
     def count(self) -> int:
-        """Return the number of marked tasks that have not ended."""
+        """Return the number of unfinished tasks that the program no longer wants."""
+        return len(self._unwanted)
+
+    def count_marked(self) -> int:
+        """Return the same, with the tasks of paused loops."""
         return len(self._tasks)
 
-    def current(self) -> list[Mark]:
-        """Return the marks about which nothing has been decided."""
-        return list(self._marks)
+    def is_marked(self, task: Task) -> bool:
+        """Return whether a task belongs to a loop that is left or paused."""
+        return self._tasks.get(task.record.identity) is task
+
+    def current(self) -> list[Series]:
+        """Return the left loops about which nothing has been decided."""
+        self.look_at_prompt()
+        return list(self._left)
 
     def may_be_cancelled_by_closing(self) -> bool:
         """Return whether some marked tasks belong to a loop that may have ended by `break`."""
-        return bool(self._tasks) and not all(mark.is_interrupted for mark in self.current())
+        return any(loop.exit is Exit.BREAK and self._tasks_of(loop) for loop in self.current())
 
     def dependence(self) -> Dependence:
-        """Return the calls of marked loops that have not become tasks."""
-        return sum((mark.unsubmitted for mark in self.current()), Dependence())
+        """Return the calls of left loops that have not become tasks."""
+        return sum((loop.unsubmitted for loop in self.current()), Dependence())
+
+    # Exceptions.
+
+    def look_at_prompt(self) -> None:
+        """Tell the loops of an exception that has reached the prompt since the last look."""
+        if loop_exits.last_uncaught() is self._uncaught:
+            return
+        with self.lock:
+            error = loop_exits.last_uncaught()
+            loops = [] if error is self._uncaught else list(self._watched)
+            has_paused = [loop.note_uncaught(error) for loop in loops if error is not None]
+            # Only now, so that other threads wait. The old one may be the last to refer to an iterator.
+            earlier, self._uncaught = self._uncaught, error
+        del earlier
+        if any(has_paused):
+            self.listener.note_marks()
+
+    def note_exception(self, error: BaseException) -> None:
+        """Note an exception that passes through PyMW: the program may be in the bodies of loops."""
+        statement = loop_exits.current_statement()
+        with self.lock:
+            for loop in list(self._watched):
+                if loop.statement is statement and loop.is_active:
+                    loop.exit = max(loop.exit, Exit.by(error))
+
+    # New calls.
 
     def identify(self, call_key: bytes) -> tuple[Identity, bool]:
-        """Return the identity of a new call, and whether it repeats one of a loop that was left."""
-        with self._lock:
+        """Return the identity of a new call, and whether it repeats one of a marked loop."""
+        self.look_at_prompt()
+        with self.lock:
             while self._unsettled:
-                self._settle_read(self._unsettled.pop())
-            if free := self._free_ordinals.get(call_key):
-                ordinal = heapq.heappop(free)
-                if not free:
-                    del self._free_ordinals[call_key]
-                return Identity(call_key, ordinal), True
-            if identity := self._share(call_key):
-                return identity, True
-            # Counting only equal calls keeps the keys independent of the order of submission.
-            ordinal = self._equal_calls.get(call_key, 0)
-            self._equal_calls[call_key] = ordinal + 1
-            return Identity(call_key, ordinal), False
+                self._settle_read(self._unsettled.popitem()[0])
+            identity = self._take_free(call_key)
+            if identity is None:
+                # Counting only equal calls keeps the keys independent of the order of submission.
+                ordinal = self._equal_calls.get(call_key, 0)
+                self._equal_calls[call_key] = ordinal + 1
+                return Identity(call_key, ordinal), False
+            is_news = identity in self._read_before and not self._has_told_reuse
+            self._has_told_reuse = self._has_told_reuse or is_news
+        if is_news:
+            self.listener.tell_reuse(is_shared=False)
+        return identity, True
 
-    def _share(self, call_key: bytes) -> Identity | None:
-        """Take a call with this key from an interrupted loop that the program could still continue."""
-        for series, pause in list(self._pauses.items()):
-            # A loop that still submits calls would take its own.
-            if pause.is_interrupted and not series.is_submitting and pause.identities.get(call_key):
-                identity = pause.identities[call_key].pop()
-                if task := series.hand_on(identity):
-                    self._tasks[identity] = task
+    def _settle_read(self, loop: Series) -> None:
+        """Free the calls whose values were read, if Ctrl-C has ended the loop. A later one says nothing."""
+        if loop.exit is Exit.CTRL_C:
+            self._read_before.update(loop.read)
+            self._set_free(loop, loop.read)
+
+    def _take_free(self, call_key: bytes) -> Identity | None:
+        while ordinals := self._free_ordinals.get(call_key):
+            identity = Identity(call_key, heapq.heappop(ordinals))
+            if not ordinals:
+                del self._free_ordinals[call_key]
+            if (loop := self._free.pop(identity, None)) is not None:
+                loop.hand_on(identity)
                 return identity
         return None
 
-    def begin_pause(self, series: Series, calls: _Calls) -> None:
-        """Note that the program asks a loop for a value."""
-        with self._lock:
-            self._pauses[series] = _Pause(calls)
-
-    def end_pause(self, series: Series) -> None:
-        """Note that a loop has ended."""
-        with self._lock:
-            self._pauses.pop(series, None)
-
-    def end_quiet_pauses(self) -> None:
-        """Note that a new map begins: a later exception says nothing about the loops before it."""
-        with self._lock:
-            self._pauses = {each: pause for each, pause in list(self._pauses.items()) if pause.is_interrupted}
-
-    def add(self, mark: Mark, unread: Iterable[Identity]) -> None:
-        """Mark a loop's tasks, and free the calls whose values it has not read."""
-        with self._lock:
-            self._free(unread)
-            self._tasks.update((task.record.identity, task) for task in mark.tasks)
-            self._marks[mark] = None
-            self._unsettled.append(mark)
-        for task in mark.tasks:
-            if task.done():  # before it was marked, so nothing else would remove it
-                self.unmark(task)
-        self._changed()
-
-    def add_single(self, task: Task) -> None:
-        """Mark a task that belongs to no loop, unless it is marked."""
-        identity = task.record.identity
-        if identity not in self._tasks:
-            self.add(Mark([task], [], Dependence(), has_raised=False, is_ctrl_c=False), [identity])
-
     def take_over(self, identity: Identity) -> Task | None:
         """Return the unfinished task that a repeated call takes the place of, if there is one."""
-        with self._lock:
+        with self.lock:
+            self._unwanted.discard(identity)
             task = self._tasks.pop(identity, None)
         return None if task is None or task.done() else task
 
     def unmark(self, task: Task) -> None:
         """Forget a task that has ended."""
-        with self._lock:
-            if self._tasks.get(task.record.identity) is task:
-                del self._tasks[task.record.identity]
+        with self.lock:
+            if self.is_marked(task):
+                self.take_over(task.record.identity)
 
-    def cancel(self, marks: Iterable[Mark]) -> None:
-        """Cancel what has not been taken over of these loops."""
-        for mark in marks:
-            for task in self._marked(mark):
-                task.stop()
-            with self._lock:
-                self._settle_read(mark)
-                self._marks.pop(mark, None)
+    def add_single(self, task: Task) -> None:
+        """Mark a task that belongs to no loop, unless it is marked."""
+        if not self.is_marked(task):
+            series = Series(self)
+            series.note(0, [task])
+            series.leave(None, Dependence())
 
-    def withdraw(self, marks: Iterable[Mark]) -> None:
-        """Do the same, except for promised calls and after Ctrl-C. These calls stay marked."""
-        for mark in marks:
-            if mark.is_ctrl_c:
-                continue
-            mark.unsubmitted = Dependence()
-            for task in self._marked(mark):
-                if not task.record.is_promised:
-                    task.stop()
+    # Cancelling.
 
-    def _marked(self, mark: Mark) -> list[Task]:
+    def cancel(self, loops: Collection[Series]) -> None:
+        """Cancel what has not been taken over of these loops; after an exception, not the promised calls."""
+        tasks = []
+        with self.lock:
+            for loop in loops:
+                is_break = loop.exit is Exit.BREAK
+                tasks += [task for task in self._tasks_of(loop) if is_break or not task.record.is_promised]
+                self._left.pop(loop, None)
+                self._watched.pop(loop, None)
+        self.listener.cancel(tasks)
+
+    def cancel_others(self, task: Task) -> None:
+        """Do that for the loops which cannot be repeated by calls like this one: more may follow."""
+        call_key = task.record.identity.call_key
+        self.cancel([loop for loop in self.current() if call_key not in loop.call_keys or not loop.unread])
+
+    def withdraw(self, loops: Iterable[Series]) -> None:
+        """Cancel the calls that are not promised, except after Ctrl-C. The other calls stay marked."""
+        for loop in loops:
+            if loop.exit is not Exit.CTRL_C:
+                loop.unsubmitted = Dependence()
+                self.listener.cancel([task for task in self._tasks_of(loop) if not task.record.is_promised])
+
+    def _tasks_of(self, loop: Series) -> list[Task]:
         """Return a loop's tasks, the last one first: or it would be handed over in the place of another."""
-        with self._lock:
-            return [task for task in reversed(mark.tasks) if self._tasks.get(task.record.identity) is task]
+        with self.lock:
+            return [self._tasks[identity] for identity in reversed(loop.unread) if identity in self._tasks]
 
-    def _settle_read(self, mark: Mark) -> None:
-        """Free the calls whose values were read, unless the loop has ended by `break`."""
-        if mark.read:
-            read, mark.read = mark.read, []
-            self._free(read if mark.is_interrupted else ())
+    # Called by a Series, with the lock held.
 
-    def _free(self, identities: Iterable[Identity]) -> None:
-        for call_key, ordinal in identities:
-            heapq.heappush(self._free_ordinals.setdefault(call_key, []), ordinal)
+    def watch(self, loop: Series) -> None:
+        """Tell a loop of the exceptions from now on."""
+        self._watched[loop] = None
+
+    def unwatch(self, loop: Series) -> None:
+        """Undo `watch`."""
+        self._watched.pop(loop, None)
+
+    def begin(self) -> None:
+        """Note that a new loop begins, which has not heard of reused values yet."""
+        self._has_told_reuse = False
+
+    def add(self, loop: Series, is_final: bool) -> None:
+        """Mark a loop's tasks, and free the calls whose values it has not read."""
+        self._has_told_reuse = False
+        self._unsettled[loop] = None
+        if is_final:
+            self._left[loop] = self._watched[loop] = None
+        self._set_free(loop, loop.unread)
+        for identity, reference in list(loop.unread.items()):
+            task = reference()
+            if task is None or identity in self._shared:
+                continue
+            self._tasks[identity] = task
+            if is_final:
+                self._unwanted.add(identity)
+            if task.done():  # before it was marked, so nothing else would remove it
+                self.unmark(task)
+
+    def take_back(self, loop: Series, handed_on: Collection[Identity]) -> None:
+        """Undo `add` for a paused loop. It shares the unread calls that it has handed on meanwhile."""
+        self._unsettled.pop(loop, None)
+        self._shared.update(handed_on)
+        for identity in [*loop.read, *loop.unread, *handed_on]:
+            self._free.pop(identity, None)
+            self.take_over(identity)
+
+    def _set_free(self, loop: Series, identities: Iterable[Identity]) -> None:
+        for identity in list(identities):
+            if identity not in self._free and identity not in self._shared:
+                self._free[identity] = loop
+                heapq.heappush(self._free_ordinals.setdefault(identity.call_key, []), identity.ordinal)
 
 
 class Series:
-    """The calls of one map, or of one call of joblib's Parallel.
+    """The calls of one map, or of one call of joblib's Parallel, and what the program has read of them.
 
     Attributes:
-        is_submitting: Whether more calls may come although the program asks for no value.
+        read, unread: Its calls, except those that a repeated map has taken over. The references are weak,
+            because a task keeps its value in memory.
+        call_keys: Those of all its calls.
+        statement: The top-level code that has last asked for a value.
+        exit: What has become known since then.
+        unsubmitted: The calls that had not become tasks when the loop was left.
     """
 
     def __init__(self, marks: Marks, submits_by_itself: bool = True) -> None:
-        self.is_submitting = submits_by_itself
+        """With `submits_by_itself`, more calls may come although the program asks for no value."""
+        self.read: set[Identity] = set()
+        self.unread: dict[Identity, weakref.ref[Task]] = {}
+        self.call_keys: set[bytes] = set()
+        self.statement = loop_exits.current_statement()
+        self.exit = Exit.BREAK
+        self.unsubmitted = Dependence()
         self._marks = marks
+        self._state = _State.ACTIVE
+        self._is_submitting = submits_by_itself
         self._earlier = marks.current()
-        self._calls: _Calls = {}
-        self._handed_on: set[Identity] = set()
         self._has_other_calls = False
-        marks.end_quiet_pauses()
+        self._pieces: dict[int, list[Identity]] = {}  # unread ones
+        self._handed_on: set[Identity] = set()  # unread calls, since the pause has begun
+        marks.begin()
 
-    def note(self, tasks: Iterable[Task]) -> None:
-        """Record new tasks."""
-        for task in tasks:
-            if task.record is not None:  # or its arguments could not be sent
-                self._calls[task.record.identity] = weakref.ref(task)
-                self._has_other_calls = self._has_other_calls or not task.record.is_repeated
+    @property
+    def is_active(self) -> bool:
+        """Whether the loop is neither paused nor left."""
+        return self._state is _State.ACTIVE
 
-    def note_reading(self) -> None:
-        """Record that the program asks for a value."""
-        self._marks.begin_pause(self, self._calls)
+    # Submitting.
 
-    def end_reading(self) -> None:
-        """Record that the program has the last value, or has left the loop."""
-        self._marks.end_pause(self)
+    def note(self, piece: int, tasks: Iterable[Task]) -> None:
+        """Record the tasks whose values are read together, under any number. Known ones are skipped."""
+        with self._marks.lock:
+            identities = self._pieces.setdefault(piece, [])
+            for task in tasks:
+                # It has no record if its arguments could not be sent.
+                if task.record is not None and task.record.identity not in identities:
+                    identities.append(task.record.identity)
+                    self._add(task)
+        if self._state is _State.LEFT:  # while another thread was submitting these
+            self._mark()
 
-    def hand_on(self, identity: Identity) -> Task | None:
-        """Leave a call to the map that repeats it; return its task if that is still in memory."""
-        self._handed_on.add(identity)
-        return self._calls.pop(identity)()
+    def _add(self, task: Task) -> None:
+        identity = task.record.identity
+        self.unread[identity] = weakref.ref(task)
+        self.call_keys.add(identity.call_key)
+        if not self._has_other_calls:
+            self._has_other_calls = all(identity.call_key not in loop.call_keys for loop in self._earlier)
 
     def cancel_earlier(self, is_complete: bool) -> None:
         """Cancel the calls that were marked before these, unless more of them may be taken over."""
-        self.is_submitting = self.is_submitting and not is_complete
         if self._earlier and (is_complete or self._has_other_calls):
             earlier, self._earlier = self._earlier, []
             self._marks.cancel(earlier)
+        if is_complete and self._is_submitting:
+            self._is_submitting = False
+            self._mark()
 
-    def mark(self, unread: list[Task], error: BaseException | None, unsubmitted: Dependence) -> Mark:
-        """Mark the calls, once.
+    def hand_on(self, identity: Identity) -> None:
+        """Leave a call to the map that repeats it. Call it with the lock held."""
+        self.read.discard(identity)
+        if self.unread.pop(identity, None) is not None:
+            self._handed_on.add(identity)
 
-        Args:
-            unread: The tasks whose values the program has not read.
-            error: The exception that has ended the loop, if it has passed through PyMW.
-            unsubmitted: The calls that have not become tasks.
-        """
-        self.end_reading()
-        unread = [task for task in unread if task.record is not None]
-        unread = [task for task in unread if task.record.identity not in self._handed_on]
-        unread_identities = {task.record.identity for task in unread}
-        read = [identity for identity in list(self._calls) if identity not in unread_identities]
-        self._calls = {}
-        unfinished = [task for task in unread if not task.done()]
-        mark = Mark(unfinished, read, unsubmitted, error is not None, follows_ctrl_c(error))
-        self._marks.add(mark, unread_identities)
-        return mark
+    # Reading.
 
+    def note_reading(self) -> None:
+        """Record that the program asks for a value."""
+        self._marks.look_at_prompt()
+        with self._marks.lock:
+            self.statement, self.exit = loop_exits.current_statement(), Exit.BREAK
+            self._marks.watch(self)
+            if self._state is not _State.PAUSED:
+                return
+            self._state = _State.ACTIVE
+            handed_on, self._handed_on = self._handed_on, set()
+            self._marks.take_back(self, handed_on)
+        self._marks.listener.note_marks()
+        if handed_on:
+            self._marks.listener.tell_reuse(is_shared=True)
 
-def follows_ctrl_c(error: BaseException | None) -> bool:
-    """Return whether it is Ctrl-C, or was raised while one was handled, as by `sys.exit` in a handler."""
-    seen = set()  # a program may link its exceptions in a circle
-    while error is not None and id(error) not in seen:
-        if isinstance(error, KeyboardInterrupt):
-            return True
-        seen.add(id(error))
-        error = error.__context__
-    return False
+    def note_read(self, piece: int) -> None:
+        """Record that the program gets the values or the exception of a piece."""
+        with self._marks.lock:
+            for identity in self._pieces.pop(piece, ()):
+                if self.unread.pop(identity, None) is not None:
+                    self.read.add(identity)
+
+    def end_reading(self) -> None:
+        """Record that the program has the last value."""
+        with self._marks.lock:
+            self._marks.unwatch(self)
+
+    # Leaving.
+
+    def note_exception(self, error: BaseException) -> None:
+        """Record an exception that comes out of the loop's iterator, which may continue all the same."""
+        self.exit = max(self.exit, Exit.by(error))
+        self._marks.note_exception(error)
+
+    def note_uncaught(self, error: BaseException) -> bool:
+        """Record an exception at the prompt; return whether it has paused the loop. Hold the lock."""
+        if not loop_exits.has_ended(error, self.statement):
+            # It may have replaced the loop's own exception, so it protects the promised calls, too.
+            self.exit = max(self.exit, Exit.EXCEPTION)
+            return False
+        self.exit = max(self.exit, Exit.by(error))
+        if not self.is_active:
+            return False
+        self._state = _State.PAUSED
+        return self._add_to_marks()
+
+    def pause(self) -> None:
+        """Mark the calls, but never cancel them."""
+        if self.is_active:
+            self._state = _State.PAUSED
+            self._mark()
+
+    def leave(self, error: BaseException | None, unsubmitted: Dependence) -> None:
+        """Mark the calls for good. `error` has ended the loop, and has passed through PyMW."""
+        if error is not None:
+            self.note_exception(error)
+        self.unsubmitted = unsubmitted
+        self._state = _State.LEFT
+        self._earlier = []
+        self._mark()
+
+    def _mark(self) -> None:
+        with self._marks.lock:
+            is_marked = self._add_to_marks()
+        if is_marked:
+            self._marks.listener.note_marks()
+
+    def _add_to_marks(self) -> bool:
+        is_left = self._state is _State.LEFT
+        # A loop that still submits calls would take over its own.
+        if self.is_active or (self._is_submitting and not is_left):
+            return False
+        self._marks.add(self, is_left)
+        return True

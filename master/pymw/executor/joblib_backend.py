@@ -163,6 +163,11 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         assert self._executor is not None
         self._call = self._executor.begin_call(self.parallel)
 
+    def stop_call(self) -> None:
+        """End a Parallel call."""
+        if self._call is not None:
+            self._call.end()
+
     def compute_batch_size(self) -> int:
         """Return the number of calls for the next task."""
         # Saved values arrive at once, so the next start would form other batches, and compute them again.
@@ -200,7 +205,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         """Stop the running tasks: their values are no longer needed."""
         futures = list(self._futures)  # and not those of other calls on the same executor
         if self._call is not None:
-            self._call.abort(futures)
+            self._call.abort()
             self._futures.clear()
             return
         for future in futures:

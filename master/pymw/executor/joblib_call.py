@@ -7,6 +7,7 @@ tells the promise what joblib still holds, and treats joblib's abort like a map 
 from __future__ import annotations
 
 import sys
+import weakref
 from typing import Any
 
 from pymw.dispatching.marks import Marks, Series
@@ -23,20 +24,39 @@ class ParallelCall:
         self._parallel = parallel
         self._marks = marks
         self._series = Series(marks)
+        self._batches: list[list[weakref.ref[Future[Any]]]] = []
         self._is_aborted = False
+        if parallel.return_generator:  # a variable may keep it long after an exception has ended its loop
+            self._series.note_reading()
 
     def note(self, tasks: list[Future[Any]]) -> None:
         """Record the tasks of a batch."""
-        self._series.note(tasks)
+        self._series.note(len(self._batches), tasks)
+        self._batches.append(list(map(weakref.ref, tasks)))
 
-    def abort(self, tasks: list[Future[Any]]) -> None:
-        """Mark the unfinished tasks, and withdraw those that are not promised, except after Ctrl-C."""
+    def end(self) -> None:
+        """Record that joblib waits for no more tasks."""
+        if not self._is_aborted:
+            self._series.end_reading()
+
+    def abort(self) -> None:
+        """Mark the unread tasks, and withdraw those that are not promised, except after Ctrl-C."""
         self._is_aborted = True
+        for number, batch in enumerate(self._batches[: self._most_read()]):
+            tasks = [reference() for reference in batch]
+            if all(task is None or task.done() for task in tasks):
+                self._series.note_read(number)
         _, error, _ = sys.exc_info()
-        unfinished = [task for task in tasks if not task.done()]
-        is_break = isinstance(error, GeneratorExit)
-        mark = self._series.mark(unfinished, None if is_break else error, Dependence())
-        self._marks.withdraw([mark])
+        self._series.leave(error, Dependence())
+        self._marks.withdraw([self._series])
+
+    def _most_read(self) -> int | None:
+        """Return from how many of the first batches the program may have values; None for all."""
+        parallel = self._parallel
+        if not parallel.return_generator:
+            return 0
+        is_ordered = getattr(parallel, "return_ordered", False)
+        return getattr(parallel, "_nb_consumed", None) if is_ordered else None
 
     def tasks_to_come(self) -> int | None:
         """Return 0: joblib reads its calls from a generator."""

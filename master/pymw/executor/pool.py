@@ -15,6 +15,7 @@ from pymw.executor.pool_results import (
     Callback,
     Handler,
     IMapIterator,
+    IMapIteratorOfRun,
     IMapUnorderedIterator,
     MapResult,
 )
@@ -185,7 +186,7 @@ class Pool(multiprocessing.pool.Pool):
         try:
             with self._handler.noting_ctrl_c():
                 feeder.run(result)
-            result.wait()
+            result.get()
         except BaseException as error:
             feeder.mark(error)
             raise
@@ -214,7 +215,7 @@ class Pool(multiprocessing.pool.Pool):
         iterator = kind(self, self._handler, feeder.series)
         # A generator may wait for something that the caller does next.
         feeder.start(iterator, first_here=length is not None)
-        return iterator
+        return iterator if feeder.series is None else IMapIteratorOfRun(iterator, feeder.series)
 
     def close(self) -> None:
         """Accept no more calls. The processes end when all submitted calls have ended."""

@@ -102,6 +102,21 @@ def _as_in_a_pool(error: BaseException) -> BaseException:
     return error
 
 
+@contextmanager
+def _reading(series: Series) -> Iterator[None]:
+    """Tell a run of a block in which the program waits for a map's values."""
+    series.note_reading()
+    try:
+        yield
+    except StopIteration:
+        raise
+    except BaseException as error:
+        series.note_exception(error)
+        if isinstance(error, KeyboardInterrupt):  # after a timeout or a call's exception, programs continue
+            series.pause()
+        raise
+
+
 class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore[type-arg]
     """The result of Pool.apply_async."""
 
@@ -181,7 +196,7 @@ class MapResult(AsyncResult[list[T]]):
     """The result of Pool.map_async: it is ready when all calls have ended.
 
     Attributes:
-        series: Its calls, which a repeated map shares if the wait for them was interrupted.
+        series: Its calls, which a repeated map takes over if the wait for them was interrupted.
     """
 
     series: Series | None = None
@@ -195,10 +210,12 @@ class MapResult(AsyncResult[list[T]]):
         self._expected: int | None = None
 
     def wait(self, timeout: float | None = None) -> None:
-        if self.series is not None:
-            self.series.note_reading()
-        super().wait(timeout)
-        if self.series is not None and self.ready():
+        if self.series is None:
+            super().wait(timeout)
+            return
+        with _reading(self.series):
+            super().wait(timeout)
+        if self.ready():
             self.series.end_reading()
 
     def take(self, number: int, outcomes: Outcomes) -> None:
@@ -234,12 +251,12 @@ class IMapIterator(Generic[T]):
 
     def __init__(self, pool: object, handler: Handler, series: Series | None = None) -> None:
         self._pool = pool  # a program may keep only the iterator
-        self._series = series  # a repeated map shares these calls if the loop was interrupted
+        self._series = series  # a repeated map takes over these calls if the loop was left
         self._handler = handler
         self._changed = interrupts.Condition(threading.RLock())
-        # A value or an exception for each call.
-        self._ready: deque[tuple[Any, BaseException | None]] = deque()
-        self._early: dict[int, Outcomes] = {}  # pieces that have ended before their turn
+        # For each call: the number of its piece, and a value or an exception.
+        self._ready: deque[tuple[int, Any, BaseException | None]] = deque()
+        self._early: dict[int, tuple[int, Outcomes]] = {}  # pieces that have ended before their turn
         self._released = 0  # pieces that have gone into `_ready`
         self._expected: int | None = None
         handler.count(1)
@@ -251,11 +268,11 @@ class IMapIterator(Generic[T]):
         """Return the next value. Raises multiprocessing.TimeoutError if it takes over `timeout` seconds."""
         if self._series is None:
             return self._next(timeout)
-        self._series.note_reading()
         try:
-            return self._next(timeout)
+            with _reading(self._series):
+                return self._next(timeout)
         finally:
-            if self._is_complete and not self._ready:
+            if self.is_exhausted:
                 self._series.end_reading()
 
     __next__ = next
@@ -270,11 +287,18 @@ class IMapIterator(Generic[T]):
                 if not self._ready:
                     raise StopIteration
             value: T
-            value, error = self._ready.popleft()
+            piece, value, error = self._ready.popleft()
+        if self._series is not None:
+            self._series.note_read(piece)
         if error is not None:
             unread.note_read(error)
             raise _as_in_a_pool(error)
         return value
+
+    @property
+    def is_exhausted(self) -> bool:
+        """Whether the program has read all values."""
+        return self._is_complete and not self._ready
 
     @property
     def _is_complete(self) -> bool:
@@ -283,10 +307,11 @@ class IMapIterator(Generic[T]):
     def take(self, number: int, outcomes: Outcomes) -> None:
         """As in feeder.Receiver."""
         with self._changed:
-            self._early[self._turn_of(number)] = outcomes
+            self._early[self._turn_of(number)] = number, outcomes
             while self._released in self._early:
-                values, failures = self._early.pop(self._released)
-                self._ready.extend((value, failures.get(position)) for position, value in enumerate(values))
+                piece, (values, failures) = self._early.pop(self._released)
+                for position, value in enumerate(values):
+                    self._ready.append((piece, value, failures.get(position)))
                 self._released += 1
             self._note_change()
 
@@ -312,3 +337,24 @@ class IMapUnorderedIterator(IMapIterator[T]):
 
     def _turn_of(self, number: int) -> int:
         return self._released
+
+
+class IMapIteratorOfRun(IMapIterator[T]):
+    """Notices that the program leaves its loop. The iterator itself cannot, because its tasks refer to it."""
+
+    def __init__(self, iterator: IMapIterator[T], series: Series) -> None:
+        self._iterator = iterator
+        self._calls = series
+        self._has_begun = False
+
+    def next(self, timeout: float | None = None) -> T:
+        self._has_begun = True
+        return self._iterator.next(timeout)
+
+    __next__ = next
+
+    def __del__(self) -> None:
+        if self._has_begun and not self._iterator.is_exhausted:
+            with interrupts.delayed:
+                interrupts.delayed.finalizer()
+                self._calls.pause()

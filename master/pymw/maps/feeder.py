@@ -140,8 +140,7 @@ class Feeder:
         unsubmitted = self.dependence()
         with self._changed:
             self._is_withdrawn = True
-            unfinished = [task for piece in self._unfinished for task in piece.tasks()]
-        self._series.mark(unfinished, error, unsubmitted)
+        self._series.leave(error, unsubmitted)
 
     def use_new_room(self) -> None:
         """Submit calls for workers that have come."""
@@ -192,7 +191,7 @@ class Feeder:
                 self._unfinished_bytes += _bytes_of(piece)
             self._submitted += 1
             if self._series is not None:
-                self._series.note(piece.tasks())
+                self._series.note(number, piece.tasks())
             piece.listen()
         self._cancel_earlier()
 

@@ -12,7 +12,8 @@ from __future__ import annotations
 import sys
 from functools import partial
 
-from pymw.dispatching.marks import Marks, follows_ctrl_c
+from pymw.dispatching.loop_exits import Exit, follows_ctrl_c
+from pymw.dispatching.marks import Marks
 from pymw.dispatching.time_left import TaskSources
 from pymw.system import program_end
 
@@ -32,7 +33,7 @@ def by_closing(marks: Marks) -> None:
     if follows_ctrl_c(error):
         return
     if error is None:
-        marks.cancel(mark for mark in marks.current() if not mark.is_interrupted)
+        marks.cancel([loop for loop in marks.current() if loop.exit is Exit.BREAK])
     marks.withdraw(marks.current())
 
 

@@ -128,6 +128,7 @@ class Piece:
         size: The number of calls.
         weight: The bytes that it takes in memory; at first those of its arguments.
         refused: Why the arguments of a call cannot be sent.
+        first: The index of its first call in the map.
         is_over: Whether all calls have ended.
         seconds: The run time of one call, if it is known.
         sent: The bytes of its arguments.
@@ -145,7 +146,7 @@ class Piece:
         self.is_over = False
         self._tasks = tasks
         self._calls = calls
-        self._first = first
+        self.first = first
         self._notes: dict[int, str] = {}  # for the exceptions, by the position of their call
         self._over = over
         self._is_chunk = tasks.chunk is not None
@@ -249,7 +250,7 @@ class Piece:
             if self._is_replaced(self._futures[0]):
                 return
         for number in self._failed_calls():
-            position = self._first + number
+            position = self.first + number
             self._notes[number] = call_note.describe(self._tasks.name, position, self._calls[number])
         self._calls = []
         self._over(self)

@@ -13,7 +13,7 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any
 
-from pymw.dispatching.marks import Mark, Marks, Series
+from pymw.dispatching.marks import Marks, Series
 from pymw.errors import NotFinished
 from pymw.maps.chunking import BYTES_AT_ONCE, MOST_AT_ONCE, CallSource, Chunking
 from pymw.maps.map_piece import Piece, Tasks
@@ -289,7 +289,7 @@ class Map:
             self._changed.notify_all()
         if piece is not None:
             if self._series is not None:
-                self._series.note(piece.tasks())
+                self._series.note(piece.first, piece.tasks())
             piece.listen()
         self._cancel_earlier()
         return piece
@@ -345,20 +345,23 @@ class Map:
     def _end_reading(self, error: BaseException | None) -> None:
         """Cancel the calls whose values were not read; only mark them if they can outlive the program."""
         self._reader = None  # it refers to this object: together they would keep the master open
-        if self._series is not None:
-            self._series.end_reading()
-        if self._series is not None and (self._pieces or self._awaited or error is not None):
+        if self._series is None:
+            self.stop()
+        elif self._pieces or self._awaited or self._is_open or error is not None:
             self._mark(error)
         else:
+            self._series.end_reading()
             self.stop()
 
-    def _mark(self, error: BaseException | None) -> Mark:
+    def _mark(self, error: BaseException | None) -> Series:
         """Submit no more, and leave it to the program's next step what becomes of the calls."""
         assert self._series is not None
         unsubmitted = self.dependence()
         with interrupts.delayed:
-            unread = [task for piece in self._stop_submitting() for task in piece.tasks()]
-            return self._series.mark(unread, error, unsubmitted)
+            for piece in self._stop_submitting():
+                self._series.note(piece.first, piece.tasks())  # other tasks may have replaced a failed chunk
+            self._series.leave(error, unsubmitted)
+        return self._series
 
     def _next(self, end: float | None) -> list[Any] | None:
         """Return the values of the next piece, the last one first.
@@ -380,8 +383,10 @@ class Map:
         if not piece.is_over:
             self._wait_for(lambda: piece.is_over, end)
         self._awaited = None
-        if self._series is not None and not (self._pieces or self._is_open):
-            self._series.end_reading()  # `zip`, for one, never asks beyond the last value
+        if self._series is not None:
+            self._series.note_read(piece.first)
+            if not (self._pieces or self._is_open):
+                self._series.end_reading()  # `zip`, for one, never asks beyond the last value
         with self._lock:
             self._chunking.read(piece.weight)
         self.files = piece.files()

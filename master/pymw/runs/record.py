@@ -92,6 +92,8 @@ class TaskRecord:
         identity: The parts of the key; None for a task of `pymw retry`.
         is_promised: Whether the user may rely on the project to finish it: only `cancel` ends its job.
         is_repeated: Whether this program has submitted it before, in a loop that it has left.
+        overtakes: Whether calls of such a loop were unfinished when it was submitted.
+        priority: The one that the program has given it. It has another while it is marked.
         submitted: Unix time of submission.
         function: The id of its function.
         number: The task's id; 0 until it has one.
@@ -112,13 +114,16 @@ class TaskRecord:
         "is_repeated",
         "key",
         "number",
+        "overtakes",
+        "priority",
         "submitted",
     )
 
     def __init__(self, key: bytes, submitted: float, function: int, arguments: bytes) -> None:
         self.key = key
         self.identity: Identity | None = None
-        self.is_promised = self.is_repeated = False
+        self.is_promised = self.is_repeated = self.overtakes = False
+        self.priority = 0.0
         self.submitted = submitted
         self.function = function
         self.number = 0

@@ -42,6 +42,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.runs import live_account, promise, record, run_folder, store, unkeyed
 from pymw.runs.function_keys import FunctionKeys
+from pymw.runs.left_calls import LeftCalls
 from pymw.runs.leftovers import StoredLeftovers
 from pymw.runs.record import TaskRecord
 from pymw.runs.recorder import Recorder
@@ -57,6 +58,7 @@ from pymw.tasks.options import Options
 log = logging.getLogger("pymw")
 
 _LARGEST_CODE = 64 << 20  # the largest code bundle that is saved, for `pymw retry`
+_QUIET = 0.05  # seconds without a call that is submitted or cancelled, after which the last one has come
 _SIZE = 16  # bytes of a task's key: enough to be unique for any number of tasks that fit on a disk
 
 
@@ -84,10 +86,12 @@ class RunDispatcher(Dispatcher):
         self._store = Store(run_folder.find(run), self._adopts, self.is_program)
         self._is_leaving = self._has_retries = False
         self._promise = promise.Promise(self._store, self._bind)
-        self._cancelled_promised = 0
+        self._changes = 0  # counts the calls that are submitted or cancelled
+        self._is_gathering = False  # whether a call of an earlier program's job with several has just come
         self._cancelled_earlier: list[Task] = []  # whose jobs of an earlier program have not been adopted
         self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
-        self._calls = Marks(self._note_marks)
+        self._left_calls = LeftCalls(self._store.folder, self._note_marks)
+        self._calls = self._left_calls.marks
         self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
         self._saved_doubts = SavedDoubts()
@@ -155,6 +159,9 @@ class RunDispatcher(Dispatcher):
         task.record = TaskRecord(task.key, task.submitted, function, call)
         if self._adopts:  # only marks need it
             task.record.identity, task.record.is_repeated = identity, is_repeated
+            task.record.priority = task.options.priority
+            # Postponing the marked calls is not enough: the rest of this map may take them over.
+            task.record.overtakes = self._calls.count_marked() > 0
 
     def _prepare_files(self) -> None:
         """Find the folder for output files, and remove the leftovers of killed programs."""
@@ -210,6 +217,7 @@ class RunDispatcher(Dispatcher):
         if self._recorder.error and not self._closing:
             raise RunError(str(self._recorder.error))
         self._has_retries = self._has_retries or bool(task.options.retries)
+        self._changes += 1
         record = task.record
         if record.is_repeated and self.is_open and (marked := self._calls.take_over(record.identity)):
             return self._take_over(marked, task.options)
@@ -226,10 +234,11 @@ class RunDispatcher(Dispatcher):
         if stored.state == store.HANDED:
             record.handed, record.handle = True, stored.handle or ""
             record.is_promised = self._adopts and bool(record.handle)
+            if self._adopts and ":" in record.handle:
+                self._is_gathering = True
         elif stored.state == store.FAILED:
             self._recorder.write((Change.AGAIN, (stored.number,)))
-        else:
-            record.has_value = stored.state == store.FINISHED
+        record.has_value = stored.has_value
         return super().add(task)
 
     def _find(self, record: TaskRecord) -> StoredTask | None:
@@ -243,28 +252,36 @@ class RunDispatcher(Dispatcher):
 
     def _take_over(self, marked: Task, options: Options) -> Task:
         """Let a marked task serve a repeated call, with that call's options."""
-        marked.record.is_repeated = True
-        if marked.options == options:
-            return marked
         with self._lock:
-            is_queued = self._queue.remove(marked)  # the queue finds it by its priority
-            marked.options = options
-            if is_queued:
-                self._queue.put(marked)
-        if self._repairer:
-            self._repairer.complete([marked])
-        self._interface.renew([marked])
+            is_changed = marked.options != options
+            marked.record.priority = options.priority
+            self._set_options(marked, options)
+            self._tell()  # the other marked calls may now be in its way
+        if is_changed:
+            if self._repairer:
+                self._repairer.complete([marked])
+            self._interface.renew([marked])
         return marked
+
+    def _set_options(self, task: Task, options: Options) -> None:
+        """Change the options of an unfinished task. Call it with the lock held."""
+        if task.options == options:
+            return
+        is_queued = self._queue.remove(task)  # the queue finds it by its priority
+        task.options = options
+        if is_queued:
+            self._queue.put(task)
 
     def note_single_call(self, task: Task) -> None:
         self._promise.may_get_more = True
-        if not task.record.is_repeated:
-            self._calls.cancel(self._calls.current())
+        if self._adopts:
+            self._calls.cancel_others(task)
 
     def _note_marks(self) -> None:
         with self._lock:
             self._is_stale = True
             self._idle.notify_all()
+            self._tell()
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until all tasks except the marked ones are settled; return False if the timeout ends first."""
@@ -281,10 +298,16 @@ class RunDispatcher(Dispatcher):
                 self._idle.notify_all()
 
     def settle(self, settled: list[Settled]) -> None:
-        if self._calls.count():
+        self._unmark(settled)  # first, or `wait` would count them as ended and as marked
+        try:
+            super().settle(settled)
+        finally:
+            self._unmark(settled)  # the first of these values may have made the program leave their loop
+
+    def _unmark(self, settled: list[Settled]) -> None:
+        if self._calls.count_marked():
             for task, *_ in settled:
                 self._calls.unmark(task)
-        super().settle(settled)
 
     def _check_late(self, task: Task) -> None:
         """Raise InterfaceError if a task can never run: `identify` could not know that it must."""
@@ -367,8 +390,7 @@ class RunDispatcher(Dispatcher):
         of_maps, of_tasks = self._dependence_of_maps(), self._dependence_of_tasks() or Dependence()
         if self.is_program:
             self._promise.save(of_maps, of_tasks)
-        if self._cancelled_promised:
-            log.warning("%s", promise.taken_back(self._store.folder, self._cancelled_promised))
+        self._left_calls.tell_cancelled()
         # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
         waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
         needs = of_maps + replace(of_tasks, calls=waiting)
@@ -392,13 +414,45 @@ class RunDispatcher(Dispatcher):
             reasons.append(dependence.PACKAGES)
         return Dependence(queued, tuple(reasons)) + of_interface if unfinished else Dependence()
 
+    def _turn(self) -> None:
+        """Wait while calls of earlier jobs arrive: a job's result is read for each portion of its calls."""
+        if self._is_gathering:
+            self._is_gathering = False
+            time.sleep(_QUIET)
+        else:
+            super()._turn()
+
     def _rest(self, wakeups: int) -> None:
         """Look at the promise first: only now is no task on its way to the interface."""
         if self._cancelled_earlier:
             self._adopt_cancelled()
+        self._follow_left_calls()
         if self._adopts and self.is_program and self._promise.is_due():
             self._look_at_promise()
         super()._rest(wakeups)
+
+    def _follow_left_calls(self) -> None:
+        """Tell of cancelled promises, and put marked calls behind those that the program waits for."""
+        if not (self._left_calls.has_news or self._must_reorder()):
+            return
+        # The program may be in a loop that cancels more of them, or takes them over.
+        changes = self._changes
+        time.sleep(_QUIET)
+        if changes == self._changes:
+            self._left_calls.tell_cancelled()
+            if self._must_reorder():
+                self._reorder()
+        self.room_again()
+
+    def _must_reorder(self) -> bool:
+        return self._left_calls.is_unordered and self._open > self._calls.count_marked() and not self._closing
+
+    def _reorder(self) -> None:
+        with self._lock:
+            changes = self._left_calls.new_priorities(sorted(self.tasks(), key=lambda task: task.submitted))
+            for task, options in changes.items():
+                self._set_options(task, options)
+        self._interface.renew(list(changes))
 
     def _look_at_promise(self) -> None:
         with self._lock:
@@ -421,6 +475,12 @@ class RunDispatcher(Dispatcher):
 
     def is_promised(self, task: Task) -> bool:
         return bool(task.record.is_promised)
+
+    def overtakes(self, task: Task) -> bool:
+        return bool(task.record.overtakes)
+
+    def note_exception(self, error: BaseException) -> None:
+        self._calls.note_exception(error)
 
     def mark(self, task: Task) -> None:
         self._calls.add_single(task)
@@ -449,7 +509,10 @@ class RunDispatcher(Dispatcher):
             self._recorder.write((Change.RELEASE, (record.number,)))
         self._is_stale = True
         with self._lock:
-            self._cancelled_promised += record.is_promised
+            self._changes += 1
+            if record.is_promised:
+                self._left_calls.note_broken_promise()
+                self._tell()
             record.is_promised = False
 
     def note(self, handles: list[tuple[Task, str]]) -> None:

@@ -27,6 +27,7 @@ SNAPSHOTS = 2
 # A client stops a workunit of unknown run time after this many operations.
 MOST_FPOPS = 1e17
 HIGHEST_PRIORITY = 1e300
+LOWEST_PRIORITY = -HIGHEST_PRIORITY  # of the calls of loops that their program has left
 
 VERSION = "version"  # one of the values of Workunit.alike
 

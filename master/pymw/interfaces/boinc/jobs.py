@@ -23,7 +23,7 @@ from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.abilities import Comparison
 from pymw.boinc.protocol.backend import COPIES, Backend, Job, batch_of, data_name
 from pymw.boinc.protocol.job_defaults import Demand
-from pymw.boinc.protocol.jobs import VERSION, Input
+from pymw.boinc.protocol.jobs import LOWEST_PRIORITY, VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch
 from pymw.files import parcels, publishing
@@ -105,7 +105,7 @@ class Refusals:
 
     def warn_of_priority(self, priority: float) -> None:
         """Warn once if the project ignores a task's priority."""
-        if priority and not self._backend.is_embedded:
+        if priority not in (0, LOWEST_PRIORITY) and not self._backend.is_embedded:
             self._warnings.warn(_IGNORED_PRIORITY)
 
     def of_card(self, options: Options) -> InterfaceError | None:
@@ -398,9 +398,13 @@ class JobMaker:
         return demand.target_nresults == 1 and may_keep_process(task, self.combines_calls)
 
     def _priority(self, task: Task) -> float:
-        """Let a run's second attempts go first, or the program would wait for all its jobs in advance."""
-        is_repeated = not self.is_transient and any(call.started is not None for call in calls_of(task))
-        return task.options.priority + _HEAD_START if is_repeated else task.options.priority
+        """Let some calls of a run go first, or the program would wait for all its jobs in advance."""
+        if self.is_transient:
+            return task.options.priority
+        calls = calls_of(task)
+        is_second_attempt = any(call.started is not None for call in calls)
+        overtakes = any(call.owner.overtakes(call) for call in calls)
+        return task.options.priority + _HEAD_START * (is_second_attempt + overtakes)
 
     def _learned_seconds(
         self, task: Task, bundle: CodeBundle, estimated: float | None, longest: float

@@ -19,7 +19,7 @@ import pymw
 import pytest
 from pymw.interfaces import job_table
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes
+from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes, fitting
 from pymw.interfaces.packing.job import PackedJob as Job
 from pymw.interfaces.packing.job import calls_of, each_agrees
 from pymw.tasks import ending
@@ -27,6 +27,7 @@ from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
+from pymw_worker.stay import messages
 from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 from pymw_worker.wrappers import calls
@@ -303,6 +304,14 @@ def test_a_job_s_arguments_stay_below_the_upload_limit() -> None:
         master.map(len, [bytes([number]) * 9000 for number in range(100)])
         interface.finish(master)
     assert 50_000 < max(sizes) < 90_000
+
+
+@pytest.mark.parametrize("size", [20_000, 200_000, 2_000_000])
+def test_a_job_s_arguments_fit_into_the_answer_to_a_worker_that_stays(size: int) -> None:
+    call = bytes(size)
+    waiting = [(pymw.Future(None, None, call, Options(), None), math.inf) for _ in range(1000)]
+    taken = fitting(waiting, len(waiting), Limits(seconds=600, processors=2))
+    assert messages.MOST_FILES / 2 < size * len(taken.tasks) < messages.MOST_FILES
 
 
 def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_a_job() -> None:

@@ -19,6 +19,8 @@ from dataclasses import dataclass
 from itertools import islice, takewhile
 from typing import NamedTuple
 
+from pymw_worker.stay import messages
+
 from pymw.files import parcels
 from pymw.interfaces.base import Task
 from pymw.interfaces.job_table import JobSize, Lane
@@ -58,7 +60,10 @@ _FILLING, _MAX_FILLING = 0.1, 2.0  # seconds
 _LONG_CALLS = 60.0  # seconds
 # The computers may only be busy, or unpacking. So the jobs multiply by this in each such time, not at once.
 _MORE_IF_LONG, _MOST_PERIODS = 3, 20
-_ARGUMENTS = 16 << 20  # maximum bytes in a job
+# The maximum bytes in a job. With its code, it must fit into the answer to a worker that stays: a larger job
+# goes through a client, which takes seconds.
+_USUAL_CODE = 1 << 20
+_ARGUMENTS = messages.MOST_FILES - _USUAL_CODE
 _FRAME, _CALL_FRAME = 16_384, 32  # bytes that a job's arguments file needs besides its calls, and for each
 
 

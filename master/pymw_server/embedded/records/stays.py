@@ -17,6 +17,10 @@ from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_worker.stay import messages
 
 STAYING = "began IS NOT NULL AND ended IS NULL"  # for rows of `stay`
+# In a stay's last seconds, its client gets the next job for that processor (stays/client_queue.py). A client
+# asks every five to seven seconds, so it has two chances.
+HANDOVER = 15.0
+ENDING = f"{STAYING} AND is_lasting AND remaining < {HANDOVER}"
 # For rows of `result`: when a guest's worker has last asked, and since when it has said that it is suspended.
 # A client that only throttles it does so for moments.
 HEARD = "(SELECT heard FROM stay WHERE stay.name = result.stay)"
@@ -44,7 +48,8 @@ class Carrier:
             that, because it knows only the bound of the whole stay.
         active_time: The computer's Clocks.active_time when it got its own job, or announced its start; plus
             the time since then in which that job may have waited.
-        remaining: The client's last estimate of the seconds that its own job still takes.
+        remaining: The client's last estimate of the seconds that its own job still takes. During its stay,
+            the seconds for which it still takes guests, as of its worker's last ask.
         started: When its worker has announced that.
         began, ended: Of its stay.
         heard: When its worker has last asked, or must ask again at the earliest.
@@ -84,6 +89,12 @@ class Carrier:
     def is_staying(self) -> bool:
         """Whether its worker has delivered its own result, and may ask again."""
         return self.began is not None and self.ended is None
+
+    @property
+    def is_ending(self) -> bool:
+        """Whether its stay takes its last guests, so that a job may wait for its processor."""
+        is_nearly_over = self.remaining is not None and self.remaining < HANDOVER
+        return self.is_staying and bool(self.is_lasting) and is_nearly_over
 
     @property
     def spares(self) -> dict[str, str]:

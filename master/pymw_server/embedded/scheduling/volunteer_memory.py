@@ -29,7 +29,8 @@ from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 
 _WORKERS = f"""
-SELECT name, memory, guest IS NOT NULL, kept, claim FROM stay WHERE host = ? AND {stays.STAYING}"""
+SELECT name, memory, guest IS NOT NULL, kept, claim, {stays.ENDING} FROM stay
+WHERE host = ? AND {stays.STAYING}"""
 # A job that needs more starts only when the figure is out of date, and would preserve it until its end.
 _LENT_NOW = """
 SELECT max(lent) FROM stay WHERE host = ? AND ended IS NULL AND (began IS NOT NULL OR memory <= lent)"""
@@ -49,6 +50,7 @@ class _Worker(NamedTuple):
         memory: Of its guest, or else of its last job.
         kept: Of its paused processes.
         claim: Of a guest that waits until other workers keep less.
+        is_ending: As in Carrier.
     """
 
     name: str
@@ -56,6 +58,7 @@ class _Worker(NamedTuple):
     has_guest: bool
     kept: float
     claim: float
+    is_ending: bool
 
     @property
     def running(self) -> float:
@@ -96,7 +99,9 @@ class VolunteerMemory:
         (lent_now,) = db.execute(_LENT_NOW, (host.id,)).fetchone()
         self._lent: float = min(lent_now or math.inf, request.computer.lent_memory or math.inf)
         self._workers = {row[0]: _Worker(*row) for row in db.execute(_WORKERS, (host.id,))}
-        self._free_processors = max(0, request.computer.processors - len(self._workers))
+        # The successor of a stay counts already, because its client starts it without asking again.
+        occupied = sum(not worker.is_ending for worker in self._workers.values())
+        self._free_processors = max(0, request.computer.processors - occupied)
         self._invited: list[float] = []  # the needs of the client's jobs that may stay
         self._jobs: list[float] = []  # those of all jobs that it could run now
         self._read_jobs()

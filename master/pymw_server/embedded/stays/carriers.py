@@ -90,6 +90,8 @@ class Carriers:
             occupying = others | {each.name for each in carriers if each.was_interrupted}
             cores = {each.name: each.workunit.cores for each in carriers}
             busy = staying_cores + sum(cores.get(name, 1) for name in occupying)
+            if not request.others_have_work:  # otherwise another project fills the gap between two stays
+                busy -= sum(cores[each.name] for each in carriers if client_queue.needs_successor(each, now))
             request = replace(request, free_processors=max(0, request.computer.processors - busy))
         return CarrierUpdate(request, elements, staying_cores)
 
@@ -227,6 +229,8 @@ class Carriers:
     ) -> Assignment:
         if not fitting.may_carry(assignment.workunit, host.fpops):
             return assignment
+        if not fitting.has_small_inputs(db, assignment.workunit):
+            return assignment  # each further job of its map would end a stay; a client's queue is faster
         known = _of_host(db, host)
         if known["stays"] == 0 and 0 <= now - known["invited"] < _RETRY_SECONDS:
             return assignment  # each worker behind a firewall would lose seconds

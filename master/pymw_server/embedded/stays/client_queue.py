@@ -2,6 +2,9 @@
 
 Those that are known not to have started go back to the project, and mostly return as guests. If any other job
 waits, a stay ends for it.
+
+Only a *successor* may wait: the job that a client gets in a stay's last seconds. The stay runs guests while
+the client asks for that job and downloads it, so the processor does not idle between two stays.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from pymw.boinc.protocol.statuses import State
 from pymw_server.embedded.records import attendance, stages, stays
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import learning
 from pymw_server.embedded.scheduling.work_choice import may_have_effects
 from pymw_server.embedded.stays import fitting
@@ -23,6 +27,7 @@ from pymw_server.embedded.validation import transitions
 # Seconds after the beginning of a stay in which the other jobs that run on its computer have announced that,
 # even if their first attempt has met an outage.
 SETTLING = 10.0
+DOWNLOAD_SECONDS = 3.0  # that a client takes to fetch a job's small files, because of its timers
 _LONG_SECONDS = 300.0  # for which a computer has had a job, after which its next ones may be long, too
 
 _JOBS = f"""
@@ -38,6 +43,7 @@ SELECT job FROM workunit
 WHERE id = (SELECT workunit FROM result WHERE state = {State.UNSENT:d} AND card = '' LIMIT 1)"""
 _HAS_REPORTED = "SELECT 1 FROM result WHERE host = ? AND received IS NOT NULL LIMIT 1"
 _HAS_OLDER_JOB = f"SELECT 1 FROM result WHERE host = ? AND state = {State.IN_PROGRESS:d} AND sent < ? LIMIT 1"
+_ENDING = f"SELECT 1 FROM stay WHERE host = ? AND {stays.ENDING} LIMIT 1"
 _STAYS_ELSEWHERE = f"SELECT 1 FROM stay WHERE {stays.STAYING} AND host != ? LIMIT 1"
 
 
@@ -67,7 +73,8 @@ def clear(
     if not staying:
         return True
     free = processors - sum(carrier.workunit.cores for carrier in staying)
-    waiting = _beyond(rows, free)
+    soon_free = sum(carrier.workunit.cores for carrier in staying if carrier.is_ending)
+    waiting = _beyond(rows, free + soon_free)
     if not all(_may_go(row, versions) for row in waiting):
         return False
     are_all_known = sum(_cores(row) for row in rows if row["is_announced"]) >= free
@@ -76,6 +83,25 @@ def clear(
         for row in waiting:
             transitions.take_back(db, row["id"], now)
     return True
+
+
+def needs_successor(carrier: Carrier, now: float) -> bool:
+    """Return whether a client should now get the next job for a carrier's processor.
+
+    A stay that has outlasted its time gets none, because its last guest may take hours.
+    """
+    silence = max(0.0, now - (carrier.heard or now))
+    return carrier.is_ending and silence < (carrier.remaining or 0.0)
+
+
+def has_successor(db: sqlite3.Connection, host: int, processors: int, sent_by: float) -> bool:
+    """Return whether a successor that was sent by this time waits for one of a computer's processors."""
+    if db.execute(_ENDING, (host,)).fetchone() is None:
+        return False
+    staying = stays.where(db, f"host = ? AND {stays.STAYING}", host)
+    free = processors - sum(carrier.workunit.cores for carrier in staying)
+    waiting = _beyond(db.execute(_JOBS, (host,)).fetchall(), free)
+    return any(row["sent"] <= sent_by for row in waiting)
 
 
 def has_waiting_guest(db: sqlite3.Connection, host: int, now: float) -> bool:

@@ -146,7 +146,8 @@ class Exchange:
         held = stays.held(db, carrier)
         named = held if held and held.name == ask.job else None
         memory = volunteer_memory.stated(carrier, ask, is_about_its_job=named is not None)
-        carrier = stays.change(db, carrier, heard=now + ask.wait, **memory)
+        remaining = self._seconds_left(carrier, ask, now)
+        carrier = stays.change(db, carrier, heard=now + ask.wait, remaining=remaining, **memory)
         volunteer_memory.note_lent(db, carrier, ask)
         if named:
             self._take(db, worker, named, ask, digests, now)
@@ -198,6 +199,8 @@ class Exchange:
             return self._leave(db, carrier, now)
         if client_queue.has_waiting_guest(db, carrier.host, now):
             return self._leave(db, carrier, now)
+        if carrier.is_ending and _has_successor(db, worker, now - client_queue.DOWNLOAD_SECONDS):
+            return self._leave(db, carrier, now)
         if client_files.holds_damaged(carrier, files):
             return self._leave(db, carrier, now)
         return self._choose_guest(db, worker, files, versions, now)
@@ -237,6 +240,10 @@ class Exchange:
         if isinstance(guest, MakeWay):
             return self._leave(db, carrier, now)
         if guest is None:
+            # No job waits beside an idle worker, but the stay for which it was sent may leave first.
+            patience = 0.0 if carrier.is_ending else client_queue.DOWNLOAD_SECONDS
+            if _has_successor(db, worker, now - patience):
+                return self._leave(db, carrier, now)
             return _carry_on(memory, carrier)
         time_limit = fitting.time_limit(guest.workunit, host.fpops)
         stays.change(db, carrier, guest=guest.id, heard=now, time_limit=time_limit)
@@ -296,8 +303,12 @@ class Exchange:
         return _carry_on(_memory(db, worker), carrier)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
-        is_in_time = ask.left > 0 and now - (worker.carrier.began or now) < self._settings.stay_seconds
-        return is_in_time and not worker.request.no_new_tasks
+        return self._seconds_left(worker.carrier, ask, now) > 0 and not worker.request.no_new_tasks
+
+    def _seconds_left(self, carrier: Carrier, ask: wire.Ask, now: float) -> float:
+        """Return for how long both a worker and the project's settings allow further guests."""
+        stayed = now - (carrier.began or now)
+        return min(float(ask.left), self._settings.stay_seconds - stayed)
 
     def _leave(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> Next:
         guests.give_back(db, carrier, now)
@@ -331,6 +342,10 @@ def _memory(db: sqlite3.Connection, worker: _Worker) -> VolunteerMemory:
 
 def _clear_queue(db: sqlite3.Connection, worker: _Worker, versions: Sequence[AppVersion], now: float) -> bool:
     return client_queue.clear(db, worker.carrier.host, worker.request.computer.processors, versions, now)
+
+
+def _has_successor(db: sqlite3.Connection, worker: _Worker, sent_by: float) -> bool:
+    return client_queue.has_successor(db, worker.carrier.host, worker.request.computer.processors, sent_by)
 
 
 def _admit(

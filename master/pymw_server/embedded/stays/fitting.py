@@ -41,6 +41,11 @@ def may_carry(workunit: Workunit, fpops: float) -> bool:
     return is_task and not workunit.gpu and _is_short(workunit, fpops)
 
 
+def has_small_inputs(db: sqlite3.Connection, workunit: Workunit) -> bool:
+    """Return whether an answer could bring the inputs that only this job needs."""
+    return _fit_into_an_answer(db, {file.file for file in workunit.inputs if not file.sticky})
+
+
 def with_room(workunit: Workunit, computer: Computer) -> Workunit:
     """Return a carrier's workunit with bounds that leave room for guests.
 

@@ -41,11 +41,6 @@ NOT_RUN = [
         "import pymw",
         "needs a project with two volunteers; tests/embedded has them",
     ),
-    (
-        "docs/scientists/tutorial.md",
-        "boinccmd",
-        "needs the key that `create` printed; tests/embedded has such clients",
-    ),
     ("docs/scientists/tutorial.md", "import matplotlib", "needs matplotlib, which .venv lacks"),
     (
         "docs/scientists/guide-lab.md",
@@ -61,11 +56,6 @@ NOT_RUN = [
         "needs browsers; tests/embedded/test_browser.py has one",
     ),
     ("docs/scientists/guide-public.md", "sudo systemctl", "changes the computer's services"),
-    (
-        "docs/scientists/guide-public.md",
-        "import random",
-        "needs a project with two volunteers; tests/embedded has them",
-    ),
     (
         "docs/scientists/interfaces.md",
         "import pymw\nfrom dask_jobqueue",

@@ -68,6 +68,7 @@ def test_where_no_account_can_be_made_the_page_does_not_say_so(project: Project)
     page = read(site, "/pymw/")
     site.close()
     assert "create_account" not in page and "Ask its owner" in page
+    assert "Add project" not in page and "in two steps" in page and page.count("<h3>") == 2
 
 
 @pytest.mark.parametrize(

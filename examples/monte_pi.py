@@ -54,7 +54,7 @@ def main() -> None:
         futures = [master.submit(throw_darts, share, seed) for seed in range(options.tasks)]
         hits = sum(future.result() for future in pymw.as_completed(futures))
     for worker, tasks in sorted(Counter(describe(future) for future in futures).items()):
-        print(f"{worker}: {tasks} tasks")
+        print(f"{worker}: {tasks} of the tasks")
     pi = 4 * hits / (share * options.tasks)
     print(f"pi is about {pi:.6f}, {abs(pi - math.pi):.6f} off")
     print(f"{share * options.tasks:,} darts in {options.tasks} tasks took {time.monotonic() - started:.1f} s")

@@ -26,6 +26,11 @@ function span(seconds) {
   return seconds < 7200 ? `${Math.round(seconds / 60)} minutes` : `${Math.round(seconds / 3600)} hours`;
 }
 
+function showTasksDone(id, count) {
+  $(id).textContent = number(count);
+  $(id).previousElementSibling.textContent = count === 1 ? "task done" : "tasks done";
+}
+
 // Screen readers repeat a status whenever it is set.
 function show(text) {
   if ($("status").textContent !== text) $("status").textContent = text;
@@ -66,7 +71,7 @@ function showTask({ name, transfer, fraction, cpu, saved }) {
 function showTotals() {
   const { done = 0, cpu = 0, credit = 0 } = totals,
     unfinished = [...seconds.values()].reduce((sum, each) => sum + each, 0);
-  $("done").textContent = number(done);
+  showTasksDone("done", done);
   $("cpu").textContent = span(cpu + unfinished);
   $("credit").textContent = number(credit);
 }
@@ -75,7 +80,9 @@ async function showEverybody() {
   try {
     if (document.hidden) return;
     const { connected, results, credit, work } = JSON.parse(await requestText($("everybody").dataset.url));
-    for (const [id, value] of Object.entries({ connected, results, "all-credit": credit })) $(id).textContent = number(value);
+    showTasksDone("results", results);
+    $("connected").textContent = number(connected);
+    $("all-credit").textContent = number(credit);
     $("work").hidden = !work;
     if (!work) return;
     $("work").querySelector(".title").textContent = work.name.startsWith("pymw_") ? "The newest program" : `The program “${work.name}”`;

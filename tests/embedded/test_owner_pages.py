@@ -139,7 +139,7 @@ def test_the_first_page_says_how_many_are_connected_and_stays_up_to_date(full: S
         db.execute("UPDATE host SET last_rpc = ? - CASE id WHEN 3 THEN 1 ELSE 100 END", (time.time(),))
     full.sign_in()
     page = read(full, f"{OWNER}/overview")
-    assert re.search(r"computers connected now</dt><dd><a [^>]+>1<", page)
+    assert re.search(r"computer connected now</dt><dd><a [^>]+>1<", page)
     assert 'http-equiv="refresh"' in page
     assert 'http-equiv="refresh"' not in read(full, f"{OWNER}/overview?still")
 

@@ -36,6 +36,23 @@ def test_both_pages_count_calls(site, new_client, submit):
     assert int(re.search(r'<svg viewBox="0 0 1000 [0-9]+" height="([0-9]+)"', overview)[1]) >= 48
 
 
+def test_one_of_a_kind_is_in_the_singular(site, new_client, submit):
+    for number in range(3):
+        submit(f"{RUNS[0]}_{number}", batch=RUNS[0], function="simulate")
+    client = new_client()
+    client.ask(1)
+    client.finish(next(iter(client.tasks)))
+    client.ask(1)
+    site.sign_in()
+    for path in ("/pymw/", f"{OWNER}/overview"):
+        shown = counts(read(site, path))
+        assert shown["result since the project began"] == 1
+        for label, number in shown.items():
+            if label.startswith(("task", "computer", "result")):
+                assert label.split()[0].endswith("s") == (number != 1), label
+        assert not any("done" in label for label in shown), "it would forget the programs that have ended"
+
+
 def test_runs_of_one_script_can_be_told_apart(site, submit, capsys):
     for run in RUNS:
         submit(f"{run}_1", batch=run, function="simulate")

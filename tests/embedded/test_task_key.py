@@ -36,7 +36,7 @@ def test_one_command_changes_the_key_and_explains_the_effect_on_jobs(
         assert f"From their next start, programs sign tasks with the key {new.id}." in told
         assert f"--platform {LINUX} --key {public} --key {earlier} --app-version 1.05" in told
         assert f"stolen, build with --revoked {earlier} " in told
-        assert "1 unfinished tasks are signed with the earlier key" in told
+        assert "1 unfinished task is signed with the earlier key" in told
         assert task_keys.load(earlier.with_suffix(".pem")).public == old.public
         BOINCInterface(project.folder, key=tmp_path / "new.pem").close()
         assert "already" in run("task-key", project.folder, "--key", new.path, status=2)

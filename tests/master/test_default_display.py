@@ -193,14 +193,14 @@ class Kernel:
         pass
 
 
-@pytest.mark.parametrize(("progress", "at_end"), [(None, ""), (True, "1 of 1 tasks")])
+@pytest.mark.parametrize(("progress", "at_end"), [(None, ""), (True, "1 of 1 task")])
 def test_a_notebook_has_the_bar_and_the_output_in_the_cell_that_waits(hasty, monkeypatch, progress, at_end):
     kernel = Kernel()
 
     def run_two_cells():
-        wait_for(lambda: kernel.bars.get(1, "").startswith("0 of 1 tasks"))
+        wait_for(lambda: kernel.bars.get(1, "").startswith("0 of 1 task,"))
         kernel.run_cell(2)
-        wait_for(lambda: kernel.bars.get(2, "").startswith("0 of 1 tasks"))
+        wait_for(lambda: kernel.bars.get(2, "").startswith("0 of 1 task,"))
         assert kernel.bars[1] == ""
 
     monkeypatch.setattr("pymw.dispatching.progress_display._NOTEBOOK_PERIOD", 0.01)

@@ -256,7 +256,7 @@ def test_batches_of_other_programs_can_be_listed_and_removed(
             BATCH: {"unsent": 3, "in_progress": 0, "done": 0, "failed": 0},
             OTHER: {"unsent": 0, "in_progress": 0, "done": 1, "failed": 0},
         }
-        with pytest.raises(ProjectError, match=f"{BATCH} has 3 jobs that have not ended"):
+        with pytest.raises(ProjectError, match=f"{BATCH} has 3 unfinished jobs"):
             manager.zero_batch(BATCH)
         manager.zero_batch(OTHER)
         manager.delete_batch(BATCH)
@@ -272,7 +272,7 @@ def test_a_batch_that_was_submitted_by_url_is_removed(project: StockProject, bac
     backend.submit([job(backend)], BATCH)
     shutil.rmtree(project.home.task_dir / BATCH)  # it has no folder on the server
     with Manager(project.home.folder) as manager:
-        with pytest.raises(ProjectError, match=f"{BATCH} has 1 jobs that have not ended"):
+        with pytest.raises(ProjectError, match=f"{BATCH} has 1 unfinished job,"):
             manager.zero_batch(BATCH)
         manager.delete_batch(BATCH)
     assert project.database.rows("SELECT error_mask FROM workunit") == [(16,)]
@@ -302,7 +302,7 @@ def test_results_that_differ_end_the_job_if_no_other_computer_comes(
         return [mask for (mask,) in project.database.rows("SELECT error_mask FROM workunit ORDER BY name")]
 
     assert masks() == [0, 0], "another computer may come"
-    assert f"the results of 1 jobs differ, such as those of {BATCH}_1," in caplog.text
+    assert f"the results of 1 job differ, such as those of {BATCH}_1," in caplog.text
     project.database.change("UPDATE result SET create_time = %s WHERE server_state = 2", (now - 700,))
     third = project.insert("host", rpc_time=now)
     assert masks() == [0, 0], "there is one"

@@ -219,4 +219,4 @@ def test_log_lines_look_like_those_of_boinc_s_daemons(stock_project: StockProjec
     import re
 
     assert re.fullmatch(rf"{moment} \[debug\] \[{BATCH}_1\] no program waits for it", lines[-2])
-    assert re.fullmatch(rf"{moment}  Assimilated 1 workunits\.", lines[-1])
+    assert re.fullmatch(rf"{moment}  Assimilated 1 workunit\.", lines[-1])

@@ -99,7 +99,7 @@ def test_batches_of_programs_that_were_killed_end(stock_project: StockProject) -
     stock_project.database.change(
         "UPDATE workunit SET mod_time = FROM_UNIXTIME(1000000000) WHERE name LIKE 'pymw_expired%%'"
     )
-    assert "Retired 1 batches that have expired." in one_round(stock_project)
+    assert "Retired 1 expired batch." in one_round(stock_project)
     assert dict(stock_project.database.rows("SELECT name, state FROM batch")) == {
         "expired": 4, "busy": 1, "later": 1, "never": 1,
     }  # fmt: skip

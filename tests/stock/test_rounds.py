@@ -60,7 +60,7 @@ def test_a_long_round_delivers_its_finished_part(
     stock_project.finished(dict.fromkeys(JOBS, VALUE))
     everything, log = one_pass(stock_project, StopsAfter(1000))
     assert everything
-    assert log.count("Assimilated 1 workunits.") == len(JOBS)
+    assert log.count("Assimilated 1 workunit.") == len(JOBS)
     assert [each.name for each in batch.poll()] == JOBS
     assert set(stock_project.states().values()) == {2}
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from pymw_packager import command
 from pymw_packager.command import FAULTY, OK
+from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 from pymw_worker.gpu.cards import TITLES
 from pymw_worker.wrappers.command import EXACT
@@ -159,7 +160,8 @@ def _map(options: argparse.Namespace) -> int:
         )
     if tasks.failed:
         halted = "; --halt has stopped the others" if options.halt else ""
-        command.complain("pymw", f"{tasks.failed:,} of {tasks.submitted:,} tasks have failed{halted}")
+        submitted = counted(tasks.submitted, "task has", "tasks have")
+        command.complain("pymw", f"{tasks.failed:,} of {submitted} failed{halted}")
     return FAULTY if tasks.failed else OK
 
 

@@ -6,6 +6,7 @@ import argparse
 from typing import Any
 
 from pymw_packager.command import FAULTY, OK
+from pymw_packager.plurals import counted
 
 from pymw.runs import again, run_folder
 
@@ -53,7 +54,7 @@ def chosen(options: argparse.Namespace) -> dict[str, Any]:
 def _cancel(options: argparse.Namespace) -> int:
     folder = run_folder.find(options.run)
     number = again.withdraw(folder, chosen(options))
-    print(f"{number:,} tasks cancelled; the run's program runs them if it is started again.")
+    print(f"{counted(number, 'task')} cancelled; the program's next start runs cancelled tasks again.")
     return OK
 
 
@@ -66,5 +67,5 @@ def _retry(options: argparse.Namespace) -> int:
     finally:
         dispatcher.close()
     failed = sum(task.exception() is not None for task in tasks)
-    print(f"{len(tasks):,} tasks run again: {len(tasks) - failed:,} finished, {failed:,} failed.")
+    print(f"{counted(len(tasks), 'task')} run again: {len(tasks) - failed:,} finished, {failed:,} failed.")
     return FAULTY if failed else OK

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from pymw_packager import command
 from pymw_packager.command import FAILED, FAULTY, OK
+from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 
 from pymw.errors import RunError
@@ -126,7 +127,8 @@ def _export(options: argparse.Namespace) -> int:
     else:
         files.write(options.output, map(str.encode, export.lines()), 0o666 & ~_umask())
     if export.unreadable:
-        command.complain(_PROGRAM, f"{export.unreadable} values could not be read; their lines say why.")
+        values = counted(export.unreadable, "value")
+        command.complain(_PROGRAM, f"{values} could not be read; the exported lines say why.")
     return FAULTY if export.unreadable else OK
 
 

@@ -4,6 +4,8 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from pymw_packager.plurals import counted, noun
+
 from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
 from pymw.tasks.dependence import only_for
@@ -31,9 +33,10 @@ def print_status(facts: dict[str, Any]) -> None:
     counts = ", ".join(f"{facts[name]:,} {name}" for name in _COUNTS[1:])
     if facts["running"] and not facts["in_use"]:  # only the project knows which of them are running
         counts = counts.replace(" running", " left to the project")
-    _line(f"{facts['folder']}: {facts['tasks']:,} tasks: {counts}")
+    _line(f"{facts['folder']}: {counted(facts['tasks'], 'task')}: {counts}")
     if facts["earlier"]:
-        _line(f"{facts['earlier']:,} more tasks belong to earlier versions of the functions.")
+        earlier = counted(facts["earlier"], "more task belongs", "more tasks belong")
+        _line(f"{earlier} to earlier versions of the functions.")
     for line in facts["waits"]:
         _line(f"waiting, {in_a_line(line)}")
     for line in (*_at_project(facts), *_needs(facts)):
@@ -62,7 +65,8 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
         yield f"The project cannot be asked now, so more calls may be done: {project['problem']}"
         return
     done = facts["finished"] + facts["failed"] + project["done"]
-    line = f"{done:,} of {facts['tasks']:,} calls are done, and the next start collects {project['done']:,}."
+    calls = counted(facts["tasks"], "call is", "calls are")
+    line = f"{done:,} of {calls} done, and the next start collects {project['done']:,}."
     if project["running"] or project["waiting"]:
         line += f" Computers have {project['running']:,}, and {project['waiting']:,} wait for one."
     if project["seconds_left"]:
@@ -75,7 +79,7 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
         yield f"Calls that the project could not finish, and leaves to the next start: {project['failed']:,}."
     if days := project["keep_batches"]:
         yield (
-            f"Collect the values within {days:g} {'day' if days == 1 else 'days'} after they are computed: "
+            f"Collect the values within {days:g} {noun(days, 'day')} after they are computed: "
             "then the project may delete them, by its setting keep_batches."
         )
 

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import IO, Any
 
+from pymw_packager.plurals import noun
+
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account, notebook
 from pymw.dispatching.bar_rows import BarRows
@@ -237,7 +239,8 @@ class NotebookBar(_Follower):
 
     def _draw(self) -> None:
         now, seconds = self._snapshot(), time.monotonic() - self._began
-        parts = [f"{now.count} tasks", *now.others, duration(int(seconds)), now.time_left]
+        tasks = noun(now.ended if now.total is None else now.total, "task")
+        parts = [f"{now.count} {tasks}", *now.others, duration(int(seconds)), now.time_left]
         words = ", ".join(filter(None, parts))
         bar = "" if now.total is None else f"{_html_bar(now.ended, now.total or 1)} "
         lines = [bar + words, *map(Line.for_notebook, now.waits)]

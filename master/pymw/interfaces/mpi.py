@@ -13,6 +13,8 @@ import threading
 import time
 from typing import Any
 
+from pymw_packager.plurals import counted
+
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Listener, Task
 from pymw.interfaces.executor import ExecutorInterface
@@ -67,7 +69,8 @@ class MPIInterface(ExecutorInterface):
             self._broken = True
             self.close()
             raise InterfaceError(
-                f"MPI cannot start {self.width} workers: {problem}; see what it wrote to stderr, and try "
+                f"MPI cannot start {counted(self.width, 'worker')}: {problem}; "
+                "see what it wrote to stderr, and try "
                 f"`mpiexec -n {self.width + 1} hostname`",
                 problem,
             )

@@ -6,6 +6,8 @@ import html
 import time
 from collections.abc import Sequence
 
+from pymw_packager.plurals import counted
+
 from pymw.boinc.protocol.abilities import Computer, Overview
 from pymw.durations import ago
 from pymw.errors import PyMWError
@@ -26,7 +28,7 @@ def as_html(title: str, interface: Interface, is_open: bool) -> str:
         return f"<p>{head}: {_text(error)}</p>"
     if project is None:
         width = interface.width or interface.chunk_width
-        return f"<p>{head}, with {_counted(width, 'worker')}</p>" if width else f"<p>{head}</p>"
+        return f"<p>{head}, with {counted(width, 'worker')}</p>" if width else f"<p>{head}</p>"
     return f"<p>{head}: {_link(project.url)}</p>{_computers(project)}"
 
 
@@ -39,9 +41,9 @@ def _link(url: str) -> str:
 def _computers(project: Overview) -> str:
     sentences = []
     if project.processors:
-        sentences.append(f"Its active computers lend {_counted(project.processors, 'processor')}.")
+        sentences.append(f"Its active computers lend {counted(project.processors, 'processor')}.")
     if project.unlisted:
-        sentences.append(f"The table leaves out {_counted(project.unlisted, 'computer')}, seen earlier.")
+        sentences.append(f"The table leaves out {counted(project.unlisted, 'computer')}, seen earlier.")
     if project.obstacle:
         sentences.append(f"Tasks would wait: {_text(project.obstacle)}.")
     return _table(project.computers) + "".join(f"<p>{sentence}</p>" for sentence in sentences)
@@ -58,10 +60,6 @@ def _table(computers: Sequence[Computer]) -> str:
     return (
         f'<table class="tex2jax_ignore mathjax_ignore">{"".join(f"<tr>{row}</tr>" for row in rows)}</table>'
     )
-
-
-def _counted(number: int, noun: str) -> str:
-    return f"{number:,} {noun}{'s' * (number != 1)}"
 
 
 def _text(value: object) -> str:

@@ -10,6 +10,8 @@ from os import PathLike
 from pathlib import Path
 from typing import Any, overload
 
+from pymw_packager.plurals import counted
+
 from pymw import results
 from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
 from pymw.files import parcels
@@ -138,7 +140,7 @@ class Run(Sequence[KeptTask]):
         return len(self._tasks)
 
     def __repr__(self) -> str:
-        return f"<run {self.folder}: {len(self)} tasks>"
+        return f"<run {self.folder}: {counted(len(self), 'task')}>"
 
     def task(self, number: int) -> KeptTask:
         """Return the task with this number. Raises RunError."""

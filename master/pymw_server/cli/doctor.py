@@ -11,6 +11,7 @@ from pymw.cli import sandbox_check
 from pymw.cli.doctor import check_app_version
 from pymw.cli.findings import Finding, fault, ok
 from pymw.terminal import typed
+from pymw_packager.plurals import counted, noun
 
 from pymw_server.cli.project_tables import failures
 from pymw_server.embedded.layout import Layout
@@ -28,7 +29,8 @@ def check_embedded(folder: Path) -> Iterator[Finding]:
         damage = project.damage()
         yield from (fault(each.text, each.remedy) for each in damage[:_NAMED])
         if len(damage) > _NAMED:
-            yield fault(f"{len(damage) - _NAMED} more files are damaged or missing", "")
+            files = counted(len(damage) - _NAMED, "more file is", "more files are")
+            yield fault(f"{files} damaged or missing", "")
         if any(each.is_vital for each in damage):  # the other checks need the database and the keys
             return
         layout, url = Layout(project.folder), project.settings.url
@@ -66,7 +68,7 @@ def _sandboxes(computers: Sequence[HostSummary]) -> Iterator[Finding]:
         numbers = sorted(computer.id for computer in computers if computer.sandbox == stopped)
         named = ", ".join(map(str, numbers[:_NAMED]))
         more = f" and {len(numbers) - _NAMED} more" if len(numbers) > _NAMED else ""
-        yield sandbox_check.finding(f"on computer{'s' * (len(numbers) > 1)} {named}{more}", stopped)
+        yield sandbox_check.finding(f"on {noun(len(numbers), 'computer')} {named}{more}", stopped)
 
 
 def _with_package(module: str) -> str:

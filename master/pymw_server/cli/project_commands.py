@@ -12,6 +12,7 @@ from pathlib import Path
 from pymw.errors import ProjectError
 from pymw.terminal import typed
 from pymw_packager.command import OK
+from pymw_packager.plurals import counted
 
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
@@ -138,7 +139,8 @@ def cancel(options: argparse.Namespace) -> int:
     if not options.names and options.batch is None:
         raise ProjectError("name the workunits to cancel, or a --batch")
     with Project.open(options.folder) as project:
-        print(f"cancelled {project.cancel(options.names, options.batch)} workunits")
+        cancelled = project.cancel(options.names, options.batch)
+        print(f"cancelled {counted(cancelled, 'workunit')}")
     return OK
 
 

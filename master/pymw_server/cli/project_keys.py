@@ -10,6 +10,7 @@ from pymw.tasks import task_keys
 from pymw.terminal import typed
 from pymw_packager.command import OK
 from pymw_packager.names import version_text
+from pymw_packager.plurals import counted
 
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.layout import Layout
@@ -107,7 +108,8 @@ def task_key(options: argparse.Namespace) -> int:
         unfinished = counts.workunits - counts.succeeded - counts.failed
         if earlier is not None and unfinished:
             print(
-                f"{unfinished} unfinished tasks are signed with the earlier key. Running ones continue; "
+                f"{counted(unfinished, 'unfinished task is', 'unfinished tasks are')} "
+                "signed with the earlier key. Running ones continue; "
                 "waiting ones are refused by app versions that were built without --key "
                 f"{typed(earlier)}."
             )

@@ -25,6 +25,7 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError, PyMWError
 from pymw.system import files
 from pymw_packager.names import APP
+from pymw_packager.plurals import counted
 from pymw_packager.warn_once import WarnOnce
 
 from pymw_server.protocol import waiting_causes
@@ -331,7 +332,8 @@ class ServerBackend(DescribedBackend):
         waiting = self._table.disagreeing(batch, _WARNING)
         if waiting:
             self._warnings.warn(
-                f"the results of {len(waiting)} jobs differ, such as those of {min(waiting)}, and no other "
+                f"the results of {counted(len(waiting), 'job')} differ, "
+                f"such as those of {min(waiting)}, and no other "
                 f"computer has come: they end as ResultsDisagree {_DISAGREEMENT_SECONDS / 60:g} minutes "
                 "after all computers of the last day have had them",
                 topic="disagreement",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pymw.errors import ProjectError
+from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 
 from pymw_server.stock.backend import ServerBackend
@@ -41,7 +42,7 @@ class Manager:
             raise ProjectError(f"the project has no batch {batch}")
         if running and not cancel_workunits:
             raise ProjectError(
-                f"the batch {batch} has {running} jobs that have not ended: delete_batch cancels them"
+                f"the batch {batch} has {counted(running, 'unfinished job')}, which delete_batch cancels"
             )
         self._backend.forget(batch)
 

@@ -17,6 +17,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from pymw_packager.downloads import without_passwords
+from pymw_packager.plurals import counted
 from pymw_packager.private_files import ignore_files, own_keys, secret_rules
 
 OWN_KEY = "it has one of PyMW's keys"
@@ -128,7 +129,7 @@ def warning(reasons: Mapping[str, str]) -> str:
     """Return the warning for files that stay on this computer, given the reason for each by its name."""
     shown = [f"{name} ({reason})" for name, reason in sorted(reasons.items())[:_SHOWN]]
     if len(reasons) > _SHOWN:
-        shown.append(f"{len(reasons) - _SHOWN} more files")
+        shown.append(counted(len(reasons) - _SHOWN, "more file"))
     message = f"volunteers don't get {', '.join(shown)}"
     if {SECRET, UNUSED_TABLE}.isdisjoint(reasons.values()):
         return message

@@ -82,10 +82,10 @@ def test_log_shows_what_a_task_has_printed(kept: Path) -> None:
 
 def test_failed_tasks_are_done_again_without_their_program(kept: Path) -> None:
     done = command("retry", kept, "--failed")
-    assert (done.returncode, done.stdout) == (1, "1 tasks run again: 0 finished, 1 failed.\n")
+    assert (done.returncode, done.stdout) == (1, "1 task run again: 0 finished, 1 failed.\n")
     kept.with_name("mark").touch()
     done = command("retry", kept, "--failed", "-i", "multicore", "-n", 1)
-    assert (done.returncode, done.stdout) == (0, "1 tasks run again: 1 finished, 0 failed.\n"), done.stderr
+    assert (done.returncode, done.stdout) == (0, "1 task run again: 1 finished, 0 failed.\n"), done.stderr
     with pymw.Master("generic", run=kept) as master:
         repeated = [master.submit(work, x, str(kept.with_name("mark")), label="new") for x in range(5)]
         assert [task.result() for task in repeated] == [0, 1, 4, 9, Point(4)]

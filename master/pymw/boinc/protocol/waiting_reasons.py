@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import TypeVar
 
+from pymw_packager.plurals import noun
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.gpu.cards import TITLES
 
@@ -74,7 +75,7 @@ class Share:
     @property
     def line(self) -> str:
         """The number of tasks and their reason, for people."""
-        tasks = f"{'about ' * self.is_estimate}{self.count} task{'s' * (self.count != 1)}"
+        tasks = f"{'about ' * self.is_estimate}{self.count} {noun(self.count, 'task')}"
         return f"{tasks}: {'for example, ' * self.is_example}{self.reason.text}"
 
 

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
+from pymw_packager.plurals import counted
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import backend as protocol
@@ -102,7 +103,7 @@ class Replacer:
         jobs = self._table.submitted(Stage.SENT, Stage.TAKEN)
         lost = self._backend.lost(list(jobs))
         if lost:
-            log.warning("the project no longer has %d tasks: submitting them again", len(lost))
+            log.warning("submitting %s again that the project no longer has", counted(len(lost), "task"))
         for name in lost:
             self._table.lose(jobs[name])
 

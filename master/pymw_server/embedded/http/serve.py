@@ -23,6 +23,7 @@ from urllib.parse import quote, urlsplit
 
 import uvicorn
 from pymw.errors import ProjectError
+from pymw_packager.plurals import counted
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
@@ -135,7 +136,8 @@ class Server(uvicorn.Server):
         self._read_certificate()
         if self.certificate is not None and self.note is not None:
             days = self.certificate.days_left()
-            text = f"The server's certificate expires in {max(0.0, days):.0f} days, and has not been renewed."
+            days_left = counted(max(0, round(days)), "day")
+            text = f"The server's certificate expires in {days_left}, and has not been renewed."
             await self.note("certificate", text if days < _WARNING_DAYS else "")
 
     def _read_certificate(self, *, always: bool = False) -> None:

@@ -15,6 +15,7 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw.boinc.protocol.waiting_reasons import Census, Reason, Share
 from pymw.tasks import platform_names
 from pymw_packager import names
+from pymw_packager.plurals import counted
 from pymw_worker.stay.messages import SILENCE
 
 from pymw_server.embedded import signing_key
@@ -91,7 +92,7 @@ class TaskAccount:
         """The words after the number of running tasks. A job's calls take turns on one processor."""
         if self.count("running") <= self.running_jobs:
             return "running"
-        return f"in {self.running_jobs:,} running job{'s' * (self.running_jobs != 1)}"
+        return f"in {counted(self.running_jobs, 'running job')}"
 
     def count(self, state: str) -> int:
         """Return how many tasks are "waiting", "running", "done" or "failed"."""

@@ -13,6 +13,7 @@ from pymw.boinc.protocol.exit_statuses import EXIT_STATUSES
 from pymw.boinc.protocol.job_names import label_of, mark_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw.durations import duration
+from pymw_packager.plurals import counted
 from pymw_platforms import BROWSER, all_platforms, load
 from pymw_worker.gpu.cards import TITLES
 from rich.filesize import decimal
@@ -114,7 +115,7 @@ def mask(number: int, errors: int) -> str:
     """Describe the error mask of a workunit that has failed on `errors` computers."""
     words = [text for flag, text in _MASKS.items() if number & flag]
     if number & ErrorMask.TOO_MANY_ERRORS:
-        words.append(f"failed on {errors} computer{'s' if errors != 1 else ''}")
+        words.append(f"failed on {counted(errors, 'computer')}")
     return ", ".join(words) or "unknown"
 
 

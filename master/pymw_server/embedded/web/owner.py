@@ -21,6 +21,7 @@ from urllib.parse import parse_qsl, urlencode, urlsplit
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectError
 from pymw_packager.names import BROWSER_PAGE
+from pymw_packager.plurals import counted
 from starlette.requests import Request
 from starlette.responses import Response
 from starlette.routing import Route
@@ -387,7 +388,7 @@ class OwnerPages:
         # Some at a time, so that clients are answered in between.
         while (step := await self._writer.run(partial(submission.cancel_some, batch=batch, after=last)))[0]:
             last, cancelled = step[0], cancelled + step[1]
-        log.info("the owner cancelled the batch %r: %d workunits", batch, cancelled)
+        log.info("the owner cancelled the batch %r: %s", batch, counted(cancelled, "workunit"))
         return self._render.redirect(f"owner/all?{urlencode({'batch': batch})}")
 
     def _page(self, template: str, session: Session, status: int = 200, **content: Any) -> Response:

@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from pymw.durations import ago
+from pymw_packager.plurals import noun
 from starlette.requests import Request
 from starlette.responses import HTMLResponse, RedirectResponse, Response
 
@@ -65,6 +66,7 @@ class Renderer:
             path=settings.path,
             static=f"{settings.path}static/" if static is None else static,
             display=display,
+            noun=noun,
             ago=ago,
             time_titles=TIME_TITLES,
             time_days=KEPT_DAYS,

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw_packager.names import APP
+from pymw_packager.plurals import counted
 
 from pymw_server.stock.assimilator.conventions import Level, Log, Stop
 from pymw_server.stock.assimilator.expired_files import ExpiredFiles
@@ -111,7 +112,7 @@ class Daemon:
                 self._upkeep.note_finished(workunits)
             looked_at, done = handover.round(workunits)
             if done:
-                self._log.write(Level.NORMAL, f"Assimilated {done} workunits.")
+                self._log.write(Level.NORMAL, f"Assimilated {counted(done, 'workunit')}.")
             postponed += looked_at - done
             if looked_at:
                 last_id = workunits[looked_at - 1].id

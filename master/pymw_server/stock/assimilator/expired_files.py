@@ -18,6 +18,7 @@ from pymw.boinc.protocol import job_names
 from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectError
 from pymw.system import files
+from pymw_packager.plurals import counted
 
 from pymw_server.stock import applications, jobs_table
 from pymw_server.stock.assimilator.conventions import Level, Log, Stop
@@ -140,7 +141,9 @@ class ExpiredFiles:
             for statement in jobs_table.ending(f"w.batch IN ({marks(batches)})", ErrorMask.CANCELLED):
                 database.change(statement, batches)
             database.change(_RETIRE.format(marks=marks(batches)), batches)
-            self._log.write(Level.NORMAL, f"Retired {len(batches)} batches that have expired.")
+            self._log.write(
+                Level.NORMAL, f"Retired {counted(len(batches), 'expired batch', 'expired batches')}."
+            )
 
     def _keep_used(self, database: Database, expired: dict[str, int]) -> Iterator[None]:
         """Remove the files of unfinished workunits from `expired`.

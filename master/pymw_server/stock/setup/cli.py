@@ -14,6 +14,7 @@ from pymw_packager import command, locks, progress, recipes
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import WASI
+from pymw_packager.plurals import counted
 from pymw_packager.user_path import user_path
 from pymw_platforms import BROWSER, PlatformError
 from pymw_worker.gpu.cards import OPENCL, TITLES
@@ -293,7 +294,7 @@ def _locked(home: ServerHome) -> Iterator[None]:
 def _summary(plan: Plan) -> str:
     if plan.mode == "folder":
         return "it has the application, so only its daemons' settings change (a new version: --upgrade)"
-    tasks = f"tasks signed with {len(plan.keys)} key{'s' * (len(plan.keys) != 1)}"
+    tasks = f"tasks signed with {counted(len(plan.keys), 'key')}"
     return f"version {plan.version} of the application, for {tasks if plan.trust else 'UNSIGNED tasks'}"
 
 

@@ -29,6 +29,7 @@ from pymw_packager.names import (
     version_num,
     version_text,
 )
+from pymw_packager.plurals import counted
 from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 from pymw_platforms import BROWSER, Platform, all_platforms, load
@@ -416,7 +417,7 @@ class Setup:
             facts.write(path)
         if project_facts.read(path) != facts:
             raise ProjectError(f"{path} does not have the content that was written")
-        tasks = f"{len(keys)} task key{'s' * (len(keys) != 1)}" if keys else "unsigned tasks"
+        tasks = counted(len(keys), "task key") if keys else "unsigned tasks"
         return f"written; {tasks}, quorum {facts.min_quorum}"
 
     def _contents(self) -> tuple[tuple[Pythons, ...], tuple[Target, ...]]:

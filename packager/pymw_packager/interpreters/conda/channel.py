@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from pymw_packager import cache, downloads, tools
 from pymw_packager.errors import FetchError, FormatError
 from pymw_packager.files import error_context, read_text
+from pymw_packager.plurals import counted
 from pymw_packager.threads import in_parallel
 
 NAME = "conda-forge"
@@ -68,7 +69,7 @@ def fetch(pins: Sequence[Pin], say: Say) -> list[Path]:
         StorageError: the cache cannot be written.
     """
     if missing := [pin for pin in pins if not cache.find(KIND, pin.file, pin.sha256)]:
-        say(f"fetching {len(missing)} packages from {NAME}")
+        say(f"fetching {counted(len(missing), 'package')} from {NAME}")
         with Mirror(say) as mirror:
             in_parallel(mirror.keep, missing)
     return [cache.folder(KIND) / pin.sha256 / pin.file for pin in pins]

@@ -30,6 +30,7 @@ from pymw_packager.layers.conda import solving
 from pymw_packager.layers.conda.request import CondaRequest
 from pymw_packager.layers.outage import Outage
 from pymw_packager.layers.store import Layer
+from pymw_packager.plurals import counted
 from pymw_packager.progress import Progress
 
 # For developers, or made again by the worker.
@@ -67,7 +68,7 @@ def make(
         for pin, file in zip(pins, files, strict=True):
             progress.say(f"unpacking {pin.package} for {platform.name}")
             environment.add(file)
-        title = f"packing {len(pins)} packages of conda-forge for {platform.name}"
+        title = f"packing {counted(len(pins), 'package')} of conda-forge for {platform.name}"
         members = environment.finished()
         layer = archives.pack(members, work, archives.is_x86(platform), title, progress)
         for_pip = earlier_builds.versions_in_runtime(work)

@@ -94,8 +94,8 @@ Release 1.2.1 was written for PHP 7, and cannot send results by URL without the 
 not tried.
 
 On 1.6.2, the scheduler was also made to crash on [the variants of PyMW
-1.1.0](../owners/upgrading.md#further-steps-for-earlier-releases). `pymw_setup --check` reported it, the upgrade
-repaired it, and all tasks returned their values.
+1.1.0](../owners/upgrading.md#further-steps-for-earlier-releases). `pymw_setup --check` reported it, the
+upgrade repaired it, and all tasks returned their values.
 """
 # Each table: its heading, what it is about, and its columns.
 TABLES = {

@@ -13,7 +13,7 @@ import pymw
 import pytest
 from pymw.cli.main import main
 from pymw.errors import ProjectError
-from pymw_server.embedded import claims
+from pymw.system import claims
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 

@@ -9,6 +9,7 @@ import socket
 import sqlite3
 import sys
 import time
+from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from os import PathLike
 from pathlib import Path
@@ -18,9 +19,10 @@ from pymw_packager import locks
 from pymw_packager.user_path import user_path
 
 from pymw.errors import RunError
-from pymw.system import files
+from pymw.system import claims, files
 
 DATABASE, LOCK, OWNER = "run.sqlite", "lock", "owner.json"
+CLAIMS = f"{LOCK}.claims"  # `check` of every release accepts the names that begin like the lock's
 PARENT, PARENT_VARIABLE = "pymw_runs", "PYMW_RUNS"
 APPLICATION = int.from_bytes(b"PyMW", "big")  # SQLite's application_id, at byte 68 of a database
 SCHEMA = 1  # SQLite's user_version, at byte 60
@@ -102,24 +104,53 @@ def _check_head(folder: Path) -> None:
         raise RunError(f"the run {folder} was created by a newer PyMW: update this one")
 
 
+@contextlib.contextmanager
+def _only_computer(folder: Path) -> Iterator[None]:
+    """Turn another computer's claim into a RunError."""
+    try:
+        yield
+    except claims.HeldElsewhere as held:
+        name = held.computer.name
+        raise RunError(
+            f"the run {folder} is in use on the computer {name}, and a second computer would damage it: run "
+            f"this on {name}, or end the program there"
+        ) from None
+
+
+def claim_to_read(folder: Path) -> claims.Claim | None:
+    """Raise RunError if another computer has a run open: readers write to its shared memory, too.
+
+    On a shared disk, return a claim. Elsewhere a reader leaves no files, which would disturb a copy.
+    """
+    computer = claims.this_computer(folder)
+    with _only_computer(folder):
+        if not computer.has_local_disk:
+            return claims.Claim(folder.absolute() / CLAIMS, is_private=False)
+        claims.require_no_other(folder / CLAIMS, computer, time.time())
+    return None
+
+
 class Lock:
     """Held by the one program that works on a run. The system releases it when the process ends in any way.
 
     It is an exclusive SQLite lock on an empty database: it works the same on all systems, and also between
     two masters in one process. On Unix a process loses it when it copies the run's folder, so the folder is
-    locked, too.
+    locked, too. Many network file systems keep both locks to one computer, so it also leaves a claim.
     """
 
     def __init__(self, folder: Path) -> None:
         """Acquire it. Raises RunError that names the process that holds it."""
         self._folder_handle = -1
-        with error_context(folder, "written"):
+        self._held = contextlib.ExitStack()
+        with error_context(folder, "written"), _only_computer(folder):
             folder.mkdir(parents=True, exist_ok=True)
-            self._connection = sqlite3.connect(
-                folder / LOCK, timeout=_LOCK_TIMEOUT, isolation_level=None, check_same_thread=False
-            )
             try:
-                self._connection.execute("BEGIN EXCLUSIVE")
+                self._held.callback(claims.Claim(folder.absolute() / CLAIMS, is_private=False).release)
+                connection = sqlite3.connect(
+                    folder / LOCK, timeout=_LOCK_TIMEOUT, isolation_level=None, check_same_thread=False
+                )
+                self._held.callback(connection.close)
+                connection.execute("BEGIN EXCLUSIVE")
                 self._lock_folder(folder)
                 _write_owner(folder)
             except BaseException as error:
@@ -142,7 +173,7 @@ class Lock:
 
     def release(self) -> None:
         """Let other programs use the run. May be called twice."""
-        self._connection.close()
+        self._held.close()
         self.forget()
 
     def forget(self) -> None:

@@ -33,6 +33,7 @@ from pymw.errors import RunError
 from pymw.programs.changes import hash_seed
 from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
+from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, transaction
 from pymw.tasks.ending import Ending
 
@@ -382,9 +383,17 @@ def open_to_read(folder: Path) -> sqlite3.Connection:
 def _connect_to_read(folder: Path, how: str) -> tuple[sqlite3.Connection, int]:
     """Return a connection, and the number of tables."""
     address = f"{sqlite_address(folder / run_folder.DATABASE)}?{how}"
-    connection = sqlite3.connect(
-        address, uri=True, timeout=_BUSY, isolation_level=None, check_same_thread=False
-    )
+    claim = run_folder.claim_to_read(folder)
+    try:
+        connection = ClaimedConnection(
+            address, uri=True, timeout=_BUSY, isolation_level=None, check_same_thread=False
+        )
+    except BaseException:
+        if claim is not None:
+            claim.release()
+        raise
+    if claim is not None:
+        connection.hold(claim)
     try:
         return connection, connection.execute("SELECT COUNT(*) FROM sqlite_master").fetchone()[0]
     except BaseException:

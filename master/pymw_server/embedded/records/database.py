@@ -8,17 +8,17 @@ their tasks, so that lost ones are sent again, and a master submits missing work
 from __future__ import annotations
 
 import sqlite3
-import weakref
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw.system import files
+from pymw.system.claims import ClaimedConnection
 from pymw.system.files import PRIVATE
 from pymw.terminal import typed
 
-from pymw_server.embedded.claims import Claim
+from pymw_server.embedded.claims import claim_project
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import migration, schema, triggers
 from pymw_server.embedded.records.schema import APPLICATION, SCHEMA
@@ -30,16 +30,10 @@ _PAGE_BYTES = 4096
 LOG_BYTES = 4000 * _PAGE_BYTES
 
 
-class _Connection(sqlite3.Connection):
-    """A connection that keeps other computers from the database while it is open."""
+class _Connection(ClaimedConnection):
+    """A connection that knows its project's files."""
 
     layout: Layout
-    claim: Claim | None = None  # a temporary copy needs none
-
-    def close(self) -> None:
-        super().close()
-        if self.claim is not None:
-            self.claim.release()
 
 
 def create(path: Path) -> None:
@@ -139,7 +133,7 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def _open(path: Path) -> sqlite3.Connection:
-    claim = Claim(Layout(path.parent.absolute()))
+    claim = claim_project(Layout(path.parent.absolute()))
     try:
         connection = _Connection(
             path, timeout=BUSY_SECONDS, isolation_level=None, check_same_thread=False, cached_statements=256
@@ -147,9 +141,8 @@ def _open(path: Path) -> sqlite3.Connection:
     except BaseException:
         claim.release()
         raise
-    connection.layout, connection.claim = Layout(path.resolve().parent), claim
-    # For a connection that is dropped unclosed. Not at exit, when other exit handlers may still write.
-    weakref.finalize(connection, claim.release).atexit = False
+    connection.layout = Layout(path.resolve().parent)
+    connection.hold(claim)
     try:
         connection.row_factory = sqlite3.Row
         connection.execute("PRAGMA journal_mode = WAL")

@@ -6,7 +6,6 @@ and the interface replaces the jobs that no computer has taken.
 
 from __future__ import annotations
 
-import logging
 import threading
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -15,10 +14,9 @@ from pymw.boinc.protocol.jobs import LOWEST_PRIORITY
 from pymw.dispatching.marks import Marks
 from pymw.interfaces.base import Task
 from pymw.runs import promise
+from pymw.system import doubts
 from pymw.tasks.options import Options
 from pymw.terminal import visible
-
-log = logging.getLogger("pymw")
 
 _REUSED = (
     "Ctrl-C has interrupted a map of the run {}, so its repetition reuses the values that the program had "
@@ -57,7 +55,7 @@ class LeftCalls:
     def tell_reuse(self, is_shared: bool) -> None:
         """As in marks.Listener."""
         message = _SHARED if is_shared else _REUSED
-        log.warning("%s", visible(message.format(self._folder)))
+        doubts.log(visible(message.format(self._folder)))
 
     def cancel(self, tasks: list[Task]) -> None:
         """As in marks.Listener."""
@@ -89,7 +87,7 @@ class LeftCalls:
             if not self.has_news:
                 return
             cancelled, self._untold = self._untold, 0
-        log.warning("%s", promise.taken_back(self._folder, cancelled))
+        doubts.log(promise.taken_back(self._folder, cancelled))
 
     def new_priorities(self, tasks: Iterable[Task]) -> dict[Task, Options]:
         """Return the options that postpone marked tasks, and that bring back those that are wanted again."""

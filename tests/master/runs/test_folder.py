@@ -43,7 +43,7 @@ def fill(run: Path) -> None:
 
 
 def contents(folder: Path) -> dict[str, bytes]:
-    return {path.name: path.read_bytes() for path in folder.iterdir()}
+    return {path.name: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
 def test_a_name_is_a_folder_under_pymw_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

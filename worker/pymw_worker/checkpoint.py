@@ -29,6 +29,7 @@ COST = 20  # `every` waits for at least this many times the duration of the last
 _job = {"call": "", "ended": None, "pickled": None}
 _due = {}  # by name: when `every` next returns True, and how many seconds it waits for that
 _took = [0.0]  # seconds for the last `save`
+_on_shared_disk = []  # the job's CallCheckpoints, with the option shared_disk
 
 
 KIND = "checkpoint"
@@ -52,6 +53,14 @@ def save(state, name=""):
     if not path:
         return
     began = time.time()
+    if _on_shared_disk:
+        _on_shared_disk[0].save(_position(), name, lambda new_path: _write(new_path, {}, state))
+    else:
+        _save_in_slot(path, state, name)
+    _took[0] = max(0.0, time.time() - began)
+
+
+def _save_in_slot(path, state, name):
     facts, members = {"call": _job["call"]} if _job["call"] else {}, {}
     reporter = reports.current()
     if reporter is not None:
@@ -68,11 +77,12 @@ def save(state, name=""):
         except Exception:  # a value of another call: the job reports it at its end
             pass
         _write(path, facts, state, members)
-    _took[0] = max(0.0, time.time() - began)
 
 
 def load(default=None, name=""):
     """Return the last saved state, or `default` if there is none or it cannot be read."""
+    if _on_shared_disk:
+        return _load_from_shared_disk(default, name)
     path = _path()
     return _load(_named_path(path, name) if path and name else path, "state", default)
 
@@ -93,7 +103,10 @@ def every(seconds=0, name=""):
     slot = os.environ.get(names.SLOT_VARIABLE)
     if not slot:
         return False
-    pause = max(seconds, period_of_client(slot, PERIOD if not seconds else 0), COST * _took[0])
+    period = 0 if seconds else PERIOD
+    if not _on_shared_disk:  # there, no volunteer has chosen the client's period
+        period = period_of_client(slot, period)
+    pause = max(seconds, period, COST * _took[0])
     _due[name] = now + pause, pause
     return due > 0.0
 
@@ -104,6 +117,11 @@ def begin_job(name):
     _job.update({"call": "", "ended": None, "pickled": None})
     _due.clear()
     _took[0] = 0.0
+
+
+def use_shared_disk(checkpoints):
+    """Switch `save` and `load` to a job's CallCheckpoints."""
+    _on_shared_disk[:] = [checkpoints]
 
 
 def begin_call(number, ended):
@@ -124,6 +142,19 @@ def save_calls():
 def load_calls():
     """Return the saved outcomes of this job's earlier calls; None if nothing was saved."""
     return _load(_path(), "ended", None)
+
+
+def _position():
+    return int(_job["call"] or 0)
+
+
+def _load_from_shared_disk(default, name):
+    for path in _on_shared_disk[0].newest_first(_position(), name):
+        try:
+            return _read(path, _STATE, "")[1]
+        except FormatError:  # any other error fails the call, which keeps a state of perhaps many days
+            sys.stderr.write("pymw worker: skipping the checkpoint %s: %s\n" % (path, sys.exc_info()[1]))
+    return default
 
 
 def _load(path, member, default):

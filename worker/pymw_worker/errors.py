@@ -27,11 +27,12 @@ class Unloadable(Exception):
         DAMAGED: this computer's copy of a file is damaged; a new download would help.
         INSTALLATION: a file of the app version is missing or damaged; only the launcher says so.
         BUSY: the computer has lacked memory, disk space or the like at several starts.
+        UNSHARED: the computer cannot run this program's tasks with the option shared_disk.
         OTHER: any other reason.
     """
 
     PYTHON, MODULE, UNTRUSTED, PROGRAM, OTHER = "python", "module", "untrusted", "program", ""
-    DAMAGED, INSTALLATION, BUSY = "damaged", "installation", "busy"
+    DAMAGED, INSTALLATION, BUSY, UNSHARED = "damaged", "installation", "busy", "unshared"
 
     def __init__(self, message, kind=OTHER):
         Exception.__init__(self, message)

@@ -82,5 +82,11 @@ KEEP_VARIABLE = "PYMW_KEEP"
 # ... and the number of processors that the client gives it. Since 3.13, Python itself reads this at startup.
 PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"
 
+# ... and, only if it has the option shared_disk, the public key that has signed it; "" without a client.
+UNCONFINED_VARIABLE = "PYMW_UNCONFINED"
+
+# Environment variable of the client and the worker: a join script's permission (supervisor/shared_disk.py).
+PERMISSION_VARIABLE = "PYMW_SHARED_DISK"
+
 # Environment variable of the worker: its process id, if the launcher has made it the reaper of orphans.
 SUBREAPER_VARIABLE = "PYMW_SUBREAPER"

@@ -2,7 +2,7 @@
 
 from pymw_worker import text
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, outcome
+from pymw_worker.formats import container, outcome, shared_disk
 
 KIND = "arguments"
 
@@ -65,6 +65,7 @@ class WorkerOptions(object):
         gpu: as the function `gpu` returns it.
         keep: likewise.
         map_name: as `map_of` returns it; it is written only with `keep`.
+        wish: a shared_disk.Wish, or None.
     """
 
     run = ""
@@ -77,6 +78,7 @@ class WorkerOptions(object):
     gpu = None
     keep = ""
     map_name = ""
+    wish = None
 
     def __init__(self, **given):
         for name in given:
@@ -109,6 +111,8 @@ def write(bundle, task, pickle, options, compress=False):
         members[_OUTPUTS] = text.to_bytes("\n".join(["%d" % (options.most or 0)] + list(options.outputs)))
     if options.gpu:
         members[_GPU] = text.to_bytes("%s %d" % options.gpu)
+    if options.wish:
+        members[shared_disk.MEMBER] = shared_disk.write(options.wish)
     return container.pack(KIND, facts, members, compress)
 
 
@@ -147,7 +151,7 @@ def pack(
 def read(source):
     """Read an arguments file (path or bytes) and check all of it; returns Arguments. Raises FormatError."""
     box = container.read(source, KIND)
-    required = [name for name in box.members if name not in (_OUTPUTS, _GPU)]
+    required = [name for name in box.members if name not in (_OUTPUTS, _GPU, shared_disk.MEMBER)]
     if required != [_ARGUMENTS] or "bundle" not in box.facts:
         raise FormatError("the arguments file lacks its arguments or its code bundle, or has other members")
     facts = box.facts
@@ -186,6 +190,14 @@ def ask_for_files(path):
     """Return whether the arguments in a file ask for output files."""
     try:
         return _OUTPUTS in container.read(path, KIND).members
+    except FormatError:
+        return False
+
+
+def ask_for_shared_disk(path):
+    """Return whether the arguments in a file ask to run on the program's disk, without a sandbox."""
+    try:
+        return shared_disk.MEMBER in container.read(path, KIND).members
     except FormatError:
         return False
 

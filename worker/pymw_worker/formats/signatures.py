@@ -48,6 +48,12 @@ def signers(box, kind, keys):
     return signer_ids
 
 
+def is_signed_with(box, kind, digits):
+    """Return whether the public key with these hexadecimal digits has signed a Container."""
+    public = public_key(digits)
+    return bool(signers(box, kind, {key_id(public): public}))
+
+
 def claimed(box):
     """Return the key ids in a Container's signatures, without verifying these."""
     return [str(match.group(1)) for match in [_LINE.match(each) for each in box.signatures] if match]

@@ -34,6 +34,7 @@ _OF_DRIVERS = tuple(
         "LD_LIBRARY_PATH= DYLD_LIBRARY_PATH="
     ).split()
 )
+_NEVER_INHERITED = (names.SUBREAPER_VARIABLE, names.PERMISSION_VARIABLE, names.UNCONFINED_VARIABLE)
 _PROXIES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 
 # The same on all volunteers' computers. The sandbox hides git's settings, and a user may have no name.
@@ -184,7 +185,7 @@ def common_variables(inherited, has_client):
     """Return the variables for all tasks: those of this process that cannot make replicas differ."""
     result = {}
     for name, value in inherited.items():
-        is_excluded = name.upper().startswith("PYTHON") or name == names.SUBREAPER_VARIABLE
+        is_excluded = name.upper().startswith("PYTHON") or name in _NEVER_INHERITED
         if not is_excluded and (not has_client or (name.upper() + "=").startswith(_NEEDED)):
             result[name] = value
     # This is why the task's Python is started without -E, which would ignore these as well.

@@ -5,8 +5,9 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.boinc import exit_codes, init_data
+from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
-from pymw_worker.formats.arguments import ask_for_network, gpu
+from pymw_worker.formats.arguments import ask_for_network, ask_for_shared_disk, gpu
 from pymw_worker.supervisor import decoys, environment, portable, process, workspace
 
 
@@ -61,7 +62,19 @@ class PythonProcess(object):
         self._start = start
         self._layers = layers
         self._has_begun_again = False
+        self._shared = None  # the SharedTask, if the task has the option shared_disk
         self.grace = client.grace
+
+    def refusal(self, arguments):
+        """Return an Unloadable if a trusted task asks for the shared disk in vain; otherwise None."""
+        if ask_for_shared_disk(arguments):
+            from pymw_worker.supervisor import shared_disk
+
+            try:
+                self._shared = shared_disk.admit(self._slot, self._options, arguments)
+            except Unloadable:
+                return sys.exc_info()[1]
+        return None
 
     def prepare(self):
         """Find out what the next process must do. Raises EnvironmentError."""
@@ -74,6 +87,10 @@ class PythonProcess(object):
             bundle, arguments, scratch: paths.
         """
         launch = Launch(self._start, self._variables(bundle, arguments, scratch))
+        if self._shared:
+            launch = Launch(environment.Starter().start, self._shared.variables(launch.variables))
+            launch.python, launch.may_fork = self._shared.command(), False
+            return self._start_task(launch, bundle, arguments)
         variables, layers = launch.variables, self._layers.chosen
         if layers:
             variables.update(layers.variables())
@@ -174,7 +191,7 @@ class PythonProcess(object):
 
     def settle(self, status, stderr):
         """Return the exit status: the task itself has written its outcome, or has crashed."""
-        return status
+        return self._shared.settle(self._files, status, stderr) if self._shared else status
 
     def exit_code(self, delivered):
         """Return the worker's exit code for an Outcome that was delivered."""

@@ -223,6 +223,7 @@ class Supervisor(object):
         refusal = lost_inputs.refusal(self._slot, self._options)
         refusal = refusal or trust.refusal(self._slot, self._options, self._bundle, self._arguments)
         refusal = refusal or trust.network_refusal(self._slot, self._arguments)
+        refusal = refusal or self._runner.refusal(self._arguments)
         refusal = refusal or self._layers.refusal(self._bundle)
         if refusal:
             return self._refuse(refusal)
@@ -538,6 +539,7 @@ class Supervisor(object):
         if (
             self._options.retry
             and self._slot.has_client
+            and not arguments.ask_for_shared_disk(self._arguments)
             and not self._has_program_s_environment(status)
             and deliver.note_unfit_python(self._slot, self._workspace, status, facts, self._options.mark)
         ):

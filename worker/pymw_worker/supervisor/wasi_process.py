@@ -79,6 +79,9 @@ class WasiProcess(object):
         self._asked = None
         self._disk = init_data.known(slot.folder).integer("rsc_disk_bound")
 
+    def refusal(self, arguments):
+        """Return None: no task can leave the runtime, whatever it asks for."""
+
     def prepare(self):
         """Put the input files into the folders of a new task. Raises EnvironmentError.
 

@@ -72,6 +72,9 @@ def apply(slot, arguments_path, readable):
         _tell(slot, "wasi, Python %s" % sys.version.split()[0])
         return False
     _limit("RLIMIT_CORE", 0)
+    if names.UNCONFINED_VARIABLE in os.environ:  # only supervisor/shared_disk.py sets it
+        _tell(slot, "none (shared_disk), Python %s" % sys.version.split()[0])
+        return False
     # An earlier process of the task may have removed the client's file; the supervisor's variable stays.
     has_client = names.DECOYS_VARIABLE in os.environ or os.path.exists(os.path.join(slot, init_data.NAME))
     if not has_client:

@@ -54,13 +54,14 @@ _LIBRARIES = (
 def of_computer(error, frames, slot, folder):
     """Return an Unloadable if the computer caused an exception of the task, otherwise None.
 
-    Without a client, no other computer can run the task: the exception is the result.
+    Without a client, no other computer can run the task: the exception is the result. On a shared disk it is,
+    too: all computers have the same files and packages there, and the task may have had effects.
 
     Args:
         frames: its traceback.
         folder: the absolute path of the task's folder, which has the program's modules.
     """
-    if not os.path.exists(os.path.join(slot, init_data.NAME)):
+    if names.UNCONFINED_VARIABLE in os.environ or not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
     chain = _chain(error, frames)
     is_disk_full = disk_use.note_if_full([cause for cause, _ in chain])

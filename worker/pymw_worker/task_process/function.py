@@ -7,9 +7,9 @@ import types
 
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError, ModuleMissing, Unloadable
-from pymw_worker.formats import arguments, bundle
+from pymw_worker.formats import bundle
 from pymw_worker.system import durable, paths
-from pymw_worker.task_process import in_wasi, leaving, left_files, lookups
+from pymw_worker.task_process import in_wasi, leaving, left_files, lookups, shared_disk
 from pymw_worker.task_process.loading import Loader
 
 _loaders = []  # that of the task's program
@@ -27,9 +27,9 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
             replace them.
     """
     code = bundle.read(bundle_path)
-    task_arguments = arguments.read(arguments_path)
-    if task_arguments.bundle != code.digest:
-        raise Unloadable("the arguments were made for another code bundle")
+    task_arguments, wish = _read_arguments(arguments_path, [code.digest])
+    if wish:
+        shared_disk.begin_job(wish)
     check(code)
     code.unpack(folder)
     left_files.note_unpacked()
@@ -38,6 +38,8 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
 
         large_files.check(code, folder)
     sys.path.insert(1, folder)
+    if wish:
+        shared_disk.enter(wish, code)
     in_wasi.look_again()
     _forget(preloaded, folder)
     _offer_programs(code, folder)
@@ -54,10 +56,12 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
 
 def load_next(bundle_path, arguments_path, folder):
     """In a kept process: do what `load` does for a later job, whose function is loaded already."""
-    task_arguments = arguments.read(arguments_path)
-    if task_arguments.bundle not in _functions:
-        raise Unloadable("the arguments were made for another code bundle")
+    task_arguments, wish = _read_arguments(arguments_path, _functions)
+    if wish:
+        shared_disk.begin_job(wish)
     write_main(folder, "pymw_worker.task_process.function", bundle_path, arguments_path)
+    if wish and wish.is_in_place:
+        folder = wish.directory
     try:
         current = os.getcwd()
     except OSError:  # an earlier call has removed it
@@ -69,6 +73,14 @@ def load_next(bundle_path, arguments_path, folder):
         os.chdir(current)
     left_files.accept()
     return _functions[task_arguments.bundle], args, kwargs
+
+
+def _read_arguments(path, digests):
+    """Return what shared_disk.read does, for a job that must have one of these bundles. Raises as `load`."""
+    task_arguments, wish = shared_disk.read(path)
+    if task_arguments.bundle not in digests:
+        raise Unloadable("the arguments were made for another code bundle")
+    return task_arguments, wish
 
 
 def load_call(pickled_arguments):
@@ -126,8 +138,12 @@ def _offer_programs(code, folder):
 
 def load_names(bundle_path, arguments_path, namespace):
     """Load function and arguments again, into __main__ of another process of the task."""
+    code = bundle.read(bundle_path)
+    task_arguments, wish = _read_arguments(arguments_path, [code.digest])
+    if wish:
+        shared_disk.find_modules_in_place(wish, code)
     lookups.begin()
-    load_names_of(bundle.read(bundle_path), arguments.read(arguments_path).pickle, namespace)
+    load_names_of(code, task_arguments.pickle, namespace)
 
 
 def load_names_of(code, pickled_arguments, namespace):

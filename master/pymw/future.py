@@ -57,6 +57,7 @@ class Future(concurrent.futures.Future[T]):
         options: The task's options, such as its time limit.
         key: 16 bytes that identify the task in its run; None outside a run.
         record: The run's record of the task; None outside a run.
+        checkpoints: With the option shared_disk, the name of the directory with its checkpoints.
         submitted: Unix time of submission.
         started: Unix time at which a worker began with the last attempt; None before.
         attempts: How often the task was given to the interface.
@@ -81,6 +82,7 @@ class Future(concurrent.futures.Future[T]):
         "bundle",
         "call",
         "carried",
+        "checkpoints",
         "end",
         "key",
         "options",
@@ -112,6 +114,7 @@ class Future(concurrent.futures.Future[T]):
         self.owner = owner
         self.key: bytes | None = None
         self.record: Any = None
+        self.checkpoints = ""
         self.submitted = time.time()
         self.started: float | None = None
         self.attempts = 0

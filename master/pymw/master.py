@@ -37,8 +37,8 @@ from pymw.programs.own_modules import by_value, import_hook
 from pymw.programs.user_function import UserFunctions
 from pymw.system import interrupts, program_end
 from pymw.system.doubts import warn
-from pymw.tasks import checks
-from pymw.tasks.declarations import Support
+from pymw.tasks import checks, shared_disk
+from pymw.tasks.declarations import Interfaces, Support
 from pymw.tasks.options import Options, TaskOptions
 
 if TYPE_CHECKING:
@@ -185,6 +185,7 @@ class Master(concurrent.futures.Executor):
         self, fn: Callable[..., Any], args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
     ) -> Future[Any]:
         """Return a task that is not submitted yet. Raises FunctionError."""
+        options = self._with_place(options)
         if True in options.outputs:
             options = options.changed(in_place=True)
         if isinstance(fn, Command) and not self._interface.in_process:
@@ -203,6 +204,13 @@ class Master(concurrent.futures.Executor):
         self._dispatcher.identify(task, args, kwargs, files_key)
         implied_outputs.ask_for(task)
         return task
+
+    def _with_place(self, options: Options) -> Options:
+        """Return options that name the program's Python and directory, if tasks need that for shared_disk."""
+        if options.shared_disk is not True or self._interface.kind not in Interfaces.WITH_WORKER:
+            return options
+        checkpoints = self._dispatcher.checkpoints.directory() if self._interface.on_volunteers else ""
+        return options.changed(shared_disk=shared_disk.of_program(checkpoints))
 
     def _create_of_command(
         self, command: Command, args: tuple[Any, ...], kwargs: dict[str, Any], options: Options
@@ -238,8 +246,8 @@ class Master(concurrent.futures.Executor):
 
     def _runs_in_place(self, options: Options) -> bool:
         """Return whether tasks run in the program's folder, and so have all files that they name."""
-        needs_own_folder = bool(options.outputs or options.listed_files)
-        return self._interface.in_process or (self._interface.in_place and not needs_own_folder)
+        sees_folder = self._interface.in_place or self._with_place(options).place is not None
+        return self._interface.in_process or (sees_folder and not options.needs_own_folder)
 
     def _looks_at_named_files(self, options: Options) -> bool:
         """Return whether the files that calls name are needed: to send them, or for the keys of a run."""
@@ -339,7 +347,7 @@ class Master(concurrent.futures.Executor):
         return list(self._map(fn, source, None, chunksize, None, errors, True))
 
     def _expect_files(self, fn: Callable[..., Any], iterables: tuple[Any, ...], star: bool) -> None:
-        if self._options.sends_named_files:
+        if self._options.sends_named_files and not self._runs_in_place(self._options):
             written = self._options.outputs_in_place
             self._named_files.expect(fn, calls_of_map(iterables, star), written, self._dispatcher.is_output)
 
@@ -410,6 +418,7 @@ class Master(concurrent.futures.Executor):
         `shares_jobs`, several may go into one volunteer's job.
         """
         other = self.options()
+        other._options = self._with_place(self._options)
         other._named_files = self._named_files.for_many_calls()
         other._functions = self._functions.for_many_calls(shares_jobs)
         return other

@@ -38,6 +38,7 @@ from typing import TYPE_CHECKING, Any
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
 from pymw.dispatching import account
+from pymw.dispatching.checkpoints import Checkpoints
 from pymw.dispatching.marks import Marks
 from pymw.dispatching.stage_display import StageDisplay
 from pymw.dispatching.task_findings import TaskFindings
@@ -153,6 +154,7 @@ class Dispatcher(Owner):
         self._queue = TaskQueue()
         self._running: set[Task] = set()
         self._open = 0  # tasks that are not settled
+        self.checkpoints = Checkpoints()
 
     # Called by the master.
 
@@ -268,6 +270,7 @@ class Dispatcher(Owner):
             self._running.clear()
         with ExitStack() as stack:  # every step, whatever the program's callbacks raise
             stack.callback(program_end.stop_waiting_for, self)
+            stack.callback(self.checkpoints.close)
             if self.display is not None:
                 stack.callback(self.display.stop)
             stack.callback(self._files.close)
@@ -305,6 +308,7 @@ class Dispatcher(Owner):
 
     def note_cancelled(self, task: Task) -> None:
         self._cancel_work(task)
+        self.checkpoints.remove([task])
         self._count({(task.work.name, "cancelled"): 1})
 
     def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
@@ -441,6 +445,7 @@ class Dispatcher(Owner):
         """Settle the futures of tasks that have ended."""
         ended: Counter[tuple[str, str]] = Counter()
         raised: BaseException | None = None
+        self.checkpoints.remove([task for task, _, error, _ in settled if error is None])
         for task, value, error, end in settled:
             work = task.work  # an Executor's task drops it when it has ended
             try:
@@ -511,8 +516,9 @@ class Dispatcher(Owner):
     def identify(self, task: Task, args: tuple[Any, ...], kwargs: dict[str, Any], files: bytes = b"") -> None:
         """Complete a new task; `files` is the key of the files that it names. Raises FunctionError."""
         options, work = task.options, task.work
-        # Tasks of the worker, which has the runtimes, always run in another folder.
-        if task.bundle is not None and (options.files or options.outputs or self._interface.has_runtimes):
+        # Tasks of the worker, which has the runtimes, run in another folder unless they share the disk.
+        is_elsewhere = self._interface.has_runtimes and not options.shared_disk
+        if task.bundle is not None and (options.files or options.outputs or is_elsewhere):
             group = work if work.shares_jobs else None
             task.bundle = self._folders.placed(task.bundle, options, group, task.writes)
         if not self.may_have_values:
@@ -663,6 +669,7 @@ class Dispatcher(Owner):
             for task in tasks:
                 if task.options.outputs:
                     self._files.place(task)  # this reports errors
+            self.checkpoints.identify(tasks)
             fresh = self.announce(tasks)
             if fresh:
                 self._interface.start(fresh)

@@ -65,8 +65,7 @@ class Repetitions:
             return False
         wide = platform_names.named(WIDE).intersection(options.platforms or platform_names.known())
         is_repetition = wide == set(options.platforms)
-        # A task with the network may have had effects.
-        if options.network or is_repetition or wide.isdisjoint(self._attended_platforms(options)):
+        if options.has_effects or is_repetition or wide.isdisjoint(self._attended_platforms(options)):
             end.advice = end.advice or (
                 f"The task has run on a {NARROW} computer ({platform}), whose limits may be the cause: "
                 f'platforms="{WIDE}" keeps tasks from such computers.'

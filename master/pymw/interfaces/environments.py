@@ -189,7 +189,7 @@ class Environments:
 
     def _request(self, code: CodeBundle, options: Options) -> Request | None:
         """Return what a task asks for; None if it has no layers in any case."""
-        if options.environment is False or options.runtime:
+        if options.environment is False or options.runtime or options.shared_disk:
             return None
         if code.digest not in self._imports:
             self._imports[code.digest] = task_imports.of(code)

@@ -427,6 +427,7 @@ class GenericInterface(Interface):
             live=arguments.Live(output=task.options.live_output),
             keep=_PROGRAM if may_keep_process(task, bool(self.job_seconds)) else "",
             map_name=task.work.map_name,
+            wish=task.options.wish([task.checkpoints]),
         )
         digest = self._written[code.unbound_digest].digest
         content = arguments.write(digest, f"{task.work.name} {number}", call, for_worker)

@@ -123,7 +123,7 @@ class BundleCache:
         self.is_source = options.portable or isinstance(function, Command)
         self._function = function
         self._options = options
-        self._workers = workers
+        self._workers = workers.on_shared_disk if options.place else workers
         self._add_cost = add_cost
         self._first_pickles: PickleCache | None = None  # see MapBundles
         # Several threads may submit, so this is never changed in place.
@@ -215,7 +215,7 @@ class BundleCache:
 
     def _files_now(self) -> _Files:
         paths = [path for _, path in self._options.matched_files()]
-        if isinstance(self._function, Command) and (paths or not self._workers.is_local):
+        if isinstance(self._function, Command) and (paths or not self._workers.sees_program):
             paths += filter(is_file, self._function.named())
         return _Files(self._workers.folder(), data_files.stamps(paths) if paths else None)
 

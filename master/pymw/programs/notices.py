@@ -14,8 +14,9 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from functools import cached_property
 from types import CodeType
 from typing import Any
 
@@ -62,6 +63,7 @@ class Workers:
         is_program: Whether tasks run in the program's own process, where nothing differs.
         gets_blobs: Whether large data and a partial's values reach them beside the bundle.
         gets_environment: Whether they follow the program's changes of environment variables.
+        shares_disk: Whether they run tasks in the program's Python, as the option shared_disk asks.
         replaces: The pool that the program was written for.
         keeps_changes: Whether a process keeps all that tasks change, as after an initializer.
         inherited: The objects that they share with the program as its forks, by id.
@@ -76,6 +78,7 @@ class Workers:
     is_program: bool = False
     gets_blobs: bool = False
     gets_environment: bool = False
+    shares_disk: bool = False
     replaces: ReplacedPool = ReplacedPool.NONE
     keeps_changes: bool = False
     inherited: Mapping[int, Any] = field(default_factory=dict)
@@ -92,9 +95,19 @@ class Workers:
         return self.is_local and not self.is_stored
 
     @property
+    def sees_program(self) -> bool:
+        """Whether they may have the program's files and environment variables."""
+        return self.is_local or self.shares_disk
+
+    @cached_property
+    def on_shared_disk(self) -> Workers:
+        """The same workers, for tasks with the option shared_disk."""
+        return replace(self, shares_disk=True, gets_environment=True)
+
+    @property
     def is_rehearsal(self) -> bool:
         """Whether they are the volunteers' worker on this computer."""
-        return self.gets_environment and not self.is_local
+        return self.gets_environment and not self.sees_program
 
     @property
     def restarts_pool(self) -> bool:

@@ -17,6 +17,7 @@ from pymw.interfaces.base import Interface
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.runs import store
+from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
 from pymw.runs.run import RunDispatcher
@@ -69,6 +70,7 @@ def withdraw(folder: Path, changes: Mapping[str, Any]) -> int:
             finally:
                 interface.close()
             kept.release_all()
+        StoredCheckpoints(kept).remove_all()
     return len(left)
 
 

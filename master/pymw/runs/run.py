@@ -41,6 +41,7 @@ from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
 from pymw.runs import live_account, promise, record, run_folder, store, unkeyed
+from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.left_calls import LeftCalls
 from pymw.runs.leftovers import StoredLeftovers
@@ -107,7 +108,9 @@ class RunDispatcher(Dispatcher):
             self._files_to: Path | None = files_to
             self._has_files = False  # whether a task may have output files
             files = OutputFiles(self._store.folder / "files", lambda task: task.record.number)
+            checkpoints = StoredCheckpoints(self._store)
             super().__init__(interface, match, files)
+            self.checkpoints = checkpoints
         except BaseException:
             self._recorder.close()
             raise
@@ -499,6 +502,8 @@ class RunDispatcher(Dispatcher):
             self._remove(task)
         elif not is_earlier:
             self._cancel_work(task)
+        if self._adopts and not self._is_leaving:
+            self.checkpoints.remove([task])
         self._count({(task.work.name, "cancelled"): 1})
 
     def _cancel_work(self, task: Task) -> None:

@@ -13,6 +13,7 @@ Users may read the database with other tools, so its tables are a format:
     uses       the number of the last program that has called a function
     sources    a key of a function's text, by which another Python finds its results
     jobs       the terms that a project's job was made with, by the name in its tasks' handles
+    checkpoints  the identifier of an unfinished call with the option shared_disk, by its task's key
     settings   texts by name, such as the workers' hash seed and how the interface was made
 """
 
@@ -23,7 +24,7 @@ import os
 import sqlite3
 import threading
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
@@ -203,6 +204,7 @@ class Store:
         write(_USES.format(""))
         write("CREATE TABLE IF NOT EXISTS sources (source BLOB PRIMARY KEY, function INTEGER, python TEXT)")
         write("CREATE TABLE IF NOT EXISTS jobs (name TEXT PRIMARY KEY, terms TEXT NOT NULL)")
+        write("CREATE TABLE IF NOT EXISTS checkpoints (key BLOB PRIMARY KEY, identifier TEXT NOT NULL)")
         write("INSERT OR IGNORE INTO settings VALUES ('hash seed', ?)", (hash_seed.of_program(),))
         write("COMMIT")  # the reader's connection sees the tables that an older run lacked only from now on
         if is_program:
@@ -276,6 +278,20 @@ class Store:
     def terms(self) -> dict[str, str]:
         """Return what `save_terms` has saved. Raises RunError."""
         return dict(self._rows("SELECT name, terms FROM jobs"))
+
+    def checkpoints(self) -> dict[bytes, str]:
+        """Return the identifiers of calls' checkpoints, by their tasks' keys. Raises RunError."""
+        return dict(self._rows("SELECT key, identifier FROM checkpoints"))
+
+    def save_checkpoints(self, identifiers: Mapping[bytes, str]) -> None:
+        """Add to `checkpoints`. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.executemany("INSERT OR REPLACE INTO checkpoints VALUES (?, ?)", identifiers.items())
+
+    def forget_checkpoints(self, keys: Iterable[bytes]) -> None:
+        """Remove from `checkpoints`. Raises RunError."""
+        with error_context(self.folder, "written"), self._writing, transaction(self._writer):
+            self._writer.executemany("DELETE FROM checkpoints WHERE key = ?", [(key,) for key in keys])
 
     def call_seconds(self) -> dict[str, float]:
         """Return the mean run time of the finished tasks, by their functions' names. Raises RunError."""

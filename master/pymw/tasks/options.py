@@ -11,7 +11,7 @@ import difflib
 import json
 import re
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from os import PathLike, fsencode, fspath
@@ -24,12 +24,14 @@ from pymw_packager.user_path import user_path
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle
 from pymw_worker.formats.arguments import WorkerOptions
+from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.gpu.cards import TITLES
 
 from pymw.files import file_names, listed_patterns
-from pymw.tasks import agreement, checks
+from pymw.tasks import agreement, checks, shared_disk
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
+from pymw.tasks.shared_disk import Place
 
 ModuleLike = str | PathLike[str] | ModuleType
 Files = Mapping[str, str | PathLike[str]] | Iterable[str | PathLike[str] | bool]
@@ -263,6 +265,8 @@ class Options:
         gpu_memory: The bytes of memory that this GPU must have.
         platforms: For boinc, the only computers that get the task: "64-bit", "linux", "windows", "macos",
             two words such as "64-bit linux", one of BOINC's names of platforms, or a list of these.
+        shared_disk: For boinc and generic, run the task in the program's own Python and directory, without a
+            sandbox. Only computers of `join-script --shared-disk` get it (docs/scientists/guide-cluster.md).
 
     Raises:
         TypeError, ValueError: An option has a wrong type or value.
@@ -344,6 +348,9 @@ class Options:
     )
     keep_process: bool | None = _of_computer(None, _optional_flag, Interfaces.WITH_WORKER)
     platforms: tuple[str, ...] = _of_computer((), _platforms, Interfaces.BOINC)
+    shared_disk: bool | Place = _option(  # noqa: RUF009  it returns a field
+        False, shared_disk.checked, Changes.CODE, Sharing.EQUAL, Interfaces.WITH_WORKER, Support.NEEDLESS
+    )
 
     def __post_init__(self) -> None:
         for name, declaration in DECLARATIONS.items():
@@ -354,6 +361,8 @@ class Options:
             raise ValueError('gpu_memory is for tasks with a GPU: set gpu="opencl", "webgpu" or "cuda"')
         if self.gpu and self.runtime:
             raise ValueError(f'gpu="{self.gpu}" cannot be used with runtime="wasi": its tasks have no GPU')
+        if self.shared_disk and self.runtime:
+            raise ValueError('shared_disk=True cannot be used with runtime="wasi": its tasks see no disk')
         if self.runtime:
             _check_for_wasi(self.network, self.cores, self.memory)
 
@@ -446,12 +455,33 @@ class Options:
     def for_worker(self, **of_interface: Any) -> WorkerOptions:
         """Return the options that the volunteers' worker reads, with those that the interface decides."""
         return WorkerOptions(
-            network=self.network,
+            network=self.network and not self.shared_disk,  # which needs no app version with --network
             outputs=self.listed_outputs,
             timeout=self.timeout,
             gpu=self.card,
             **of_interface,
         )
+
+    @property
+    def place(self) -> Place | None:
+        """Where PyMW's worker runs a submitted task that has the option shared_disk; None for other tasks."""
+        return self.shared_disk if isinstance(self.shared_disk, Place) else None
+
+    def wish(self, calls: Sequence[str], data: Sequence[str] = ()) -> Wish | None:
+        """Return that place for an arguments file, with the calls' identifiers and the data files' names."""
+        if self.place is None:
+            return None
+        return Wish(**self.place._asdict(), calls=calls, data=data, is_in_place=not self.needs_own_folder)
+
+    @property
+    def needs_own_folder(self) -> bool:
+        """Whether a task has a separate folder even where it could run in the program's."""
+        return bool(self.outputs or self.listed_files)
+
+    @property
+    def has_effects(self) -> bool:
+        """Whether a task on a project's computer can change something outside of its folder."""
+        return bool(self.network or self.shared_disk)
 
     @property
     def card(self) -> tuple[str, int] | None:
@@ -474,6 +504,8 @@ class Options:
     @staticmethod
     def from_kept(values: Mapping[str, Any]) -> Options:
         """Read what `to_keep` has returned. An agreement that was a function is lost."""
+        if isinstance(place := values.get("shared_disk"), list):
+            values = {**values, "shared_disk": shared_disk.from_kept(place)}
         kept = values.get("agreement")
         if kept is None or kept == agreement.FUNCTION:
             return Options().changed(**{**values, "agreement": None})
@@ -523,6 +555,7 @@ class TaskOptions(TypedDict, total=False):
     gpu_memory: float | None
     keep_process: bool | None
     platforms: str | Iterable[str] | None
+    shared_disk: bool
 
 
 DECLARATIONS: dict[str, Declaration] = {

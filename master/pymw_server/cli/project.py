@@ -91,6 +91,11 @@ def add_to(commands: Any) -> None:
     _add_serve(actions)
     join = _command(actions, "join-script", "write a script with which computers join", "join_script")
     join.add_argument("--output", metavar="FILE", type=user_path, help="the file to write (default: stdout)")
+    join.add_argument(
+        "--shared-disk",
+        action="store_true",
+        help="also run calls that have shared_disk=True: under your account, and without a sandbox",
+    )
     _add_moves(actions)
     status = _command(actions, "status", "show the tasks, computers and problems", "status")
     status.add_argument(

@@ -63,6 +63,9 @@ class EmbeddedBackend(Backend):
     def sends_files(self) -> bool:
         return self._project.sends_files()
 
+    def shares_disks(self) -> bool:
+        return self._project.shares_disks()
+
     def cards(self) -> tuple[Sequence[str], int | None]:
         return self._project.gpus(), None
 

@@ -292,6 +292,12 @@ class Project:
             versions = app_versions.all_versions(db)
         return app_versions.gpus(self._layout, versions)
 
+    def shares_disks(self) -> bool:
+        """Return whether computers get a worker that supports the option shared_disk."""
+        with self._reading() as db:
+            versions = app_versions.all_versions(db)
+        return app_versions.share_disks(self._layout, versions)
+
     def sends_files(self) -> bool:
         """Return whether volunteers get a worker that supports output files."""
         with self._reading() as db:

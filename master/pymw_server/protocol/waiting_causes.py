@@ -38,6 +38,10 @@ _CUT_OFF = (
     "it was cut off {times} times because its computer left, after at most {longest}: if that was the time "
     "limit of batch jobs, give them more time, or make the calls shorter"
 )
+_CUT_OFF_ON_SHARED_DISK = (
+    "it was cut off {times} times because its computer left, after at most {longest}: it continues from its "
+    "last checkpoint, but if it saves none, batch jobs need more time"
+)
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
@@ -180,6 +184,8 @@ class JobFacts:
         is_per_account: whether only one computer of each account may have it.
         was_sent: whether any computer has had it.
         cut_offs: for how many seconds it had been computed, each time that its computer left.
+        has_shared_disk: whether it has the option shared_disk.
+        refusal: why a computer cannot use that disk; "" if all can.
     """
 
     holders: Sequence[Holder] = ()
@@ -198,6 +204,8 @@ class JobFacts:
     is_per_account: bool = False
     was_sent: bool = True
     cut_offs: Sequence[float] = ()
+    has_shared_disk: bool = False
+    refusal: str = ""
 
 
 def _no_computer(url: str) -> str:
@@ -305,6 +313,9 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         return Reason("comparison", "its results have come, and the project has yet to check them")
     reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
     reason = _with_cut_offs(reason, job)
+    if job.refusal:
+        text = f"{reason.text}; {job.refusal}"
+        reason = replace(reason, kind=f"unshared-{reason.kind}", text=text, is_fixable=True)
     if job.errors and job.problem and reason.kind != "clock":
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"
@@ -325,7 +336,8 @@ def _with_cut_offs(reason: Reason, job: JobFacts) -> Reason:
     cut_offs = [seconds for seconds in job.cut_offs if seconds >= _LEAST_CUT_OFF]
     if len(cut_offs) < 2:
         return reason
-    advice = _CUT_OFF.format(times=len(cut_offs), longest=duration(max(cut_offs)))
+    words = _CUT_OFF_ON_SHARED_DISK if job.has_shared_disk else _CUT_OFF
+    advice = words.format(times=len(cut_offs), longest=duration(max(cut_offs)))
     return replace(reason, kind="cut-off", text=f"{reason.text}; {advice}", is_fixable=True)
 
 

@@ -50,6 +50,7 @@ EXAMPLES: dict[str, dict[str, Any]] = {
     "gpu": {"gpu": "opencl"},
     "gpu_memory": {"gpu": "opencl", "gpu_memory": 1e9},
     "platforms": {"platforms": "64-bit"},
+    "shared_disk": {"shared_disk": True},
 }
 
 # Options that need a graphics card, a runtime, an index of packages, a worker that stays or unlike computers,
@@ -62,6 +63,7 @@ SHOWN_ELSEWHERE = {
     "environment": "layers",
     "keep_process": "stay",
     "platforms": "remote",
+    "shared_disk": "master",
 }
 
 

@@ -99,6 +99,10 @@ class StatesOffers:
         """Return whether tasks may have output files."""
         return True
 
+    def shares_disks(self) -> bool:
+        """Return whether tasks may have the option shared_disk."""
+        return False
+
     def offers_cores(self, cores: int) -> bool:
         """Return whether a task may use this many cores."""
         return True

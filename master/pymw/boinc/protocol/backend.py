@@ -86,7 +86,7 @@ class Job:
         blobs_size: the bytes in these.
         layers, platforms: more inputs, and the platforms for which these were chosen.
         layers_disk: bytes that its layers take on a computer.
-        function, calls, network, priority, is_transient: as in Workunit.
+        function, calls, network, priority, shared_disk, is_transient: as in Workunit.
     """
 
     name: str
@@ -106,6 +106,7 @@ class Job:
     own_data: frozenset[str] = frozenset()
     lifetimes: Mapping[str, int] = field(default_factory=dict)
     blobs_size: int = 0
+    shared_disk: str = ""
 
     @property
     def runs_on(self) -> tuple[str, ...]:
@@ -156,6 +157,7 @@ class Job:
             function=self.function,
             calls=self.calls,
             network=self.network,
+            shared_disk=self.shared_disk,
             priority=float(max(-HIGHEST_PRIORITY, min(self.priority, HIGHEST_PRIORITY))),
             is_transient=self.is_transient,
         )
@@ -357,6 +359,9 @@ class DescribedBackend(Backend):
 
     def sends_files(self) -> bool:
         return self._facts.output_files
+
+    def shares_disks(self) -> bool:
+        return self._facts.shared_disk
 
     def offers_cores(self, cores: int) -> bool:
         return self._facts.cores in (ANY_CORES, cores)

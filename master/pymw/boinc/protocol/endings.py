@@ -23,7 +23,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
 from pymw.results import Reader
 from pymw.results.worker_files import Outputs, digest_of_files, read_ending
-from pymw.tasks import ending
+from pymw.tasks import ending, shared_disk
 from pymw.tasks.ending import Ending
 
 _REASONS = {
@@ -106,6 +106,7 @@ class Attempt:
         result: the returned file; None if there is none, or if it is not needed.
         processors, fpops: of the computer, and the operations a second of each by the client's benchmark; 0:
             unknown.
+        is_scripts: whether a join script has started the computer.
     """
 
     name: str
@@ -121,6 +122,7 @@ class Attempt:
     result: Path | None = None
     processors: int = 0
     fpops: float = 0.0
+    is_scripts: bool = False
 
 
 def failed(job: str, mask: int, attempts: Sequence[Attempt]) -> FinishedJob:
@@ -148,6 +150,8 @@ def failure_reason(job: str, mask: int) -> str:
 def facts(attempt: Attempt) -> dict[str, str]:
     """Return which computer did the work, and how long it took, for FinishedJob.by."""
     computer = {"processors": str(attempt.processors), "fpops": f"{attempt.fpops:.3e}"}
+    if attempt.is_scripts:
+        computer[shared_disk.SCRIPT_FACT] = "yes"
     return (computer if attempt.processors else {}) | {
         "host": str(attempt.host),
         "boinc-platform": attempt.platform,

@@ -32,7 +32,15 @@ LOWEST_PRIORITY = -HIGHEST_PRIORITY  # of the calls of loops that their program 
 VERSION = "version"  # one of the values of Workunit.alike
 
 _BOUNDS = ("max_nbytes", "delay_bound", "rsc_fpops_est", "rsc_fpops_bound", "memory_bound", "disk_bound")
-_ADDED = {"alike": False, "by_program": False, "cores": 1, "runtime": "", "gpu": "", "gpu_memory": 0}
+_ADDED = {
+    "alike": False,
+    "by_program": False,
+    "cores": 1,
+    "runtime": "",
+    "gpu": "",
+    "gpu_memory": 0,
+    "shared_disk": "",
+}
 
 # Clients keep sticky files forever, unless the server limits the time after their last use.
 STICKY_SECONDS = 14 * 86400
@@ -126,6 +134,7 @@ class Workunit:
         runtime: the one that the app version must have; "" for a Python. Its replicas go to any platforms.
         platforms: only app versions of these may run it; empty: all may.
         gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
+        shared_disk: a digest of the Python and the directories that its computer must see; "" for none.
         function, calls: the name of the function that it calls, and how often. They are not a part of its
             text.
         network: whether its task may use the network, and so may have effects; None if that is unknown. This
@@ -156,6 +165,7 @@ class Workunit:
     platforms: tuple[str, ...] = ()
     gpu: str = ""
     gpu_memory: int = 0
+    shared_disk: str = ""
     function: str = field(default="", compare=False)
     calls: int = field(default=1, compare=False)
     network: bool | None = field(default=None, compare=False)

@@ -119,6 +119,7 @@ class Facts:
         gpu_memory: bytes that each task's card has at least; None if programs choose.
         layer_apps: a stock server's applications for single platforms, which send layers (layer_list.py).
         keep_batches: the days after which an embedded project deletes uncollected results; 0 for never.
+        shared_disk: whether tasks may have that option.
     """
 
     app: str
@@ -135,6 +136,7 @@ class Facts:
     gpu_memory: int | None = None
     layer_apps: tuple[str, ...] = ()
     keep_batches: float = 0.0
+    shared_disk: bool = False
 
     @property
     def gpu(self) -> str:
@@ -145,7 +147,13 @@ class Facts:
         """Return the content of the file."""
         content = {"format": FORMAT, **asdict(self)}
         usual = {"pythons": (), "messages": False, "output_files": False, "cores": 1, "runtimes": ("",)}
-        usual |= {"gpus": ("",), "gpu_memory": None, "layer_apps": (), "keep_batches": 0}
+        usual |= {
+            "gpus": ("",),
+            "gpu_memory": None,
+            "layer_apps": (),
+            "keep_batches": 0,
+            "shared_disk": False,
+        }
         for name, value in usual.items():
             if content[name] == value:
                 del content[name]
@@ -207,6 +215,7 @@ def parse(data: bytes) -> Facts:
         pythons=_pythons(content.get("pythons", [])),
         messages=content.get("messages") is True,
         output_files=content.get("output_files") is True,
+        shared_disk=content.get("shared_disk") is True,
         cores=_integer("cores", content.get("cores", 1), 0, MOST_CORES),
         runtimes=_words("runtimes", content.get("runtimes", [""])),
         targets=targets.parse(content),

@@ -48,6 +48,7 @@ def job(workunit: Workunit) -> str:
         "<by_program/>\n" if workunit.by_program else "",
         element("runtime", workunit.runtime) if workunit.runtime else "",
         element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
+        element("shared_disk", workunit.shared_disk) if workunit.shared_disk else "",
         _platforms(workunit.platforms),
         function_element(workunit.function) + element("calls", workunit.calls) if workunit.function else "",
         "" if workunit.network is None else element("network", int(workunit.network)),

@@ -28,6 +28,7 @@ from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.system import files
+from pymw.tasks import shared_disk
 
 log = logging.getLogger(__name__)
 _PAUSE = 10.0  # seconds after a write error, such as a full disk, until files are fetched again
@@ -250,6 +251,8 @@ def _by(fields: Fields) -> dict[str, str]:
     """Return which computer did the work, and how long it took. Stock servers do not name the computer."""
     tags = {"host": "hostid", "boinc-platform": "platform"}
     by = {name: text for name, tag in tags.items() if (text := fields.text(tag, 64))}
+    if "join_script" in fields:
+        by[shared_disk.SCRIPT_FACT] = "yes"
     if "elapsed_time" in fields:
         by["cpu"] = f"{fields.number('cpu_time'):.3f}"
         by["elapsed"] = f"{fields.number('elapsed_time'):.3f}"

@@ -24,6 +24,7 @@ from pymw.boinc.remote.http import ReplyTooLarge
 from pymw.boinc.remote.job_states import DONE, ERROR, JobStates
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc
+from pymw.tasks import shared_disk
 
 log = logging.getLogger(__name__)
 _MAX_PROCESSORS = 10**7
@@ -139,5 +140,7 @@ class News:
 def _by(fields: Fields) -> dict[str, str]:
     """Return the facts of a job's computer, as FinishedJob.by."""
     by = {"host": fields.text("hostid", 64), "boinc-platform": html.unescape(fields.text("platform", 64))}
+    if "join_script" in fields:
+        by[shared_disk.SCRIPT_FACT] = "yes"
     numbers = {name: f"{fields.number(name):.3f}" for name in ("cpu", "elapsed", "fpops")}
     return by | numbers

@@ -14,13 +14,16 @@ from pymw.dispatching.repairs.additions import Refusal
 from pymw.dispatching.repairs.causes import Causes
 from pymw.interfaces.base import Task
 from pymw.programs.command import Command
+from pymw.tasks import shared_disk
+from pymw.tasks.ending import Ending
 
 _MAX_NAMES = 20
 
 
-def of_failure(task: Task, causes: Causes, refused: Mapping[str, Refusal]) -> str:
+def of_failure(task: Task, end: Ending, causes: Causes, refused: Mapping[str, Refusal]) -> str:
     """Return the note for a task's exception; "" if this computer has nothing that the task has lacked."""
-    return "\n".join(_lines(task, causes, refused))
+    note = "\n".join(_lines(task, causes, refused))
+    return note + shared_disk.advice(end.facts) if note and not _is_from_shell(task) else note
 
 
 def of_success(task: Task, modules: list[str], packages: list[str], programs: list[str]) -> str:

@@ -114,7 +114,7 @@ class Repairer:
 
     def _may_add(self, options: Options) -> bool:
         """Return whether PyMW chooses a task's packages: a file that states them is followed as it is."""
-        if options.runtime or options.environment not in (None, True):
+        if options.runtime or options.shared_disk or options.environment not in (None, True):
             return False
         # Otherwise generic has no layers, and the task has all packages of its Python.
         return bool(self._interface.on_volunteers or options.environment or options.packages)
@@ -131,6 +131,8 @@ class Repairer:
     def _takes(self, task: Task, end: Ending) -> bool:
         """Hold an attempt that a package may mend; for any other, write the notes and return False."""
         if not task.done() and self._note_local_object(task, end):
+            return False
+        if task.options.shared_disk:  # it has all that the program has
             return False
         reported = [] if task.done() or end.error is not None else reports.of(end)
         found_only_here = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
@@ -149,7 +151,7 @@ class Repairer:
             log.debug("what a task has lacked cannot be looked up", exc_info=True)
             return False
         if not (causes.packages and self._may_add(task.options)):
-            end.advice = notes.of_failure(task, causes, _not_chosen(causes.packages, task.options))
+            end.advice = notes.of_failure(task, end, causes, _not_chosen(causes.packages, task.options))
             return False
         patience = _OUTAGE_SECONDS if proven.packages else _PATIENCE
         with self._lock:
@@ -236,7 +238,7 @@ class Repairer:
             overdue = {task: held for task, held in self._held.items() if now >= held.deadline}
         for task, held in overdue.items():
             refused = {name: Refusal(reason, (name,)) for name in held.causes.packages}
-            held.end.advice = notes.of_failure(task, held.causes, refused)
+            held.end.advice = notes.of_failure(task, held.end, held.causes, refused)
             self._give_back(task, held.end)
         if self._held:
             message = f"a task lacks a package, and PyMW keeps trying to add it: {reason}"
@@ -265,7 +267,7 @@ class Repairer:
             is_outdated = task in self._outdated
         # Not only if it has named an added package: that may have come as the dependency of another.
         end.is_repaired = is_outdated and any(name not in verdict.refused for name in causes.packages)
-        end.advice = notes.of_failure(task, causes, verdict.refused)
+        end.advice = notes.of_failure(task, end, causes, verdict.refused)
 
     def _verdict(self, task: Task, additions: Additions, packages: list[str]) -> Verdict:
         """Add packages. Raises NotReadyError or NetworkError if the project or the index does not answer."""

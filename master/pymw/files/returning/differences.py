@@ -38,7 +38,7 @@ from pymw.future import Future
 from pymw.programs.command import Command
 from pymw.programs.user_function import UserFunction
 from pymw.system import doubts
-from pymw.tasks import ending
+from pymw.tasks import ending, shared_disk
 from pymw.tasks.ending import Ending
 
 Task = Future[Any]
@@ -97,7 +97,7 @@ class Differences:
         self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
     ) -> None:
         """Name the differences in warnings, and in a note of the task's exception."""
-        if task.done():
+        if task.done() or (task.options.shared_disk and not task.options.needs_own_folder):
             return
         is_here = self._workers.may_be_here and not (task.options.files or task.options.outputs)
         with suppress(OSError, ValueError):
@@ -161,8 +161,9 @@ class Differences:
         missed = [name for name in missed if not file_watch.is_absolute(name) or Path(name) in lacking]
         missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]
         as_flags, named = _is_from_shell(task), self._named_by(task)
+        options, other_way = given_options(task), shared_disk.advice(end.facts, task.options.place)
         # Also as a warning: many programs never ask for the values of tasks that only write files.
-        if hint := file_hints.explain(error, end.traceback, given_options(task), missed, as_flags, named):
+        if hint := file_hints.explain(error, end.traceback, options, missed, as_flags, named, other_way):
             self._warnings.warn(f"{task.work.name} has failed. {hint}", task.work.name)
 
     def _tell_unwritten(self, task: Task, report: FileReport) -> None:

@@ -68,6 +68,7 @@ def explain(
     missed: Iterable[str] = (),
     as_flags: bool = False,
     of_call: Named = _NOTHING,
+    other_way: str = "",
 ) -> str:
     """Add the hint for a task in another folder to its exception, and return the hint, which may be "".
 
@@ -78,11 +79,14 @@ def explain(
         missed: Paths that the task has looked for in vain.
         as_flags: Whether to write the options of `pymw map`.
         of_call: The paths that the task names.
+        other_way: Follows any hint, except one for `pymw map`.
     """
     hint = ""
     # A name may be no path at all, and an exception's own methods may raise anything.
     with suppress(Exception, SystemExit):
         hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
+        if hint and not as_flags:
+            hint += other_way
         if hint and error is not None and sys.version_info >= (3, 11):
             BaseException.add_note(error, hint)
     return hint

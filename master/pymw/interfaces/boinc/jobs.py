@@ -30,6 +30,7 @@ from pymw.files import parcels, publishing
 from pymw.files.spool import StreamedContainer
 from pymw.interfaces import environments
 from pymw.interfaces.base import Task
+from pymw.interfaces.boinc import shared_disk
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
 from pymw.interfaces.kept_processes import may_keep_process
@@ -263,6 +264,8 @@ class JobMaker:
         self._refusals.warn_of_priority(options.priority)
         if no_card := self._refusals.of_card(options):
             return no_card
+        if options.place and (no_disk := shared_disk.refusal(self._backend, self.demand.target_nresults)):
+            return no_disk
         try:
             self._platforms_of(options)  # a task without layers is refused here, too
             plan = self.environments.plan(bundle, options)
@@ -272,7 +275,7 @@ class JobMaker:
         except InterfaceError as error:
             return error
         if refusal := self._refusals.of(
-            bundle, agreement, quorum, outputs, options.runtime, plan.brings_python
+            bundle, agreement, quorum, outputs, options.runtime, plan.brings_python or bool(options.place)
         ):
             return refusal
         seconds = options.seconds or self.demand.seconds
@@ -318,6 +321,7 @@ class JobMaker:
             most=most_files,
             keep=batch_of(name) if self._may_keep_process(task, demand) else "",
             map_name=task.work.map_name,
+            wish=shared_disk.wish(task, data_names),
         )
         return Job(
             name=name,
@@ -335,21 +339,26 @@ class JobMaker:
             layers_disk=plan.disk,
             function=task.work.name,
             calls=max(1, len(task.tasks)) if isinstance(task, PackedJob) else 1,
-            network=task.options.network,
+            network=task.options.has_effects,
+            shared_disk=task.options.place.digest if task.options.place else "",
             priority=self._priority(task),
             is_transient=self.is_transient,
             command_line=f"{line} {self._arguments}".strip(),
-            demand=dataclasses.replace(
-                demand,
-                max_nbytes=demand.max_nbytes + _OVERHEAD,
-                alike=not task.options.runtime and _alike(agreement),
-                by_program=agreements.kind_of(agreement) == agreements.FUNCTION,
-                sends_files=bool(task.options.outputs),
-                runtime=task.options.runtime,
-                gpu=task.options.gpu,
-                gpu_memory=task.options.gpu_memory or 0,
-                platforms=self._platforms_of(task.options),
-            ),
+            demand=self._for_project(demand, task.options, agreement),
+        )
+
+    def _for_project(self, demand: Demand, options: Options, agreement: Agreement) -> Demand:
+        """Return a task's requirements with all that the project must know of its options."""
+        return dataclasses.replace(
+            demand,
+            max_nbytes=demand.max_nbytes + _OVERHEAD,
+            alike=not options.runtime and _alike(agreement),
+            by_program=agreements.kind_of(agreement) == agreements.FUNCTION,
+            sends_files=bool(options.outputs),
+            runtime=options.runtime,
+            gpu=options.gpu,
+            gpu_memory=options.gpu_memory or 0,
+            platforms=self._platforms_of(options),
         )
 
     def stage_again(self) -> None:
@@ -504,6 +513,8 @@ class JobMaker:
 
 def _command_line(job: str, python: str, demand: Demand, options: Options, data_names: list[str]) -> str:
     """Return the options for the launcher and the worker. The data files have these names in the task."""
+    if options.place:
+        python = shared_disk.SUPERVISORS_PYTHON
     line = f"--python {python} --max-result {demand.max_nbytes} --task {job}"
     if options.runtime:
         line += f" --memory {demand.memory}"

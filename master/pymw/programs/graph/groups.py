@@ -123,7 +123,7 @@ def _pickle_group(component: _Component, snapshot: Snapshot, workers: Workers) -
             copied = {key: obj for key, obj in copied.items() if key not in workers.inherited}
         checks += task_checks.of_variable(variable.display_name(), copied, pickled.references)
         if variable.module in snapshot.modules.imported:
-            replacements |= _moving_paths(pickled.objects.values(), variable.module, workers.is_local)
+            replacements |= _moving_paths(pickled.objects.values(), variable.module, workers.sees_program)
         if not workers.is_private:
             replacements |= os_functions.replacements(pickled.objects, variable.module)
     has_other_pickle = bool(replacements)

@@ -94,7 +94,7 @@ class TaskChecks:
 
     def _folders_of_unknown_modules(self) -> tuple[str, ...]:
         """Return where a task of a run may find modules by a computed name, which its key does not cover."""
-        if not (self._workers.is_local and self._workers.is_stored):
+        if not (self._workers.sees_program and self._workers.is_stored):
             return ()
         if not self._snapshot.code.imports_by_name:
             return ()

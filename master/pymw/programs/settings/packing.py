@@ -65,7 +65,7 @@ class PackedSettings:
         self._may_set = _may_make_settings(snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
-        if not workers.is_local:
+        if not workers.sees_program:
             _warn_of_environment(workers, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:

@@ -7,12 +7,13 @@ from collections.abc import Mapping, Sequence
 from contextlib import closing
 from importlib import resources
 
+from pymw.boinc.protocol.markup import element
 from pymw_worker.supervisor import environment
 
 from pymw_server.embedded import private_client, signing_key
 from pymw_server.embedded.join.archives import Archive
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import database
+from pymw_server.embedded.records import database, shared_disks
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
 
 
@@ -27,8 +28,11 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
         closing(database.connect_to_read(layout.database)) as db,
     ):
         code_key = signing_key.public(db, layout).text()
+    options = element("alt_platform", shared_disks.PLATFORM) if shared_key else ""
     # The words with a dollar sign are variables of the script's function write_settings.
-    settings = private_client.files(url, layout.read_key("volunteer_key"), "$processors", "$memory_percent")
+    settings = private_client.files(
+        url, layout.read_key("volunteer_key"), "$processors", "$memory_percent", options
+    )
     settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release $platform")
     values = {
         "@URL@": url,

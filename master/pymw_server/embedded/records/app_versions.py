@@ -257,6 +257,11 @@ def gpus(layout: Layout, versions: Sequence[AppVersion]) -> tuple[str, ...]:
     return ("", *TITLES) if _any_has(layout, versions, "gpu/") else ("",)
 
 
+def share_disks(layout: Layout, versions: Sequence[AppVersion]) -> bool:
+    """Return whether they support the option shared_disk, in the same way."""
+    return _any_has(layout, versions, "supervisor/shared_disk.")
+
+
 def can_tidy(layout: Layout, version: AppVersion) -> bool:
     """Return whether an app version's worker can remove unused layers without running a task."""
     return _any_has(layout, [version], "supervisor/tidying.")

@@ -16,6 +16,7 @@ from pymw_packager.names import platform_of
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import problems, tallies
+from pymw_server.embedded.records.hosts import is_scripts
 from pymw_server.embedded.records.schema import HAS_LEFT
 
 
@@ -105,7 +106,8 @@ class HostSummary:
 
 # A moved result is not an attempt, unless its computer has finished it even so.
 _ATTEMPTS = f"""
-SELECT result.*, coalesce(app_version.platform, host.platform) AS platform, host.ncpus, host.fpops
+SELECT result.*, coalesce(app_version.platform, host.platform) AS platform, host.ncpus, host.fpops,
+    {is_scripts("host")} AS is_scripts
 FROM result LEFT JOIN host ON host.id = result.host
     LEFT JOIN app_version ON app_version.id = result.app_version
 WHERE result.workunit = ? AND result.sent IS NOT NULL
@@ -244,4 +246,5 @@ def _attempt(row: sqlite3.Row) -> Attempt:
         received=row["received"],
         processors=row["ncpus"] or 0,
         fpops=row["fpops"] or 0.0,
+        is_scripts=bool(row["is_scripts"]),
     )

@@ -26,7 +26,8 @@ _ADVICE = {
     ),
     "discarded": (
         "attempts that were interrupted, failed or not needed. Let long tasks save their state with "
-        "pymw_worker.checkpoint, or split them; the owner's page says why attempts fail"
+        "pymw_worker.checkpoint, or split them. A join script's computer loses its checkpoints when it "
+        "leaves, unless tasks have shared_disk=True. The owner's page says why attempts fail"
     ),
 }
 

@@ -30,6 +30,7 @@ from pymw_server.embedded.records import (
     packaging,
     problems,
     programs,
+    shared_disks,
     stays,
     tallies,
     undelivered,
@@ -180,6 +181,8 @@ def of_workunits(
         if row is not None:
             for_runtime = _for_runtime(db, situation, jobs.read(row["job"]).runtime)
             job = _with_turn(db, _job(db, settings, row, now), row["id"], with_work, now)
+            if jobs.read(row["job"]).shared_disk:
+                job = _with_shared_disk(db, job, row["id"], active_since(settings, now))
             reasons[name] = waiting_causes.of_job(for_runtime, job, now)
         elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
             reasons[name] = waiting_causes.of_job(situation, None, now)
@@ -241,6 +244,13 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         ),
         unmet="" if holders else _unmet(db, jobs.read(workunit["job"]), now),
     )
+
+
+def _with_shared_disk(db: sqlite3.Connection, job: JobFacts, workunit: int, since: float) -> JobFacts:
+    """Add what keeps a workunit with the option shared_disk from the computers that have asked since then."""
+    unmet = job.unmet if job.holders or shared_disks.takers(db, workunit, since) else shared_disks.NEEDED
+    refusal = shared_disks.last_refusal(db, workunit, since)
+    return dataclasses.replace(job, unmet=unmet, has_shared_disk=True, refusal=refusal)
 
 
 def _with_turn(

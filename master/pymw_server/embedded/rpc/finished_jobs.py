@@ -111,6 +111,7 @@ def _computer(attempt: Attempt) -> str:
         "by",
         element("hostid", attempt.host),
         element("platform", html.escape(attempt.platform)),
+        "<join_script/>\n" if attempt.is_scripts else "",
         element("fpops", attempt.fpops),
         element("cpu", attempt.cpu),
         element("elapsed", attempt.elapsed),

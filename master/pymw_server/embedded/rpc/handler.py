@@ -245,6 +245,7 @@ class RemoteHandler:
             tuple(app_versions.pythons(self._layout, versions)),
             messages=True,
             output_files=app_versions.send_files(self._layout, versions),
+            shared_disk=app_versions.share_disks(self._layout, versions),
             cores=ANY_CORES,
             runtimes=("", WASI),
             gpus=app_versions.gpus(self._layout, versions),

@@ -49,6 +49,7 @@ def read_job(text: str) -> Workunit:
         runtime=job_fields.name("runtime") if "runtime" in job_fields else "",
         gpu=job_fields.name("gpu"),
         gpu_memory=job_fields.integer("gpu_memory", 0, 0, 2**53),
+        shared_disk=job_fields.name("shared_disk"),
         platforms=tuple(job_fields.get("platforms", "").split()),
         function=read_function(job_fields),
         calls=job_fields.integer("calls", 1, 1),

@@ -223,6 +223,7 @@ def _attempt(attempt: Attempt, stderr: str) -> str:
         + element("elapsed_time", attempt.elapsed)
         + element("cpu_time", attempt.cpu)
         + element("hostid", attempt.host)
+        + ("<join_script/>\n" if attempt.is_scripts else "")
         + element("platform", html.escape(attempt.platform))
         + f"<stderr_out><![CDATA[\n{html.escape(stderr)}]]></stderr_out>\n"
     )

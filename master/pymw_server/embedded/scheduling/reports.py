@@ -30,6 +30,7 @@ from pymw_server.embedded.records import (
     messages,
     processor_time,
     sandboxes,
+    shared_disks,
     tallies,
 )
 from pymw_server.embedded.scheduling import paces, volunteer_disk
@@ -98,6 +99,9 @@ def take(
         if row["state"] == State.IN_PROGRESS and report.exit_status == ABORTED_BY_PROJECT:  # overtaken.py
             transitions.take_back(db, row["id"], now)
             _note_stopped(db, row, report, now)
+        elif row["state"] == State.IN_PROGRESS and _lacks_shared_disk(row, report):
+            shared_disks.take_back(db, row["id"], report.stderr, now)
+            _note_stopped(db, row, report, now)
         elif _is_awaited(row, report):
             successes += _take(db, row, host, report, digests, request.authenticator, now)
         elif row["outcome"] == Outcome.DIDNT_NEED and row["received"] is None:
@@ -128,6 +132,11 @@ def _note_stopped(db: sqlite3.Connection, row: sqlite3.Row, report: ReportedResu
     """Record for how long a result had run when the project stopped it."""
     db.execute(_STOPPED, (now, report.cpu, report.elapsed, row["id"]))
     processor_time.note_report(db, row["id"], report.elapsed, None, now)
+
+
+def _lacks_shared_disk(row: sqlite3.Row, report: ReportedResult) -> bool:
+    is_refusal = shared_disks.is_refusal(report.exit_status, report.stderr)
+    return is_refusal and bool(jobs.read(row["job"]).shared_disk)
 
 
 def _is_awaited(row: sqlite3.Row, report: ReportedResult) -> bool:

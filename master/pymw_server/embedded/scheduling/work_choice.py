@@ -24,7 +24,7 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
 
-from pymw_server.embedded.records import programs
+from pymw_server.embedded.records import programs, shared_disks
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
@@ -412,6 +412,9 @@ class ResultQueue:
         if not self._suits(db, row, wanted.host, search.kind, now):
             return None
         workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
+        platforms = wanted.request.platforms
+        if workunit.shared_disk and not shared_disks.may_take(db, wanted.host.id, platforms, row["workunit"]):
+            return None
         version = _version(db, row, wanted.versions, workunit, is_retry)
         task = Task(workunit.delay_bound, workunit.seconds_on(wanted.host.fpops), width(workunit))
         if version is None or not wanted.workload.could_finish(task):

@@ -30,6 +30,7 @@ class Cause(Enum):
     DAMAGED = "damaged"  # the computer's copy of an input was damaged, or did not arrive
     POSTPONED = "postponed"  # another computer took the task over while this one had postponed it
     INSTALLATION = "installation"  # the same for its copy of the app version, so that the task never started
+    UNSHARED = "unshared"  # the computer does not see the program's disk (records/shared_disks.py)
     LEFT = "left"  # the computer has left the project while it had the task
 
 

@@ -53,8 +53,12 @@ def was_at(host: str) -> str:
 
 
 def _was_left(workunit: str) -> str:
-    """Return the SQL for whether the workunit with this id waits because its last computer has left."""
-    return f"""coalesce((SELECT cause = '{Cause.LEFT.value}' FROM result AS earlier
+    """Return the SQL for whether the workunit with this id waits because its last computer has left.
+
+    One that lacks the shared disk counts, too: the next batch job may get another node.
+    """
+    without_attempt = f"'{Cause.LEFT.value}', '{Cause.UNSHARED.value}'"
+    return f"""coalesce((SELECT cause IN ({without_attempt}) FROM result AS earlier
     WHERE earlier.workunit = {workunit} AND sent IS NOT NULL ORDER BY sent DESC, id DESC LIMIT 1), 0)"""
 
 

@@ -1,0 +1,61 @@
+"""A program with shared_disk=True also runs on this computer. tests/join has it on a cluster."""
+
+import importlib
+import json
+import os
+import sys
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.tasks import shared_disk
+from pymw.tasks.options import Options
+
+pytestmark = pytest.mark.slow
+
+
+def double(name):
+    Path(f"{name}.out").write_text(Path(name).read_text() * 2)
+    return os.getpid()
+
+
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+@pytest.mark.parametrize("options", [{}, {"files": True}])
+def test_calls_follow_the_programs_directory(
+    interface: str, options: dict, tmp_path: Path, monkeypatch
+) -> None:
+    with pymw.Master(
+        interface, max_workers=1, run=tmp_path / "run", shared_disk=True, keep_process=True, **options
+    ) as master:
+        for folder in ("first", "second"):
+            (tmp_path / folder).mkdir()
+            monkeypatch.chdir(tmp_path / folder)
+            names = [f"{folder}{number}" for number in range(5)]
+            for name in names:
+                Path(name).write_text("a")
+            assert len(set(master.map(double, names))) == 1
+            assert [Path(f"{name}.out").read_text() for name in names] == ["aa"] * 5
+
+
+def test_a_module_has_its_own_path_and_the_text_that_was_sent(tmp_path: Path, monkeypatch) -> None:
+    module = tmp_path / "edited_later.py"
+    module.write_text("def where(_):\n    return __file__\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    imported = importlib.import_module(module.stem)
+    with pymw.Master("generic", max_workers=1, shared_disk=True, fresh=True) as master:
+        paths = master.map(imported.where, range(2), buffersize=1)
+        module.write_text("def where(")
+        assert list(paths) == [str(module)] * 2
+    del sys.modules[module.stem]
+
+
+def test_a_run_saves_the_place_for_pymw_retry() -> None:
+    options = Options(shared_disk=shared_disk.of_program("/checkpoints"))
+    assert Options.from_kept(json.loads(json.dumps(options.to_keep()))) == options
+
+
+def test_wasi_and_a_path_are_refused() -> None:
+    with pytest.raises(ValueError, match="see no disk"):
+        Options(shared_disk=True, runtime="wasi")
+    with pytest.raises(TypeError, match="shared_disk"):
+        Options(shared_disk="/scratch")

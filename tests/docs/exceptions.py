@@ -48,7 +48,7 @@ NOT_RUN = [
         "installs BOINC's client as a service; tests/embedded has clients",
     ),
     ("docs/scientists/guide-lab.md", "ssh desk7", "needs other computers; tests/join has sshd and Slurm"),
-    ("docs/scientists/guide-cluster.md", "sbatch", "needs a cluster; tests/join has Slurm"),
+    ("docs/scientists/guide-cluster.md", "module load", "needs a cluster; tests/join has Slurm"),
     ("docs/scientists/guide-cluster.md", "pymw project create spare", "needs a login node, as in tests/join"),
     (
         "docs/scientists/guide-class.md",

@@ -79,31 +79,53 @@ def test_a_task_replaces_what_it_had_or_wrote_anew(master, body, files, caplog):
         "Path('logs/a.log').open('x').write('new')",
     ],
 )
-def test_a_task_that_depended_on_a_file_it_lacked_fails_and_both_versions_stay(master, body):
+def test_a_task_that_depended_on_a_file_it_lacked_leaves_both_versions(master, body, caplog):
     future = master.submit(task_of(body))
-    error = future.exception(SOON)
-    assert isinstance(error, pymw.ValueLost) and log() == "old\n"
-    assert future.files == {"logs/a.log": kept_in(str(error)) / "logs/a.log"}
-    assert future.files["logs/a.log"].read_text() == "new"
+    future.result(SOON)
+    assert (log(), future.files) == ("old\n", {})
+    assert (kept_in(caplog.text) / "logs/a.log").read_text() == "new"
 
 
-def test_a_database_that_the_task_lacked_is_not_replaced(master):
+@pytest.mark.parametrize("files", [["sim"], ["sim", "logs/a.log"]])
+def test_a_conflict_holds_back_only_that_file(master, files, caplog):
+    Path("sim").write_text("#!/bin/sh\necho $1 > logs/result_$1; echo run $1 >> logs/a.log\n")
+    Path("sim").chmod(0o755)
+    simulate = task_of("return subprocess.call(['./sim', seed])", "seed")
+    assert list(master.options(files=files).map(simulate, "123")) == [0, 0, 0]
+    assert [Path(f"logs/result_{seed}").read_text() for seed in "123"] == ["1\n", "2\n", "3\n"]
+    [conflict] = [message for message in caplog.messages if "a.log, which cannot be put in place" in message]
+    kept = kept_in(conflict).parent.glob(f"{simulate.__name__}-*/logs/a.log")
+    lines = {line for path in (*kept, Path("logs/a.log")) for line in path.read_text().splitlines()}
+    assert lines == {"old", "run 1", "run 2", "run 3"}
+
+
+def test_the_parts_of_a_format_are_held_back_together(master, caplog):
+    Path("logs/wells.dbf").write_text("old")
+    body = "for name in ('wells.shp', 'wells.dbf', 'wells.csv'): Path('logs', name).open('x').close()"
+    master.submit(task_of(body)).result(SOON)
+    assert sorted(path.name for path in Path("logs").glob("wells.*")) == ["wells.csv", "wells.dbf"]
+    assert "wrote logs/wells.dbf, logs/wells.shp, which cannot" in caplog.text
+
+
+def test_a_database_that_the_task_lacked_is_not_replaced(master, caplog):
     with closing(sqlite3.connect("logs/all.db")) as database:
         database.execute("CREATE TABLE old (x)")
     before = Path("logs/all.db").read_bytes()
     future = master.submit(task_of("sqlite3.connect('logs/all.db').execute('CREATE TABLE new (x)')"))
-    assert isinstance(future.exception(SOON), pymw.ValueLost) and Path("logs/all.db").read_bytes() == before
+    future.result(SOON)
+    assert "cannot be put in place" in caplog.text and Path("logs/all.db").read_bytes() == before
 
 
-def test_a_database_is_not_replaced_under_the_log_of_an_open_connection(master):
+def test_a_database_is_not_replaced_under_the_log_of_an_open_connection(master, caplog):
     insert = task_of(
         "c = sqlite3.connect('logs/all.db'); c.executescript('INSERT INTO t VALUES (1)'); c.close()"
     )
     with closing(sqlite3.connect("logs/all.db")) as database:
         database.executescript("PRAGMA journal_mode=WAL; CREATE TABLE t (x); PRAGMA wal_checkpoint(TRUNCATE)")
         future = master.options(files=["logs/all.db"]).submit(insert)
-        assert "this database is open" in str(future.exception(SOON))
-    with closing(sqlite3.connect(future.files["logs/all.db"])) as kept:
+        future.result(SOON)
+        assert "this database is open" in caplog.text
+    with closing(sqlite3.connect(kept_in(caplog.text) / "logs/all.db")) as kept:
         assert kept.execute("SELECT x FROM t").fetchall() == [(1,)]
 
 
@@ -129,13 +151,14 @@ def test_a_task_that_has_failed_replaces_nothing(master, caplog):
     assert (kept_in(said) / "logs/a.log").read_text() == "half"
 
 
-def test_a_change_since_the_task_got_the_file_is_not_lost(master, home):
+def test_a_change_since_the_task_got_the_file_is_not_lost(master, home, caplog):
     body = f"""
         os.system('echo edit | tee -a {home}/logs/a.log')  # as the user would in the meantime
         Path('logs/a.log').write_text(2 * Path('logs/a.log').read_text())
     """
     future = master.options(files=["logs/"]).submit(task_of(body))
-    assert "has changed since" in str(future.exception(SOON)) and log() == "old\nedit\n"
+    future.result(SOON)
+    assert "has changed since" in caplog.text and log() == "old\nedit\n"
 
 
 def test_the_old_version_is_kept_if_a_program_has_written_the_file(master, caplog):

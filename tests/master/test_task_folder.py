@@ -114,15 +114,15 @@ def test_outputs_arrive_after_the_folder_where_workers_began_is_removed(home):
     assert (home / "new.txt").read_text() == "new"
 
 
-def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(master, home):
+def test_outputs_arrive_in_place_unless_two_differ_or_a_link_is_in_the_way(master, home, caplog):
     Path("figures/link").symlink_to(home / "a")
     in_place = master.options(outputs="figures/", in_place=True)
     for _ in range(2):
         assert in_place.submit(write, "figures/old/0.png", "new").exception(60) is None
-    assert "another task has written it" in str(
-        in_place.submit(write, "figures/old/0.png", "x").exception(60)
-    )
-    assert "link is a link" in str(in_place.submit(write, "figures/link/x.txt", "new").exception(60))
+    in_place.submit(write, "figures/old/0.png", "x").result(60)
+    assert "another task has written it" in caplog.text
+    in_place.submit(write, "figures/link/x.txt", "new").result(60)
+    assert "link is a link" in caplog.text
     failed = in_place.options(retries=1).submit(write, "figures/half.png", "half", fails=True)
     assert isinstance(failed.exception(60), ValueError)
     assert read("figures/old/0.png", "a/x.txt", "figures/half.png") == ["new", "a/x.txt", "half"]
@@ -159,7 +159,9 @@ def test_a_run_repeats_a_task_whose_files_it_asks_for_only_now_and_remembers_who
     for _ in range(2):
         with pymw.Master("generic", run="r", outputs=["*.txt"], in_place=True) as master:
             master.submit(write, "out_1.txt", "1").result(60)
-            assert isinstance(master.submit(write, "out_1.txt", "2").exception(60), pymw.ValueLost)
+            master.submit(write, "out_1.txt", "2").result(60)
+            assert "another task has written it" in caplog.text
+            caplog.clear()
     assert read("out_1.txt") == ["1"] and pymw.load_run("r")[0].version == 2
 
 

@@ -6,6 +6,8 @@
     has written it in a way that cannot be watched        it is replaced, and the old version is kept
     has failed, or depended on contents that it lacked    it stays, and the task's version is kept
 
+A conflict holds back only that file: the task's value and its other files arrive.
+
 Every step is a rename or an append, so a program that is killed leaves no damaged file. The exception is a
 file that the program has open for writing: see `_overwrite`.
 """
@@ -31,7 +33,6 @@ from weakref import ref
 
 from pymw_worker import outputs
 from pymw_worker.files import file_watch
-from pymw_worker.formats import outcome
 
 from pymw import terminal
 from pymw.files import companions
@@ -57,8 +58,11 @@ class _Action(Enum):
     APPEND = auto()
     MOVE_KEEPING_OLD = auto()
     SKIP = auto()  # the program's version is the right one, as when a later task has replaced it
-    WITHHOLD = auto()  # the task's other files arrive
-    REFUSE = auto()  # none of them does
+    WITHHOLD = auto()  # it is not trusted, or was not asked for
+    REFUSE = auto()  # it is in conflict with what the program has
+
+
+_KEPT_ASIDE = (_Action.WITHHOLD, _Action.REFUSE)
 
 
 class _Step(NamedTuple):
@@ -150,11 +154,13 @@ class ProgramFolder:
         with self._lock:
             delivery.steps = {name: self._step(delivery, name) for name in chosen}
             if any(step.action is _Action.REFUSE for step in delivery.steps.values()):
-                return self._refuse(delivery)
+                if end.status != ending.VALUE:
+                    return self._refuse(delivery)
+                _refuse_other_parts(delivery)
             end.files = {}
             for name, step in delivery.steps.items():
                 _carry_out(delivery, name, step.action)
-                if step.action not in (_Action.WITHHOLD, _Action.SKIP):
+                if step.action not in (*_KEPT_ASIDE, _Action.SKIP):
                     end.files[name] = delivery.target(name)
             self.remember(task, end)
             _create_folders(delivery)
@@ -235,6 +241,11 @@ class ProgramFolder:
                     of_code = implied.certain if implied else ()
                     line = file_hints.line_for_withheld(names, given_options(delivery.task), of_code)
                     after += f". If you trust the workers, set {line}"
+            elif step.action is _Action.REFUSE:
+                after = (
+                    f", which cannot be put in place: {step.reason}. The task's version is in "
+                    f"{delivery.kept} instead, and those of later tasks are in the directories beside it"
+                )
             elif step.action is _Action.MOVE_KEEPING_OLD:
                 after = f". The old version is kept in {delivery.kept}, because {step.reason}"
             else:
@@ -242,7 +253,7 @@ class ProgramFolder:
             self._naming.warn((function, step.action), f"{function} wrote ", names, after)
 
     def _refuse(self, delivery: _Delivery) -> Ending:
-        """Keep all of a task's files aside, and return an ending that says where. Raises OSError."""
+        """Keep all of a failed task's files aside, and return an ending that says where. Raises OSError."""
         kept = {name: delivery.place_to_keep(name) for name in delivery.steps}
         for name, path in kept.items():
             outputs.move(str(delivery.arrived[name]), str(path))
@@ -250,19 +261,25 @@ class ProgramFolder:
         cause = f" cannot be put in place: {step.reason}. The task's files are in {delivery.kept} instead"
         # Many programs never ask for the values of tasks that only write files.
         function = delivery.task.work.name
-        self._naming.warn((function, step.action), f"{function} wrote ", [name], f", which{cause}")
+        self._naming.warn((function, "failed"), f"{function} wrote ", [name], f", which{cause}")
         message = terminal.in_a_line(f"output file {as_typed(name)}{cause}")
-        end = replace(delivery.end, files=kept)
-        if end.status == ending.EXCEPTION:
-            return replace(end, advice=f"{end.advice}\nThe {message}".strip())
-        lost = outcome.BAD_FILES
-        return replace(end, status=ending.UNRETURNABLE, data=None, type=lost, message=f"the {message}")
+        return replace(delivery.end, files=kept, advice=f"{delivery.end.advice}\nThe {message}".strip())
+
+
+def _refuse_other_parts(delivery: _Delivery) -> None:
+    """Keep the parts of one format together: a database's journal would damage another version of it."""
+    steps = delivery.steps
+    names = {delivery.arrived[name]: name for name in steps}
+    for path in names:
+        parts = [names[part] for part in (path, *companions.known(path)) if part in names]
+        if refusal := next((steps[part] for part in parts if steps[part].action is _Action.REFUSE), None):
+            steps.update({part: refusal for part in parts if steps[part].action not in _KEPT_ASIDE})
 
 
 def _carry_out(delivery: _Delivery, name: str, action: _Action) -> None:
     """Raises OSError."""
     source, target = delivery.arrived[name], delivery.target(name)
-    if action is _Action.WITHHOLD:
+    if action in _KEPT_ASIDE:
         outputs.move(str(source), str(delivery.place_to_keep(name)))
     elif action is _Action.APPEND:
         with source.open("rb") as new, target.open("ab") as file:

@@ -139,11 +139,11 @@ def _parts(value: Any) -> Iterable[Any]:
         return list(value)
     if isinstance(value, type | ModuleType):  # the snapshot has the variables that tasks read of them
         return ()
-    if callable(value) or isinstance(value, CodeType):
-        return _parts_of_callable(value)
     if reduction := handles.reduced(value):  # the code that opens it again has its path
         _, (opener, _name) = reduction
         return [opener]
+    if callable(value) or isinstance(value, CodeType):  # only now, because a connection is callable
+        return _parts_of_callable(value)
     if isinstance(value, Mapping) and not isinstance(value, type(os.environ)):
         # In {"data": 1}, the key does not mean the folder of that name.
         keys = [key for key in value if not isinstance(key, str) or looks_like_path(key)]
@@ -188,10 +188,9 @@ def _parts_of_library_object(value: Any) -> list[Any]:
     return []
 
 
-def is_opened(value: Any) -> bool:
-    """Return whether a value is an open file or a compiled library, which a task opens again."""
-    is_library = _is_of(value, "ctypes", "CDLL") or _is_of(value, "ctypes", "_CFuncPtr")
-    return is_library or bool(handles.reduced(value))
+def is_compiled_library(value: Any) -> bool:
+    """Return whether a value is a compiled library or one of its functions, which travel as its path."""
+    return _is_of(value, "ctypes", "CDLL") or _is_of(value, "ctypes", "_CFuncPtr")
 
 
 def is_table(value: Any) -> bool:

@@ -28,6 +28,7 @@ from pymw.files.uses.values import (
     options,
 )
 from pymw.programs import syntax
+from pymw.programs.settings import handles
 
 Comprehension = ast.ListComp | ast.SetComp | ast.GeneratorExp | ast.DictComp
 
@@ -135,9 +136,10 @@ class Expressions(Lookups):
             value = for_each(self.value(node.value, scope), lambda owner: self.attribute(owner, node.attr))
         else:
             value = self._subscript(self.value(node.value, scope), self.value(node.slice, scope))
-        if strings.is_opened(
-            value
-        ):  # it travels as its path, and the task opens it again wherever it is used
+        # The task opens these again wherever they are used.
+        if opener := handles.opener_of(value):  # not by its strings, of which one may name a whole folder
+            self.call(opener, Call([], {}))
+        elif strings.is_compiled_library(value):
             self.record.use(list(strings.in_values([value])), Kind.READ)
         return value
 

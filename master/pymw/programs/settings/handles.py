@@ -75,6 +75,11 @@ class _Handles:
         opener = handle.released_opener if as_released else handle.opener
         return operator.getitem, (opener, handle.name)
 
+    def opener_of(self, obj: Any) -> FunctionType | None:
+        """Return the function with which tasks open a handle again; None for other objects."""
+        handle = self._by_id.get(id(obj))
+        return None if handle is None else handle.opener.__reduce__()[0]
+
     def find(self, functions: Iterable[FunctionType]) -> bool:
         """Find handles in the globals that functions use; return whether there are new ones."""
         count = len(self._by_id)
@@ -93,6 +98,7 @@ class _Handles:
 
 _handles = _Handles()
 reduced = _handles.reduced
+opener_of = _handles.opener_of
 find = _handles.find
 find_variable = _handles.find_variable
 

@@ -20,6 +20,11 @@ _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of report
 # The name comes from a volunteer, too. It can only be a variable's name, or a few words.
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
+# The line of library_settings/in_force.py, in workers of any age. It stays, because it has the reason.
+_REFUSED_SETTING = re.compile(
+    r"pymw worker: the program's setting ([\w.]{1,100}).{0,500}? does not hold here"
+)
+_WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
 _MESSAGES = {
     call_checks.COPIED_GENERATOR: (
         "{function} uses a random generator that the program created, through {name}. Tasks start with the "
@@ -67,6 +72,8 @@ class TaskFindings:
 
     def take(self, function_name: str, function: Any, end: Ending) -> None:
         """Remove the reports from the stderr of a task that has ended, and warn of them."""
+        for name in _REFUSED_SETTING.findall(end.stderr):
+            self._warn_of_setting(name)
         if call_checks.REPORT not in end.stderr:
             return
         reports = [(each["finding"], each["name"].rstrip("\r")) for each in _REPORT.finditer(end.stderr)]
@@ -79,6 +86,16 @@ class TaskFindings:
         for difference in self.of_pool.take(function_name, reports):
             self._warn(difference.template, difference.function, difference.name, function, difference.topic)
         end.stderr = _REPORT.sub("", end.stderr)
+
+    def _warn_of_setting(self, name: str) -> None:
+        if self._count >= _MAX_WARNINGS or name.startswith(_WITHOUT_EFFECT):
+            return
+        self._count += not self._warnings.has_warned(name)
+        self._warnings.warn(
+            f"a worker's computer has refused the program's setting {name}, so values may differ. "
+            "future.stderr has the reason: do what depends on that setting in the program",
+            topic=name,
+        )
 
     def _warn(
         self, template: str, function_name: str, name: str, function: Any, topic: Hashable = None

@@ -43,7 +43,7 @@ from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.programs.own_modules.shipped_modules import Modules
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.own_modules.sources import Sources
-from pymw.programs.settings import values
+from pymw.programs.settings import values, whole_process
 from pymw.programs.settings.packing import PackedSettings, imports_for_filters
 from pymw.programs.settings.values import Settings
 from pymw.system.files import write as write_file
@@ -506,6 +506,7 @@ def _read_program(
         extra = [*extra, Dependencies(modules=frozenset(own_modules))]
         snapshot = take_snapshot(function, extra, as_text, may_guess, cache.values)
     snapshot.modules.submodules += sorted(imports_for_filters(settings, snapshot))
+    snapshot.modules.submodules += sorted(whole_process.modules_to_import(sent_settings.settings))
     return snapshot, sent_settings
 
 

@@ -26,7 +26,7 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
-from pymw.programs.settings import forked, in_libraries, statements, values
+from pymw.programs.settings import forked, in_libraries, statements, values, whole_process
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
@@ -65,6 +65,7 @@ class PackedSettings:
         self._may_set = _may_make_settings(snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
+        _warn_of_whole_process(workers, snapshot)
         if not workers.sees_program:
             _warn_of_environment(workers, snapshot)
 
@@ -111,7 +112,9 @@ class PackedSettings:
 
     def _changed_environment(self, environment: dict[str, str]) -> dict[str, str | None]:
         changed = {}
-        for variable in self._workers.changed_variables(environment):
+        # These workers have the variables of their batch job, and not those of the master's start.
+        assigned = whole_process.assigned_variables() if self._workers.shares_disk else []
+        for variable in (*self._workers.changed_variables(environment), *assigned):
             if self._may_send(variable, f"os.environ[{variable!r}]"):
                 changed[variable] = environment.get(variable)
         return changed
@@ -230,6 +233,23 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
             workers.warn_of_volunteers(
                 f"the function may read the environment variable {name}, which volunteers do not get: read "
                 "it in the program, and pass on its value"
+            )
+
+
+def _warn_of_whole_process(workers: Workers, snapshot: Snapshot) -> None:
+    """Warn of what the program has set for its whole process, and these workers do not get."""
+    if encoding := whole_process.changed_encoding():
+        workers.warn(
+            f"the program's locale makes {encoding} the default encoding of text files, but not in tasks: "
+            "pass encoding= to open(), or choose a locale with UTF-8"
+        )
+    if workers.gets_environment:
+        return
+    for name in whole_process.assigned_variables():
+        if name not in snapshot.code.names:  # then the function sets it, or has had the warning above
+            workers.warn_of_volunteers(
+                f"the program has set the environment variable {name}, which volunteers do not get. If the "
+                "task's libraries or programs need it, set it in the function"
             )
 
 

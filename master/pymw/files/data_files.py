@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import functools
 import os
+import shutil
 import stat
 import tempfile
 import time
@@ -147,7 +148,7 @@ def read(files: Files) -> DataFiles:
     """Read data files, and all files in given folders. Raises FunctionError."""
     contents = {}
     large = []
-    executables = []
+    executables = {}
     times = []
     links = []
     entries = _all_entries(files)
@@ -172,16 +173,23 @@ def read(files: Files) -> DataFiles:
             raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
         times.append(f"{int(status.st_mtime)} {name}")
         if status.st_mode & stat.S_IXUSR and os.name != "nt":
-            executables.append(name)
+            executables[name] = path
     if links:
         contents[LINKS] = os.fsencode("\n".join(links))
     lines_by_fact = {
-        bundle.EXECUTABLE: executables,
+        bundle.EXECUTABLE: list(executables),
+        bundle.FIRST_IN_PATH: [name for name, path in executables.items() if _is_first_in_path(name, path)],
         bundle.TIMES: times,
         bundle.LARGE: [file.line for file in large],
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
+
+
+def _is_first_in_path(name: str, path: Path) -> bool:
+    """Return whether this process starts that very file by this bare name."""
+    started = None if "/" in name else shutil.which(name)
+    return started is not None and Path(started).resolve() == path.resolve()
 
 
 def _all_entries(files: Files) -> list[_Entry]:

@@ -27,7 +27,7 @@ from typing import Any, NamedTuple
 
 from pymw_packager.user_path import user_path
 from pymw_worker.errors import FormatError, ModuleMissing
-from pymw_worker.formats import bundle
+from pymw_worker.formats import bundle, missing_list
 from pymw_worker.wrappers import command as worker
 
 from pymw.errors import FunctionError, LoadError
@@ -164,6 +164,11 @@ class Command:
     def named(self) -> list[str]:
         """Return the words of the command line that may name files; of `--mesh=wing.msh`, the value."""
         return [word.rpartition("=")[2] for word in self._single_words()]
+
+    def names_in_path(self) -> list[str]:
+        """Return the programs of the command line that a worker looks up in its PATH."""
+        words = [] if self._definition.programs else self._definition.words[:1]
+        return [name for word in words for name in missing_list.commands_in(word) if "/" not in name]
 
     def _single_words(self) -> Iterable[str]:
         """Return the words of the command line, even if the shell gets it as one."""

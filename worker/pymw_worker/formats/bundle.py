@@ -20,6 +20,9 @@ MODULES, FILES = "modules/", "files/"
 # Facts about data files, with a line for each file: which are executable, when each was changed (unix time),
 # and the SHA-256 and size of those that are too large for the bundle and are sent as separate files.
 EXECUTABLE, TIMES, LARGE = "executable", "times", "large"
+# The executable ones that the program finds in its PATH. They go before the computer's own of those names.
+FIRST_IN_PATH = "first-in-path"
+_OF_FILES = (EXECUTABLE, FIRST_IN_PATH, TIMES, LARGE)
 # A fact of bundles that stay on the master's computer: the paths of those large files, in order.
 PATHS = "paths"
 
@@ -49,9 +52,7 @@ class Bundle(object):
         for name in self.requires:
             if not _MODULE.match(name):
                 raise FormatError("the code bundle requires %r, which is not a module name" % (name,))
-        self.file_facts = dict(
-            [(name, box.facts[name]) for name in (EXECUTABLE, TIMES, LARGE) if name in box.facts]
-        )
+        self.file_facts = dict([(name, box.facts[name]) for name in _OF_FILES if name in box.facts])
         self._paths = _paths(box.members, self.large())
 
     def large(self):
@@ -137,7 +138,7 @@ def pack(
         modules, files: bytes by relative path, such as "package/__init__.py" or "tables/a.csv".
         cloudpickle: its version, for PICKLE.
         imports: standard modules that not every Python has; the launcher prefers one that does.
-        file_facts: text by EXECUTABLE, TIMES and LARGE.
+        file_facts: text by EXECUTABLE, FIRST_IN_PATH, TIMES and LARGE.
     """
     facts = {"form": form, "entry": entry, "python": python}
     if requires:

@@ -20,6 +20,8 @@ GROUP = "entry-points"  # a group that the task has asked for; only the master k
 FOUND_PACKAGE, FOUND_PROGRAM = "found-package", "found-program"
 TRIED_MODULE = "tried-module"  # a MODULE that an installed library has looked for while it was imported
 FOUND_MEMORY = "found-memory"  # the task has opened shared memory that it has not created
+UNLOADED = "unloaded-program"  # it has ended with the exit status of a loader that lacks a library
+LIBRARY = "library"  # a shared library that the loader has named in a program's captured output
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
 MAX_ENTRIES = 50
@@ -35,6 +37,26 @@ _NAMES = {
 }
 _NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM], GROUP: _NAMES[PACKAGE]})
 _NAMES.update({TRIED_MODULE: _NAMES[MODULE], FOUND_MEMORY: _NAMES[MODULE]})
+_NAMES.update({UNLOADED: _NAMES[PROGRAM], LIBRARY: _NAMES[PROGRAM]})
+# The words of the loaders of glibc, musl and macOS; and glibc's for a library that is too old.
+_OF_LOADER = (
+    r"(?:error while loading shared libraries:|Error loading shared library|Library not loaded:) '?([^\s:']+)"
+    r"|: ([^\s:]+): version `[\w.]+' not found \(required by"
+)
+SEARCHED = 4000  # characters at the end of a program's output
+# The first word of each command in a line for the shell, after any assignments to variables.
+_COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w./+-]+)(?=\s|[|;&)`]|\Z)"
+
+
+def commands_in(line):
+    """Return the names and paths of the programs that a line for the shell starts."""
+    return re.findall(_COMMANDS, line)
+
+
+def libraries_in(output):
+    """Return the names of the shared libraries that a loader complains of in a program's output."""
+    paths = ["".join(groups) for groups in re.findall(_OF_LOADER, output[-SEARCHED:])]
+    return [name for name in map(os.path.basename, paths) if is_valid(LIBRARY, name)]
 
 
 def is_valid(kind, name):

@@ -126,14 +126,24 @@ def _offer_programs(code, folder):
     programs = [name for name in executables if name and "/" not in name]
     if not programs or os.name == "nt" or in_wasi.HERE or names.SLOT_VARIABLE not in os.environ:
         return
-    links = os.path.join(os.environ[names.SLOT_VARIABLE], names.SCRATCH, "pymw_programs")
+    # Not all of them go first: a script ./sort may call the system's sort.
+    first = [name for name in code.file_facts.get(bundle.FIRST_IN_PATH, "").split("\n") if name in programs]
     try:
-        os.mkdir(links)
-        for name in programs:
-            os.symlink(paths.below(folder, name), paths.below(links, name))
+        searched = [os.environ.get("PATH", os.defpath), _folder_of_links("pymw_programs", programs, folder)]
+        if first:
+            searched.insert(0, _folder_of_links("pymw_first_programs", first, folder))
     except EnvironmentError:  # a disk without links; "./name" still works
         return
-    os.environ["PATH"] = os.environ.get("PATH", os.defpath) + os.pathsep + links
+    os.environ["PATH"] = os.pathsep.join(searched)
+
+
+def _folder_of_links(name, programs, folder):
+    """Return a new folder with links to some of the files in another. Raises EnvironmentError."""
+    links = os.path.join(os.environ[names.SLOT_VARIABLE], names.SCRATCH, name)
+    os.mkdir(links)
+    for program in programs:
+        os.symlink(paths.below(folder, program), paths.below(links, program))
+    return links
 
 
 def load_names(bundle_path, arguments_path, namespace):

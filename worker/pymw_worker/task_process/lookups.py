@@ -9,7 +9,6 @@ another result. Under Python 2, whose finders cannot come last, the master has o
 """
 
 import os
-import re
 import sys
 
 from pymw_worker import names
@@ -20,8 +19,8 @@ _MAX_NOTED = 1000  # in one process
 _OF_PYTHON = frozenset(getattr(sys, "stdlib_module_names", ())) | frozenset(["org"])
 _STARTERS = ("asyncio", "os", "subprocess")  # they start programs for their callers
 _IMPORT_SYSTEM = "<frozen importlib._bootstrap"
-# The first word of each command in a line for the shell, after any assignments to variables.
-_COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w.+-]+)(?=\s|[|;&)`]|\Z)"
+# The exit statuses of a program that lacks a library: on Unix, and for a DLL or one of its functions.
+_NOT_LOADED = (127, 0xC0000135, 0xC0000139)
 
 _files = []  # the path of the list
 _noted = set()
@@ -95,11 +94,26 @@ def _note_started(program):
 
 def _note_commands(line, variables):
     """Note the programs in a line for the shell. The shell itself starts, and its complaint may be lost."""
-    for program in re.findall(_COMMANDS, line):
+    for program in missing_list.commands_in(line):
+        if "/" in program:
+            continue
         if _is_in_path(program, variables):
             _note_started(program)
         else:
             _note(missing_list.PROGRAM, program)
+
+
+def _note_exit(status, command):
+    """Note a program that the system's loader has ended. Popen raises no exception for that."""
+    if status not in _NOT_LOADED:
+        return
+    programs = [_first_word(command)]
+    if isinstance(command, (str, bytes)):  # novm
+        # A shell has the same status for an unknown command, so only the task's own files count.
+        words = missing_list.commands_in(programs[0].replace(os.sep, "/"))
+        programs = [word for word in words if os.access(word, os.X_OK)]
+    for program in programs:
+        _note(missing_list.UNLOADED, os.path.basename(program))
 
 
 def _found_after(finder, name, path, target):
@@ -255,6 +269,35 @@ def _watch_popen(subprocess):
             _note_started(_first_word(options.get("executable") or args))
 
     subprocess.Popen.__init__ = _in_place_of(original, start)
+    for method in ("wait", "poll"):
+        _watch_exit(subprocess.Popen, method)
+    _watch_output(subprocess.Popen)
+
+
+def _watch_exit(popen, method):
+    original = getattr(popen, method)
+
+    def exit_status(self, *more, **options):
+        status = original(self, *more, **options)
+        _note_exit(status, getattr(self, "args", ""))
+        return status
+
+    setattr(popen, method, _in_place_of(original, exit_status))
+
+
+def _watch_output(popen):
+    """Watch captured errors, which the master never sees. A pipeline or a script may hide the exit status."""
+    original = popen.communicate
+
+    def communicate(self, *more, **options):
+        stdout, stderr = original(self, *more, **options)
+        errors = stdout if stderr is None else stderr  # as with stderr=STDOUT
+        if errors:
+            for library in missing_list.libraries_in(_as_text(errors[-missing_list.SEARCHED :])):
+                _note(missing_list.LIBRARY, library)
+        return stdout, stderr
+
+    popen.communicate = _in_place_of(original, communicate)
 
 
 def _watch_shared_memory(module):
@@ -279,7 +322,9 @@ def _watch_system():
 
     def system(command):
         _note_commands(_first_word(command), os.environ)
-        return original(command)
+        status = original(command)
+        _note_exit(status & 0xFFFFFFFF if os.name == "nt" else status >> 8, command)
+        return status
 
     os.system = sys.modules[os.name].system = _in_place_of(original, system)
 
@@ -287,9 +332,13 @@ def _watch_system():
 def _first_word(args):
     if isinstance(args, (list, tuple)) and args:
         args = args[0]
-    if isinstance(args, bytes):  # novm
-        return args.decode("latin-1")
-    return str(args)
+    return _as_text(args)
+
+
+def _as_text(value):
+    if isinstance(value, bytes):  # novm
+        return value.decode("latin-1")
+    return str(value)
 
 
 def _is_in_path(program, variables):

@@ -49,6 +49,27 @@ def of_rehearsal(task: Task, packages: list[str], programs: list[str]) -> str:
     )
 
 
+def of_other_program(task: Task, path: str, package: str) -> str:
+    """Return the doubt about a program that a worker has found in its own PATH. `package` may be ""."""
+    option = _packages_option(task, [package]) if package else _files_option(task, [path])
+    return (
+        f"{task.work.name} has used a worker's own {Path(path).name}, which may be another version than your "
+        f"{path}, because tasks do not get your PATH. To send yours, set {option}"
+    )
+
+
+def of_unloaded_program(task: Task, programs: list[str], libraries: list[str]) -> str:
+    """Return the doubt about a program that has not run. One of the lists may be empty."""
+    program = _listed(programs) if programs else "a program"
+    cause = "seems to lack a shared library or another program"
+    if libraries:
+        cause = f"lacks the shared library {_listed(libraries)}"
+    return (
+        f"{task.work.name} has started {program}, which {cause} on a worker's computer, so its output may be "
+        "missing. PyMW does not send a program's libraries: link it statically, or install them there"
+    )
+
+
 def of_addition(task: Task, added: Mapping[str, int]) -> str:
     """Return the message that a function gets more packages."""
     megabytes = max(0.1, sum(added.values()) / 1e6)

@@ -25,6 +25,7 @@ from pymw.dispatching.repairs import local_objects, notes, reports
 from pymw.dispatching.repairs.additions import Additions, Refusal, Verdict
 from pymw.dispatching.repairs.causes import Causes, ThisComputer
 from pymw.dispatching.repairs.reports import Lack
+from pymw.dispatching.repairs.started_programs import StartedPrograms
 from pymw.errors import PyMWError
 from pymw.interfaces import task_imports
 from pymw.interfaces.base import Interface, Task
@@ -72,6 +73,7 @@ class Repairer:
         self._unfinished = unfinished
         self._ended = ended
         self._computer = ThisComputer()
+        self._programs = StartedPrograms(self._computer, interface.on_volunteers)
         self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
         self._closing = threading.Event()
@@ -137,6 +139,7 @@ class Repairer:
         reported = [] if task.done() or end.error is not None else reports.of(end)
         found_only_here = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)
         try:
+            self._programs.check(task, end)
             if found_only_here:
                 self._note_found(task, end, found_only_here)
             if not reported:

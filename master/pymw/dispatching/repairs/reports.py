@@ -47,7 +47,12 @@ def of(end: Ending) -> list[Lack]:
     entries = [end.facts.get(missing_list.FACT, ""), *_IN_STDERR.findall(text)]
     for kind, message in _MESSAGES:
         entries += [f"{kind}:{name}" for name in message.findall(text)]
-    skipped_kinds = {*_kinds_found(end), missing_list.FOUND_MEMORY}
+    skipped_kinds = {
+        *_kinds_found(end),
+        missing_list.FOUND_MEMORY,
+        missing_list.UNLOADED,
+        missing_list.LIBRARY,
+    }
     if has_failed(end):  # it gets only the plug-in that its error names, and not all of a group
         skipped_kinds.add(missing_list.GROUP)
     else:  # libraries try many optional imports, for features that the task has not needed

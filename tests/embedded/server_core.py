@@ -124,9 +124,19 @@ class ServerCore:
             invariants.check_new_guest(self.db, carrier.host, carrier.name)
         return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
 
+    def status(self, identity: str, now: float, time_left: float | None = None) -> dict[str, str]:
+        """Answer a script that asks about its computer."""
+        lines = self._step(self._scheduler.standings.status, identity, now, time_left).splitlines()
+        return dict(line.split(" ", 1) for line in lines)
+
     def leave(self, identity: str, now: float) -> None:
         """Take a script's word that its computer leaves."""
         self._step(self._scheduler.standings.leave, identity, now)
+
+    def gone(self, now: float) -> set[int]:
+        """Return the scripts' computers that the scheduler does not expect back."""
+        computers = self._scheduler._speculations.get(self.db, now).forecast.computers
+        return {computer.id for computer in computers.values() if computer.is_gone}
 
     def look_after_stays(self, now: float) -> None:
         self._step(self._exchange.look_after, now)

@@ -46,7 +46,7 @@ class Mode(Enum):
     SUSPENDED = auto()  # it keeps asking
     SILENT = auto()  # it is suspended together with its network
     OFF = auto()
-    LEFT = auto()  # for good, and its script tells the project
+    LEFT = auto()  # for good, and its script tells the project, unless the server is away
 
 
 @dataclass(frozen=True)
@@ -59,6 +59,8 @@ class Model:
         availability: The part of the time in which it computes, as its client has measured it.
         memory, disk: The bytes that it lends, if it is a SmallClient; otherwise 0.
         node, identity: If a script has started it.
+        allocation_end: The seconds after the submission at which that script expects its batch job to end.
+        idle_limit: Its option --idle.
     """
 
     speed: float = 1.0
@@ -70,6 +72,8 @@ class Model:
     disk: float = 0.0
     node: str = ""
     identity: str = ""
+    allocation_end: float | None = None
+    idle_limit: float = math.inf
 
 
 @dataclass
@@ -139,6 +143,7 @@ class Client:
         self._make_task = make_task
         self._changes = [(begin + time, mode) for time, mode in reversed(model.changes)]  # the next one last
         self._time = self._due = first
+        self._begin = begin
         self._mode = Mode.COMPUTING
         self._hostid = self._seqno = 0
         self._session, self._uptime, self._active_time = 1.0, 0.0, 0.0
@@ -172,10 +177,21 @@ class Client:
             elif job.due <= self._time:
                 self._miss_server(job)
         if self._can_ask() and self._due <= self._time:
-            if server:
+            if server is None:
+                self._due = self._time + (POLL if self.model.identity else _BACK_OFF)
+            elif not self.model.identity or self._script_stays(server):
                 self._ask(server)
-            else:
-                self._due = self._time + _BACK_OFF
+
+    def _script_stays(self, server: ServerCore) -> bool:
+        """Let the script ask, which it does at least as often as its client; return False if it leaves."""
+        end = self.model.allocation_end
+        time_left = None if end is None else max(0.0, self._begin + end - self._time)
+        status = server.status(self.model.identity, self._time, time_left)
+        if float(status.get("idle", 0)) < self.model.idle_limit:
+            return True
+        self._mode, self._changes = Mode.LEFT, []
+        server.leave(self.model.identity, self._time)
+        return False
 
     def _can_ask(self) -> bool:
         return self._mode in (Mode.COMPUTING, Mode.SUSPENDED)

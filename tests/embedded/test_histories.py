@@ -45,6 +45,7 @@ MEMORY = [0, 0, 1000 * MB, 900 * MB, 1000 * MB]
 DISK = [0, 0, 1045 * MB, 1005 * MB, 1045 * MB]
 # The host names of the computers that scripts have started; "" for the others.
 NODES = ["", "node1", "node1", "node2", ""]
+SCRIPT = st.sampled_from([host for host in range(HOSTS) if NODES[host]])
 DATA = {f"data_{number}": 20 * MB for number in range(6)}
 VALUE = st.sampled_from("aab")
 
@@ -200,7 +201,7 @@ class History(RuleBasedStateMachine):
     def cpid(self, host: int) -> str:
         return private_client.identity(f"{host} {self.starts[host]}") if NODES[host] else f"cpid{host}"
 
-    @rule(host=st.sampled_from([host for host in range(HOSTS) if NODES[host]]))
+    @rule(host=SCRIPT)
     def leave(self, host: int) -> None:
         """A script leaves, and the next one starts on its node. Its messages may still be on their way."""
         blame = """
@@ -210,8 +211,17 @@ class History(RuleBasedStateMachine):
         self.server.leave(self.cpid(host), self.now)
         assert tuple(self.server.db.execute(blame).fetchone()) == before
         self.left.add(self.cpid(host))
+        self.vanish(host)
+
+    @rule(host=SCRIPT)
+    def vanish(self, host: int) -> None:
+        """An allocation ends without a word: by signal 9, or while the server is away."""
         self.starts[host] += 1
         self.reset(host)
+
+    @rule(host=SCRIPT, time_left=st.sampled_from([None, 0, 5, 60, 7200]))
+    def ask_as_script(self, host: int, time_left: float | None) -> None:
+        assert self.server.status(self.cpid(host), self.now, time_left)["state"] in ("waiting", "joined")
 
     @invariant()
     def no_computer_comes_back(self) -> None:
@@ -368,6 +378,19 @@ class History(RuleBasedStateMachine):
         self.left &= self.names_of("SELECT replace(cpid, 'replaced ', '') FROM host")
         self.server.look_after_stays(self.now)
         assert self.needed_guests() == needed
+
+    @rule(seconds=st.sampled_from([40, 180]), is_restarted=st.booleans(), first=HOST)
+    def be_away(self, seconds: int, is_restarted: bool, first: int) -> None:
+        """The server or its network is away. Afterwards, no script counts as gone that has asked before."""
+        for host in range(HOSTS):
+            if NODES[host]:
+                self.ask_as_script(host, None)
+                self.ask(host, 0, lose=False)
+        self.now += seconds
+        if is_restarted:
+            self.restart()
+        self.ask(first, 1, lose=False)
+        assert not self.server.gone(self.now) & set(self.hostid)
 
     @rule(seconds=st.sampled_from([1, 20, 60, 300]))
     def wait(self, seconds: int) -> None:

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import httpx
 import pytest
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, Workunit
 from pymw.cli.main import main
 from pymw_packager.client_process import ClientProcess
 from pymw_server.embedded import private_client
@@ -106,6 +106,29 @@ def test_a_call_that_is_cut_off_again_and_again_is_pointed_out(
     reason = project.reasons(["wu"])["wu"]
     assert reason.is_fixable and reason.kind == "cut-off"
     assert re.match("all computers have left: .* cut off 3 times .* at most 1.* time limit", reason.text)
+
+
+def test_a_program_learns_that_no_batch_job_has_time_for_a_call(
+    project: Project, running, script, submit
+) -> None:
+    short, long = script(), script("node2")
+    for computer, seconds in ((short, 60), (long, 3600)):
+        told(computer.http, f"status?time_left={seconds}", computer.secret)
+        computer.ask()
+    submit("fits", rsc_fpops_est=3000 * TYPICAL_FPOPS)
+    assert (workunits(short.ask()), workunits(long.ask())) == ([], ["fits"])
+    assert not project.reasons(["fits"])["fits"].is_fixable
+    long.finish("fits_0")
+    long.ask()
+    submit(rsc_fpops_est=7200 * TYPICAL_FPOPS)
+    assert (workunits(short.ask()), workunits(long.ask())) == ([], ["wu"])
+    reason = project.reasons(["wu"])["wu"]
+    assert reason.is_fixable and re.search("may take 2.* had only .* longer time limit", reason.text)
+
+
+@pytest.mark.parametrize("seconds", ["", "-1", "nan", "1e3", "9" * 400, "%D9%A3"])
+def test_a_time_that_is_no_number_is_refused(http: httpx.Client, seconds: str) -> None:
+    assert http.post(f"/pymw/computer/status?time_left={seconds}", content="a" * 32).status_code == 400
 
 
 def test_tasks_wait_for_batch_jobs_that_queue_for_days(project: Project, script, submit: Submit) -> None:

@@ -42,6 +42,10 @@ _CUT_OFF_ON_SHARED_DISK = (
     "it was cut off {times} times because its computer left, after at most {longest}: it continues from its "
     "last checkpoint, but if it saves none, batch jobs need more time"
 )
+_TOO_LONG = (
+    "it may take {needed}, but its batch job had only {left} left, and no other computer had the time: "
+    "submit jobs with a longer time limit, or make the calls shorter"
+)
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
@@ -53,6 +57,7 @@ _WHY_UNDELIVERED = (
 )
 _SECOND_UPLOAD = 10.0  # seconds in which a client delivers what its worker could not
 _LEAST_CUT_OFF = 10.0  # seconds
+_LEAST_TOO_LONG = 30.0  # seconds; the end of any batch job cuts off some shorter calls
 _ORDINALS = {2: "second", 3: "third"}
 _SLOW = "is slow"
 _LONGEST_PROBLEM = 200  # characters
@@ -134,6 +139,14 @@ class Undelivered:
 
 
 @dataclass(frozen=True, slots=True)
+class Shortfall:
+    """The seconds that a call is expected to need, and the fewer that its batch job had left for it."""
+
+    needed: float
+    left: float
+
+
+@dataclass(frozen=True, slots=True)
 class Holder:
     """A computer that has a task, with unix times; `suspended` is since when, if at all.
 
@@ -146,6 +159,7 @@ class Holder:
         is_displaced: whether it does not run there, although none of the project's tasks is in its way.
         is_copy: whether it got the task because another computer is late with it.
         undelivered: None unless it has finished the task.
+        shortfall: None unless its batch job is expected to end before the task.
     """
 
     computer: int
@@ -161,6 +175,7 @@ class Holder:
     is_copy: bool = False
     is_pausing: bool = False
     undelivered: Undelivered | None = None
+    shortfall: Shortfall | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -312,6 +327,8 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
     reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
+    if not job.has_shared_disk:  # otherwise its checkpoints outlast a batch job
+        reason = _with_shortfall(reason, job.holders)
     reason = _with_cut_offs(reason, job)
     if job.refusal:
         text = f"{reason.text}; {job.refusal}"
@@ -328,6 +345,15 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         text = f"waiting for a {ordinal} computer to agree: {reason.text}"
         return replace(reason, kind=f"agreement-{reason.kind}", text=text)
     return reason
+
+
+def _with_shortfall(reason: Reason, holders: Sequence[Holder]) -> Reason:
+    """Add advice if the last computer that has got a job lacks the time for it."""
+    shortfall = holders[-1].shortfall if holders else None
+    if shortfall is None or shortfall.needed < _LEAST_TOO_LONG:
+        return reason
+    advice = _TOO_LONG.format(needed=duration(shortfall.needed), left=duration(shortfall.left))
+    return replace(reason, kind="time-limit", text=f"{reason.text}; {advice}", is_fixable=True)
 
 
 def _with_cut_offs(reason: Reason, job: JobFacts) -> Reason:

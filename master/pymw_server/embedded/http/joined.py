@@ -1,6 +1,7 @@
 """The URLs at which the script of `pymw project join-script` asks about its computer, and lets it leave.
 
 The script has only curl or wget, so a request is just the computer's secret, and an answer is plain text.
+A batch job adds its remaining seconds to the URL, as in `computer/status?time_left=3600`.
 """
 
 from __future__ import annotations
@@ -22,17 +23,25 @@ from pymw_server.embedded.scheduling.standings import Standings
 
 STATUS, LEAVE = "computer/status", "computer/leave"
 _SECRET = re.compile(rb"[0-9a-fA-F]{32,64}")
+_SECONDS = re.compile(r"[0-9]{1,18}")
 
 Action = Callable[[sqlite3.Connection, str, float], str]
 
 
 def routes(path: str, standings: Standings, writer: Writer) -> list[Route]:
     """Return the routes below the path of a project's URL."""
-    actions: dict[str, Action] = {STATUS: standings.status, LEAVE: standings.leave}
     return [
-        Route(path + name, partial(_answer, action, writer), methods=["POST"])
-        for name, action in actions.items()
+        Route(path + STATUS, partial(_status, standings, writer), methods=["POST"]),
+        Route(path + LEAVE, partial(_answer, standings.leave, writer), methods=["POST"]),
     ]
+
+
+async def _status(standings: Standings, writer: Writer, http: Request) -> Response:
+    seconds = http.query_params.get("time_left")
+    if seconds is not None and not _SECONDS.fullmatch(seconds):
+        return PlainTextResponse("time_left must be a whole number of seconds\n", 400)
+    time_left = None if seconds is None else float(seconds)
+    return await _answer(partial(standings.status, time_left=time_left), writer, http)
 
 
 async def _answer(action: Action, writer: Writer, http: Request) -> Response:

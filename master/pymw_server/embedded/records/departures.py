@@ -60,6 +60,12 @@ def find(db: sqlite3.Connection, identity: str) -> list[JoinedComputer]:
     return [JoinedComputer(**row) for row in db.execute(_FIND, hosts.stored_forms(identity))]
 
 
+def note_script(db: sqlite3.Connection, host: int, heard: float, allocation_end: float | None) -> None:
+    """Record when a computer's script has asked, and when its batch job ends. Call it in a transaction."""
+    update = "UPDATE host SET script_heard = ?, allocation_end = ? WHERE id = ?"
+    db.execute(update, (heard, allocation_end, host))
+
+
 def leave(db: sqlite3.Connection, host: int, now: float) -> int:
     """Give a computer's tasks and guests to others, for good; return how many. Call it in a transaction.
 

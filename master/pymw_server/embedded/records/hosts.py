@@ -43,7 +43,7 @@ _MOVE = (
 )
 _HOST = """
 SELECT id, account, ncpus, fpops, memory, credit, errors, last_error, quota, day, sent_that_day,
-    paused_since IS NOT NULL AS is_paused, downloading
+    paused_since IS NOT NULL AS is_paused, downloading, allocation_end
 FROM host WHERE id = ?"""
 _OTHERS = "SELECT 1 FROM host WHERE account = ? AND cpid IN (?, ?) AND id != ? LIMIT 1"
 _NEW = f"SELECT count(*) FROM host WHERE account = ? AND created > ? AND NOT {HAS_LEFT}"
@@ -65,6 +65,7 @@ class Host:
         day, sent_that_day: The last day on which it got tasks, counted from 1970, and how many it got.
         is_paused: Whether it is known to be suspended (attendance.py).
         downloading: The program for whose files its workers wait (processor_time.py); "" for none.
+        allocation_end: When its batch job reaches the time limit; None if it has none.
     """
 
     id: int
@@ -81,6 +82,7 @@ class Host:
     sent_that_day: int
     is_paused: bool
     downloading: str
+    allocation_end: float | None = None
 
 
 def identify(

@@ -38,23 +38,26 @@ from pymw_server.embedded.records import (
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.records.schema import SCHEMA
 from pymw_server.embedded.scheduling import pauses, workload
+from pymw_server.embedded.scheduling.forecast import Function, Predictor, Serving
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import deadlines
 from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 from pymw_server.protocol import waiting_causes
-from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Situation, Stage
+from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall, Situation, Stage
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
 _WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
 _RESULTS = f"""
-SELECT result.*, host.last_rpc, host.period, host.paused_since, {load_pauses.IS_PAUSING} AS is_pausing,
+SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_end,
+    {load_pauses.IS_PAUSING} AS is_pausing,
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT reason FROM pause WHERE result = result.id) AS postponed,
     (SELECT since FROM pause WHERE result = result.id AND reason = '') AS suspended,
     {stays.HEARD} AS heard, {stays.SUSPENDED_SINCE} AS guest_suspended
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
+_CALL = "SELECT id AS workunit, job, calls, function FROM workunit WHERE id = ?"
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
@@ -289,7 +292,20 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
         is_pausing=bool(result["is_pausing"]),
         is_copy=result["role"] == Role.COPY.value,
         undelivered=undelivered.of_result(db, result["id"], now),
+        shortfall=_shortfall(db, result, now),
     )
+
+
+def _shortfall(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Shortfall | None:
+    """Return the two times if a result's batch job had too little left for it; otherwise None."""
+    if result["allocation_end"] is None:
+        return None
+    call = db.execute(_CALL, (result["workunit"],)).fetchone()
+    function = Function(result["program"], call["function"], bool(result["card"]))
+    predictor = Predictor(db, Serving(now, now), now)
+    needed = predictor.call_seconds(predictor.computer(result["host"]), function, call)
+    left = max(0.0, result["allocation_end"] - result["sent"])
+    return Shortfall(needed, left) if needed > left else None
 
 
 def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:

@@ -6,11 +6,15 @@ another project, postpones it, or is still downloading its files. The cause does
 has stalled, at once or in many short pauses, the longer it is expected to stall. Likewise, the longer a task
 has been overdue, the longer it is expected to be, on any computer. That includes a finished task whose result
 does not arrive: after a failed upload, a client backs off for up to hours.
+
+A join script's computer is different, because it never comes back. Its task is not expected to end at all if
+the script has fallen silent, or if its batch job will end first.
 """
 
 from __future__ import annotations
 
 import heapq
+import math
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -18,15 +22,18 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pymw.boinc.protocol import jobs
-from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS
+from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
 
 from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import paces
 from pymw_server.embedded.scheduling.paces import Pace, benchmark
+from pymw_server.embedded.validation.causes import Cause
 from pymw_server.protocol.waiting_causes import Stage
 
+LONG_STALL = 600.0  # seconds
+_GONE_SECONDS = 30.0  # without a request from a script, which asks every five, or from its client
 _PERSISTENCE = 3.0  # a stall is expected to last this many times as long again
 _UNKNOWN_SECONDS = 10.0  # of a task about which nothing is known, until it has run longer
 _LEAST_PROGRESS = 0.05  # below which a task's own report says little about its length
@@ -34,7 +41,9 @@ _MOST_RESULTS = 2000  # those with the nearest deadlines, which were mostly sent
 _MOST_HOSTS = 1000  # the most recently seen ones
 _ACTIVE = (Stage.COMPUTING.value, Stage.HELD.value)
 
-_COMPUTER = "SELECT id, fpops, processors, usage, last_rpc, period, paused_since FROM host"
+_COMPUTER = """
+SELECT id, fpops, processors, usage, last_rpc, period, paused_since, script_heard, allocation_end FROM host"""
+_LONGEST_CUT_OFF = f"SELECT max(worked) FROM result WHERE workunit = ? AND cause = '{Cause.LEFT.value}'"
 _RECENT = f"{_COMPUTER} WHERE last_rpc > ? ORDER BY last_rpc DESC LIMIT {_MOST_HOSTS}"
 _COLUMNS = f"""
     result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
@@ -57,6 +66,18 @@ SELECT {_COLUMNS} FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.card = '' AND error_mask = 0"""
 
 
+class Serving(NamedTuple):
+    """Since when the server could hear computers, as unix times. Its own absence is not their silence.
+
+    Attributes:
+        since: Its start, or the end of several minutes without any request.
+        steadily_since: The end of the last gap between requests that no running script would have left.
+    """
+
+    since: float
+    steadily_since: float
+
+
 class Function(NamedTuple):
     """A function of a program, and whether it runs on graphics cards."""
 
@@ -71,6 +92,8 @@ class Computer:
 
     Attributes:
         stalled: The seconds for which it has been suspended or silent; None if it computes.
+        is_gone: Whether it is a script's, and has fallen silent, as after signal 9.
+        time_left: The seconds until its batch job ends.
         busy: For each function that it runs, the seconds until each of those processors is free.
         longest_run: For each function that it has, the most seconds for which one of those tasks has run.
         held: The number of results that it has for its processors.
@@ -83,7 +106,11 @@ class Computer:
     last_rpc: float
     period: float
     paused_since: float | None
+    script_heard: float | None
+    allocation_end: float | None
     stalled: float | None = None
+    is_gone: bool = False
+    time_left: float = math.inf
     busy: dict[Function, list[float]] = field(default_factory=dict)
     longest_run: dict[Function, float] = field(default_factory=dict)
     held: int = 0
@@ -99,6 +126,8 @@ class Projection(NamedTuple):
         pauses: The part of them in which its computer is expected to pause.
         stalled: The seconds for which it has not advanced, although it should; 0 if it advances.
         is_unstarted: Whether it will still be unstarted when its computer can next be told to drop it.
+        is_lost: Whether its computer is gone.
+        will_be_cut_off: Whether its batch job will end first.
     """
 
     row: sqlite3.Row
@@ -108,6 +137,13 @@ class Projection(NamedTuple):
     pauses: float
     stalled: float
     is_unstarted: bool
+    is_lost: bool
+    will_be_cut_off: bool
+
+    @property
+    def until_value(self) -> float:
+        """The seconds until its value arrives; infinite if that is not expected."""
+        return math.inf if self.is_lost or self.will_be_cut_off else self.wait
 
 
 class Predictor:
@@ -118,17 +154,16 @@ class Predictor:
         computers: The ones that it has read, by id.
     """
 
-    def __init__(self, db: sqlite3.Connection, serving_since: float, now: float) -> None:
-        """Take the unix time of the server's start, before which no computer could ask."""
+    def __init__(self, db: sqlite3.Connection, serving: Serving, now: float) -> None:
         self.time = now
         self.computers: dict[int, Computer] = {}
         self._db = db
-        self._serving_since = serving_since
+        self.serving = serving
         self._paces: dict[Function, Pace] = {}
 
     def at(self, now: float) -> Predictor:
         """Return a predictor for a later moment. It shares the paces, which are costly and change slowly."""
-        later = Predictor(self._db, self._serving_since, now)
+        later = Predictor(self._db, self.serving, now)
         later._paces = self._paces
         return later
 
@@ -162,6 +197,20 @@ class Predictor:
         # Until a task has ended, the one that has run longest is taken to be half done, and typical.
         return max(_UNKNOWN_SECONDS, 2 * computer.longest_run.get(function, 0.0))
 
+    def call_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
+        """Return how much of an allocation one call needs, given its `workunit`, `job` and `calls`.
+
+        That is the most that was declared, learned, or computed before a cut-off; 0 if nothing is known.
+        """
+        lengths = [self.seconds(computer, function, self.pace(function).operations)]
+        operations = jobs.read(row["job"]).rsc_fpops_est
+        if operations != UNKNOWN_FPOPS:  # a script's client has run no benchmark, and claims to be slow
+            lengths.append(operations / TYPICAL_FPOPS / row["calls"])
+        if row["calls"] == 1:
+            (cut_off,) = self._db.execute(_LONGEST_CUT_OFF, (row["workunit"],)).fetchone()
+            lengths.append(cut_off or 0.0)
+        return max(lengths)
+
     def on_processors(self, host: int) -> list[Projection]:
         """Return the projections of all results that occupy a computer's processors, or wait for them."""
         rows = self._db.execute(_ON_PROCESSORS, (host,)).fetchall()
@@ -169,10 +218,16 @@ class Predictor:
 
     def _computer(self, row: sqlite3.Row) -> Computer:
         computer = Computer(*row)
-        silence = self.time - max(computer.last_rpc, self._serving_since)
+        if computer.allocation_end is not None:
+            computer.time_left = max(0.0, computer.allocation_end - self.time)
+        silence = self.time - max(computer.last_rpc, self.serving.since)
+        if computer.script_heard is not None:
+            if self.time - self.serving.steadily_since <= _GONE_SECONDS and silence < LONG_STALL:
+                silence = 0.0  # the server, or its network, may have been away
+            computer.is_gone = min(silence, self.time - computer.script_heard) > _GONE_SECONDS
         if computer.paused_since is not None:
             computer.stalled = max(0.0, self.time - computer.paused_since)
-        elif silence > attendance.patience(computer.period):
+        elif computer.is_gone or silence > attendance.patience(computer.period):
             computer.stalled = silence
         return computer
 
@@ -222,7 +277,16 @@ class Predictor:
             pauses=pauses,
             stalled=stalled,
             is_unstarted=not row["stay"] and not worked and is_idle and start > next_request,
+            is_lost=computer.is_gone and stalled > 0,
+            will_be_cut_off=self._will_be_cut_off(computer, row, function, worked),
         )
+
+    def _will_be_cut_off(
+        self, computer: Computer, row: sqlite3.Row, function: Function, worked: float
+    ) -> bool:
+        if computer.allocation_end is None:
+            return False
+        return self.call_seconds(computer, function, row) - worked > computer.time_left
 
     def _of_delivery(self, computer: Computer, row: sqlite3.Row, function: Function) -> Projection:
         """Return the projection of a task that is finished, and whose result has not arrived."""
@@ -237,6 +301,8 @@ class Predictor:
             pauses=0.0,
             stalled=stalled,
             is_unstarted=False,
+            is_lost=computer.is_gone,
+            will_be_cut_off=False,
         )
 
     def _worked(self, row: sqlite3.Row) -> float:
@@ -256,9 +322,10 @@ class Forecast(Predictor):
         rows_read: A measure of what it has cost.
     """
 
-    def __init__(self, db: sqlite3.Connection, recent: float, serving_since: float, now: float) -> None:
+    def __init__(self, db: sqlite3.Connection, recent: float, serving: Serving, now: float) -> None:
         """Read the database. A computer without results must have asked after the unix time `recent`."""
-        super().__init__(db, serving_since, now)
+        super().__init__(db, serving, now)
+        self.recent = recent
         self.computers = {row["id"]: self._computer(row) for row in db.execute(_RECENT, (recent,))}
         queues = defaultdict(list)
         for row in db.execute(_RESULTS).fetchall():
@@ -315,4 +382,4 @@ def _awaited(projections: Sequence[Projection]) -> Sequence[Projection]:
     if row["pending"] > len(projections):  # one is unsent, or too recent for this forecast
         return ()
     needed = max(1, row["min_quorum"] - int(row["successes"]))
-    return sorted(projections, key=lambda projection: projection.wait)[:needed]
+    return sorted(projections, key=lambda each: (each.is_lost, each.until_value))[:needed]

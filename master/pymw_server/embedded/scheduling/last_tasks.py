@@ -6,7 +6,8 @@ copy must end clearly sooner. The first valid result counts, and the other is st
 
 Some stalled tasks don't wait until the queue is empty. One that has done next to nothing is moved, because a
 program that reads its values in order is waiting for it. A job of several calls is copied when the queue has
-become shorter than the job, because it would otherwise run alone at the end.
+become shorter than the job, because it would otherwise run alone at the end. A task whose computer is gone is
+copied at once.
 
 When work is scarce, the same comparison makes a computer leave it to those that would finish it clearly
 sooner.
@@ -18,10 +19,18 @@ import math
 import sqlite3
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import cached_property
 
 from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.scheduling import pauses, splitting
-from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function, Projection
+from pymw_server.embedded.scheduling.forecast import (
+    LONG_STALL,
+    Computer,
+    Forecast,
+    Function,
+    Projection,
+    Serving,
+)
 from pymw_server.embedded.settings import Settings
 
 # What is left of a task must take this many times as long as all of it would take elsewhere.
@@ -29,7 +38,7 @@ _WORTH_A_MOVE, _WORTH_A_COPY = 1.1, 1.5
 _LEAST_GAIN = 5.0  # seconds, of a copy or of leaving a task to others
 _CLEARLY_SOONER = 1.25
 _NEGLIGIBLE = 0.1  # of the time for which a task has stalled: work that may be thrown away
-_LONG_STALL = 600.0  # seconds
+_SCRIPT_GAP = 15.0  # seconds in which a running join script surely asks
 _SCARCE = 5  # unsent results for each processor, above which every computer gets some
 _EXAMINED = 200  # projections in one request
 # A forecast is reused for a time that grows with its cost, so that forecasts take a small and constant share
@@ -48,7 +57,7 @@ class Takeover:
     @property
     def has_stalled_for_long(self) -> bool:
         """Whether that is worth repeating even a task's effects, or the download of its large files."""
-        return self.projection.stalled >= _LONG_STALL
+        return self.projection.stalled >= LONG_STALL
 
 
 class Speculation:
@@ -68,7 +77,11 @@ class Speculation:
         stalled = [each for each in forecast.projections if each.stalled > attendance.BRIEF_PAUSE]
         has_several_calls = any(each.row["calls"] > 1 for each in stalled)
         self._waiting_calls = splitting.waiting_calls(db) if has_several_calls else math.inf
-        stuck = [each for each in stalled if self._is_cheap_to_move(each) or self._outlasts_queue(each)]
+        stuck = [
+            each
+            for each in stalled
+            if each.is_lost or self._is_cheap_to_move(each) or self._outlasts_queue(each)
+        ]
         self._stuck = sorted(stuck, key=lambda each: each.row["workunit"])
         self._late: list[Projection] | None = None  # found when a processor is idle
 
@@ -81,7 +94,7 @@ class Speculation:
         for projection in self._open(self._stuck, host, on_card):
             computer = self.forecast.computer(host)
             if self._is_cheap_to_move(projection):
-                if projection.wait > start + _WORTH_A_COPY * self._seconds(computer, projection):
+                if projection.until_value > start + _WORTH_A_COPY * self._seconds(computer, projection):
                     yield Takeover(projection, is_move=True)
             elif self._gain(computer, projection, start) > 0:
                 yield Takeover(projection, is_move=False)
@@ -95,6 +108,21 @@ class Speculation:
         gains = [(self._gain(computer, projection, start), projection) for projection in projections]
         gains.sort(key=lambda pair: -pair[0])
         return [Takeover(projection, projection.is_unstarted) for gain, projection in gains if gain > 0]
+
+    @cached_property
+    def expects_lost_tasks(self) -> bool:
+        """Whether a script that has stopped asking has tasks, which will go to others within minutes."""
+        forecast = self.forecast
+        for projection in forecast.projections if self._may_copy else ():
+            computer = forecast.computer(projection.row["host"])
+            if computer.script_heard is None:
+                continue
+            heard = max(computer.script_heard, computer.last_rpc)
+            # By then, any idle computer that can run the task has got it.
+            until = max(heard, forecast.serving.since) + LONG_STALL + _LONGEST_REUSE
+            if heard + _SCRIPT_GAP < forecast.time < until:
+                return True
+        return False
 
     def note_taken(self, takeover: Takeover) -> None:
         """Skip a workunit until the next forecast."""
@@ -158,11 +186,12 @@ class Speculation:
     def _gain(self, computer: Computer, projection: Projection, start: float) -> float:
         """Return by how many seconds a computer would bring an end forward; 0 if that is not worth it."""
         seconds = self._seconds(computer, projection)
+        wait = projection.until_value
         if projection.is_unstarted:
-            is_worth_it = projection.wait > start + _WORTH_A_MOVE * seconds
+            is_worth_it = wait > start + _WORTH_A_MOVE * seconds
         else:
-            is_worth_it = self._may_copy and projection.wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
-        return projection.wait - start - seconds if is_worth_it else 0.0
+            is_worth_it = self._may_copy and wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
+        return wait - start - seconds if is_worth_it else 0.0
 
     def _seconds(self, computer: Computer, projection: Projection) -> float:
         return self.forecast.seconds(computer, projection.function, projection.operations)
@@ -197,15 +226,20 @@ class SpeculationCache:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._speculation: Speculation | None = None
-        self._serving_since = 0.0
-        self._last_request: float | None = None
+        self._serving = Serving(0.0, 0.0)
+        self._last_request = -math.inf
 
     def note_request(self, now: float) -> None:
-        """Note a request of any computer. If none has asked for long, the server was away, not they."""
-        silence = pauses.silence(self._settings.next_rpc_delay)
-        if self._last_request is None or abs(now - self._last_request) > silence:
-            self._serving_since = now
+        """Note a request of any client or script."""
+        self._serving = self._serving_at(now)
         self._last_request = now
+
+    def _serving_at(self, now: float) -> Serving:
+        """Return since when the server is there. If no computer has asked for long, it was away, not they."""
+        gap = abs(now - self._last_request)
+        if gap > pauses.silence(self._settings.next_rpc_delay):
+            return Serving(now, now)
+        return Serving(self._serving.since, now) if gap > _SCRIPT_GAP else self._serving
 
     def get(self, db: sqlite3.Connection, now: float) -> Speculation:
         """Return the speculation for a request."""
@@ -214,7 +248,7 @@ class SpeculationCache:
             forecast = self._speculation.forecast
             if 0 <= now - forecast.time < min(_LONGEST_REUSE, period * forecast.rows_read / _ROWS_PER_PERIOD):
                 return self._speculation
-        forecast = Forecast(db, now - pauses.silence(period), self._serving_since, now)
+        forecast = Forecast(db, now - pauses.silence(period), self._serving_at(now), now)
         self._speculation = Speculation(db, forecast, self._settings.copy_late_tasks)
         return self._speculation
 

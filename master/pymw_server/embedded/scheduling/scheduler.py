@@ -173,7 +173,7 @@ class Scheduler:
         self._carriers = Carriers(settings, forget)
         self._processors = UsedProcessors()
         self.fetches = Fetches()
-        self.standings = Standings()
+        self.standings = Standings(self._speculations)
         self._versions: Sequence[AppVersion] = ()
         self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -216,6 +216,7 @@ class Scheduler:
         if ban := bans.refusal(db, host.id):
             return self.refusal(ban, BANNED_SECONDS)
         self._log_arrival(request, host)
+        host = self.standings.with_allocation(db, request.computer.cpid, host)
         try:
             return self._answer(db, request, account, host, digests, now)
         except BaseException:

@@ -10,17 +10,20 @@ from __future__ import annotations
 import logging
 import sqlite3
 from collections import OrderedDict
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pymw.terminal import in_a_line
 from pymw_worker.task_process import self_check
 
 from pymw_server.embedded.records import bans, departures
 from pymw_server.embedded.records.departures import JoinedComputer
+from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
 
 _REMEMBERED = 20_000  # computers; the one that has been quiet longest is forgotten
 _LEFT = "state left\n"
+_STAYS = "Another computer has fallen silent, so this one waits for its calls"
 
 log = logging.getLogger("pymw.server")
 
@@ -36,6 +39,7 @@ class Standing:
         has_left: Whether its script has said so, perhaps before its client's first request has arrived.
         tasks: The day and the number of tasks that it had got then, when its script last asked.
         busy: The unix time at which it was last seen to have a task, or to wait for its application.
+        heard, allocation_end: When its script has last asked, and when its batch job ends; None if unknown.
     """
 
     refusal: str = ""
@@ -44,12 +48,15 @@ class Standing:
     has_left: bool = False
     tasks: tuple[int, int] | None = None
     busy: float = 0.0
+    heard: float | None = None
+    allocation_end: float | None = None
 
 
 class Standings:
     """The standings of scripts' computers. Only the scheduler's thread may use it, in a transaction."""
 
-    def __init__(self) -> None:
+    def __init__(self, speculations: SpeculationCache) -> None:
+        self._speculations = speculations
         self._by_identity = OrderedDict[str, Standing]()
 
     def of(self, identity: str) -> Standing:
@@ -76,21 +83,42 @@ class Standings:
                 log.info("computer %d has left; tasks that go to others: %d", computer.id, tasks)
         return _LEFT
 
-    def status(self, db: sqlite3.Connection, identity: str, now: float) -> str:
-        """Return the lines that tell a script how its computer stands (docs/contributors/servers.md)."""
+    def with_allocation(self, db: sqlite3.Connection, identity: str, host: Host) -> Host:
+        """Record what a script has said before its client got a number; return the computer with that."""
+        standing = self.of(identity)
+        if not host.assigned or standing.heard is None:
+            return host
+        departures.note_script(db, host.id, standing.heard, standing.allocation_end)
+        return replace(host, allocation_end=standing.allocation_end)
+
+    def status(
+        self, db: sqlite3.Connection, identity: str, now: float, time_left: float | None = None
+    ) -> str:
+        """Return the lines that tell a script how its computer stands (docs/contributors/servers.md).
+
+        Args:
+            time_left: The seconds until its batch job ends; None if it knows of no limit.
+        """
         if self.has_left(db, identity):
             return _LEFT
         standing = self.of(identity)
+        standing.heard = now
+        standing.allocation_end = None if time_left is None else now + time_left
         computer = next(iter(departures.find(db, identity)), None)
         if computer is None:
             return _lines(state="refused" if standing.refusal else "waiting", reason=standing.refusal)
         if refusal := bans.refusal(db, computer.id) or standing.refusal:
             return _lines(state="refused", computer=computer.id, reason=refusal)
+        departures.note_script(db, computer.id, now, standing.allocation_end)
+        self._speculations.note_request(now)
+        note, idle = standing.note, _idle_seconds(standing, computer, now)
+        if idle and self._speculations.get(db, now).expects_lost_tasks:
+            note, idle = _STAYS, 0
         return _lines(
             state="joined",
             computer=computer.id,
-            note=standing.note,
-            idle=_idle_seconds(standing, computer, now),
+            note=note,
+            idle=idle,
             warning=_sandbox_warning(computer.sandbox),
         )
 

@@ -5,7 +5,8 @@ A result whose turn has come is not overtaken for ever: a computer that is too b
 and one with too few free processors makes room (reservations.py).
 
 A computer gets only what it can finish before the deadline, after what it has already; and while there is
-little work, only its share. It may also take over other computers' tasks (last_tasks.py).
+little work, only its share. It may also take over other computers' tasks (last_tasks.py). A batch job leaves
+to others what it has no time for (allocations.py).
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from pymw_server.embedded.records import programs, shared_disks
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
+from pymw_server.embedded.scheduling.allocations import Allocations
 from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function, Projection
 from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
@@ -215,6 +217,9 @@ class _Search:
         self._predictor = wanted.speculation.forecast.at(now)
         self._held: list[Projection] | None = None  # read when they first matter
         self._left: set[Function] = set()  # those whose results are for faster computers
+        self._too_long: set[tuple[Function, float]] = (
+            set()
+        )  # with the seconds of calls for longer allocations
 
     def is_over(self) -> bool:
         """Return whether the computer has all that it asked for or may get, or is too busy for more."""
@@ -246,6 +251,28 @@ class _Search:
             if speculation.is_for_others(db, self.wanted.host.id, function, operations, row["created"]):
                 self._left.add(function)
         return function in self._left
+
+    def lacks_time(self, db: sqlite3.Connection, allocations: Allocations, candidate: Candidate) -> bool:
+        """Return whether the computer does not take a result now, because its batch job ends too soon."""
+        row, takeover = candidate
+        forecast = self.wanted.speculation.forecast
+        if self.wanted.host.allocation_end is None:
+            return False
+        computer = self._predictor.computer(self.wanted.host.id)
+        function = Function(row["program"], row["function"], bool(self.card))
+        seconds = self._predictor.call_seconds(computer, function, row)
+        start = self.wanted.workload.next_start
+        if start + seconds <= computer.time_left:
+            return False
+        runs_elsewhere = takeover is not None and not (
+            takeover.projection.is_lost or takeover.has_stalled_for_long
+        )
+        if start > 0 or runs_elsewhere or (function, seconds) in self._too_long:
+            return True
+        if allocations.has_better(db, forecast, computer.id, function, row):
+            self._too_long.add((function, seconds))
+            return True
+        return False
 
     def adds(self, offer: _Offer) -> bool:
         """Add a task to the computer's workload, if it has the time; return whether it has."""
@@ -295,6 +322,7 @@ class ResultQueue:
         self._per_account = one_result_per_account
         self._turns = defaultdict[str, Turns](Turns)  # by queue
         self._reservations = Reservations()
+        self._allocations = Allocations(one_result_per_account)
         self._positions: dict[int, dict[str, Positions]] = {}  # by computer and type of card
         self._cleared_at = time.monotonic()
 
@@ -395,6 +423,8 @@ class ResultQueue:
         obstacle = _obstacle(db, search, row, offer)
         if obstacle is not _Choice.UNSUITABLE and search.outlasts_gap(row):
             return _Choice.FOR_OTHERS
+        if obstacle is not _Choice.UNSUITABLE and search.lacks_time(db, self._allocations, candidate):
+            return _Choice.FOR_OTHERS
         if takeover is not None:
             is_worth_it = takeover.has_stalled_for_long or not _is_costly(db, row, offer, wanted)
             return offer if obstacle is None and is_worth_it else _Choice.FOR_OTHERS
@@ -448,6 +478,7 @@ class ResultQueue:
             result = transitions.make_substitute(db, result["id"], takeover.is_move, now)
             search.wanted.speculation.note_taken(takeover)
         host, version, receiver = search.wanted.host, offer.version, search.wanted.receiver
+        self._allocations.note_taken(host.id)
         if offer.is_alike:
             homogeneous.bind(db, offer.workunit_id, search.kind)
         deadline = now + offer.workunit.delay_bound

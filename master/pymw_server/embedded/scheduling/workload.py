@@ -34,10 +34,9 @@ SELECT max(CASE lent_memory WHEN 0 THEN 1e30 ELSE lent_memory END) AS memory,
     max(CASE lent_disk WHEN 0 THEN 1e30 ELSE {volunteer_disk.LENT} END) AS disk,
     max(CASE processors WHEN 0 THEN 4096 ELSE processors END) AS processors
 FROM host WHERE last_rpc > ?"""
-_FITTING = f"""
-SELECT 1 FROM host WHERE last_rpc > :since AND (lent_memory = 0 OR lent_memory >= :memory)
-    AND (lent_disk = 0 OR {volunteer_disk.LENT} >= :disk)
-    AND (processors = 0 OR processors >= :cores) LIMIT 1"""
+_IS_LARGE_ENOUGH = f"""(lent_memory = 0 OR lent_memory >= :memory)
+    AND (lent_disk = 0 OR {volunteer_disk.LENT} >= :disk) AND (processors = 0 OR processors >= :cores)"""
+_FITTING = f"SELECT 1 FROM host WHERE last_rpc > :since AND {_IS_LARGE_ENOUGH} LIMIT 1"
 
 
 class Task(NamedTuple):
@@ -212,8 +211,7 @@ def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
     """Return what a workunit needs that no computer seen since this time has; "" if one can take it."""
     if workunit.gpu and not any(fitting_hosts(db, workunit, since)):
         return card(workunit.gpu, workunit.gpu_memory)
-    values = {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}
-    if db.execute(_FITTING, {**values, "since": since}).fetchone() is not None:
+    if db.execute(_FITTING, {**_size(workunit), "since": since}).fetchone() is not None:
         return ""
     most = db.execute(_MOST_LENT, (since,)).fetchone()
     if most["processors"] is None:  # no computer has asked
@@ -226,6 +224,16 @@ def unmet(db: sqlite3.Connection, workunit: Workunit, since: float) -> str:
         return f"{workunit.cores} processors, and a computer lends {most['processors']} at most"
     together = ", ".join(f"{size(nbytes)} of {resource}" for resource, nbytes in needed.items())
     return f"{together} and {workunit.cores} processors together"
+
+
+def is_large_enough(db: sqlite3.Connection, host: int, workunit: Workunit) -> bool:
+    """Return whether a computer lends the memory, the disk space and the processors for a workunit."""
+    query = f"SELECT 1 FROM host WHERE id = :host AND {_IS_LARGE_ENOUGH}"
+    return db.execute(query, {**_size(workunit), "host": host}).fetchone() is not None
+
+
+def _size(workunit: Workunit) -> dict[str, float]:
+    return {"memory": workunit.memory_bound, "disk": workunit.disk_bound, "cores": workunit.cores}
 
 
 def _sentence(what: str, needed: float, lent: float) -> str:

@@ -23,7 +23,7 @@ _FORGET_SECONDS = 3600.0  # after which the invitations of a computer that no lo
 _IS_SILENT = f"{stays.STAYING} AND heard NOT BETWEEN ? AND ?"
 _KEEPS_GUEST = "is_lasting AND guest IS NOT NULL"
 _STALL = f"""
-UPDATE result SET stalled = (SELECT min(heard, ?) FROM stay WHERE stay.name = result.stay)
+UPDATE result SET stalled = (SELECT min(max(heard, ?), ?) FROM stay WHERE stay.name = result.stay)
 WHERE id IN (SELECT guest FROM stay WHERE {_IS_SILENT} AND {_KEEPS_GUEST})
     AND state = {State.IN_PROGRESS:d} AND stalled IS NULL"""
 _WITHOUT_CARRIER = f"""
@@ -55,7 +55,7 @@ class Silence:
         if now - self._listening_since <= messages.SILENCE:
             return
         recent = (now - messages.SILENCE, now + messages.HOLD + messages.SILENCE)
-        db.execute(_STALL, (now, *recent))
+        db.execute(_STALL, (self._listening_since, now, *recent))
         for carrier in stays.where(db, f"{_IS_SILENT} AND NOT ({_KEEPS_GUEST})", *recent):
             if carrier.name not in asking:
                 guests.give_back(db, carrier, now)

@@ -11,6 +11,7 @@ A batch job may queue for days, so nothing is given up only because computers ha
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterator
 
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
@@ -167,23 +168,31 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
 def is_tried_by_all(
     db: sqlite3.Connection, settings: Settings, workunit: int, now: float, recent: float = _DAY
 ) -> bool:
-    """Return whether all computers that have asked in the last `recent` seconds have had a workunit.
-
-    Only computers count that could get it: with an app version in which it has not failed for good, with
-    more memory than it has lacked, and with a graphics card if it needs one. A banned computer cannot get it.
-    With `one_result_per_account`, neither can one whose account has had it.
-    """
-    job = jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
-    with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
-    if job.gpu and not with_card:
+    """Return whether all computers that could get a workunit, and have asked lately, have had it."""
+    job = _job(db, workunit)
+    if job.gpu and not any(cards.fitting_hosts(db, job, now - recent)):
         return False
+    return not any(possible_takers(db, settings.one_result_per_account, workunit, now, recent))
+
+
+def possible_takers(
+    db: sqlite3.Connection, one_result_per_account: bool, workunit: int, now: float, recent: float
+) -> Iterator[int]:
+    """Yield the ids of the computers that have asked in the last `recent` seconds, and could get a workunit.
+
+    They have not had it. They have an app version in which it has not failed for good, more memory than it
+    has lacked, and a graphics card if it needs one. A banned computer cannot get it. With
+    `one_result_per_account`, neither can one whose account has had it.
+    """
+    job = _job(db, workunit)
+    with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
     versions = app_versions.all_versions(db)
     failing = causes.failing_versions(db, workunit)
     values = {
         "workunit": workunit,
         "now": now,
         "recent": recent,
-        "per_account": settings.one_result_per_account,
+        "per_account": one_result_per_account,
     }
     for host in db.execute(_NOT_TRIED, values):
         if with_card is not None and host["id"] not in with_card:
@@ -191,8 +200,11 @@ def is_tried_by_all(
         chosen = app_versions.choose(versions, host["platforms"].split())
         version = app_versions.for_workunit(chosen, job)
         if version is not None and version.id not in failing:
-            return False
-    return True
+            yield host["id"]
+
+
+def _job(db: sqlite3.Connection, workunit: int) -> jobs.Workunit:
+    return jobs.read(db.execute("SELECT job FROM workunit WHERE id = ?", (workunit,)).fetchone()["job"])
 
 
 def adjust(db: sqlite3.Connection, seconds: float) -> None:

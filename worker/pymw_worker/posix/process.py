@@ -15,6 +15,7 @@ import time
 from pymw_worker import names
 from pymw_worker.formats.log import KEPT, PIECE, Tail
 from pymw_worker.posix import census, children
+from pymw_worker.posix.autogroups import Autogroups
 from pymw_worker.posix.guard import Guard
 from pymw_worker.system.clock import LONGEST_STEP, Clock, Deadline
 
@@ -87,6 +88,7 @@ class Tree(object):
         self._ended_cpu = 0.0
         self._cpu = 0.0
         self._has_own_guard = False
+        self._autogroups = Autogroups()
         self.memory = 0
         guard.set_victims([-self._group])
 
@@ -97,6 +99,8 @@ class Tree(object):
             self.memory = max(self.memory, child.memory)
             if child.pid == self._group:
                 self.status = self._process.returncode = child.status
+        if self.status is None:
+            self._autogroups.lower([self._group] + self._strays())
         return self.status
 
     def tell(self, line):

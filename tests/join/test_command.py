@@ -96,3 +96,10 @@ def test_the_client_for_arm_starts_and_has_its_licences(lab: Lab, join_script: b
         names = set(opened.getnames())
     assert {"licenses/libc6", "licenses/libcurl4", "licenses/common-licenses/LGPL-3"} <= names
     assert "licenses/boinc-client" in names
+
+
+def test_shellcheck_finds_nothing(join_script: bytes) -> None:
+    require(shutil.which("shellcheck"), "ShellCheck: apt-get install shellcheck")
+    command = ["shellcheck", "--norc", "--severity=info", "-"]
+    checked = subprocess.run(command, input=join_script, capture_output=True, timeout=240, check=False)
+    assert checked.returncode == 0, checked.stdout.decode()

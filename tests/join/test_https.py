@@ -32,7 +32,7 @@ def test_the_client_trusts_what_its_computer_trusts(packages: Packages, tmp_path
         lab = Lab(project, server, tmp_path)
         server.start()
         try:
-            assert "certificate" in computer.run("sh join.sh", status=1)
+            assert "certificate" in computer.run("sh join.sh --idle 1", status=1)
             bundle = computer.root / "etc/pki/tls/certs/ca-bundle.crt"
             bundle.parent.mkdir(parents=True)
             bundle.write_bytes(chain.read_bytes())

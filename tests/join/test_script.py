@@ -51,6 +51,7 @@ def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: 
     # Its directory has a space, and so long a path that workers make links to it in /tmp.
     computer.run("mkdir '/ada/my scratch'")
     variables = "TMPDIR='/ada/my scratch' TOKEN=private http_proxy=http://127.0.0.1:1 CUDA_VISIBLE_DEVICES=3"
+    variables += " CUDA_DEVICE_ORDER=PCI_BUS_ID"
     script = computer.start(f"{variables} exec sh -s -- --processors 1 --memory 2G < join.sh")
     script.wait_to_say("with 1 processor(s) and 2048 MB, in /ada/my scratch/pymw-")
     folder, number = folder_in(script.said(), computer), number_in(script.said())
@@ -66,7 +67,8 @@ def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: 
         assert "client/lib" not in libraries + str(variables)
         client = min(pid for pid, line in computer.processes().items() if line.startswith("./boinc"))
         *inherited, _ = Path(f"/proc/{client}/environ").read_text().split("\0")
-        assert [each for each in inherited if "pymw-" not in each] == ["CUDA_VISIBLE_DEVICES=3"]
+        of_user = {each for each in inherited if "pymw-" not in each}
+        assert of_user == {"CUDA_VISIBLE_DEVICES=3", "CUDA_DEVICE_ORDER=PCI_BUS_ID"}
 
         endless = master.submit(time.sleep, 1000)
         wait_on(computer, lambda: record_of(lab, number)["holds"], "a task", lab)
@@ -145,10 +147,10 @@ def test_a_server_with_a_newer_debian_packs_a_client_that_joins(
     assert_clean(computer)
 
 
-def refusal(computer: Computer, script: bytes) -> str:
+def refusal(computer: Computer, script: bytes, options: str = "") -> str:
     """Run a script that must fail and leave nothing behind; return what it has said."""
     computer.put("changed.sh", script)
-    said = computer.run("sh < changed.sh", status=1)
+    said = computer.run(f"sh -s -- {options} < changed.sh", status=1)
     assert "has joined" not in said
     assert_clean(computer)
     return said
@@ -157,7 +159,8 @@ def refusal(computer: Computer, script: bytes) -> str:
 def test_it_says_that_the_server_is_down(lab: Lab, computer: Computer, join_script: bytes) -> None:
     with reserved_port() as port:
         script = join_script.replace(f":{lab.server.port}/".encode(), f":{port}/".encode())
-        assert re.search(f"cannot reach http://127.0.0.1:{port}/pymw/: .*refused", refusal(computer, script))
+        said = refusal(computer, script, "--idle 3")
+        assert re.search(f"cannot reach http://127.0.0.1:{port}/pymw/: .*refused", said)
 
 
 def test_it_runs_no_client_with_another_hash(computer: Computer, join_script: bytes) -> None:

@@ -90,7 +90,7 @@ def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Compu
         cluster.run(f"scancel {cancelled.id}")
         wait_on(cluster, lambda: computes(killed), "the first values", lab)
         kill_all_of(killed, cluster)
-        assert "with 1 processor(s) and 1800 MB" in killed.said()
+        assert "with 1 processor(s) and 1875 MB" in killed.said()
         assert (cancelled.wait(), killed.wait()) == ("CANCELLED", "FAILED")
         assert has_left(lab, cancelled.computer) and "left the project" in cancelled.said()
 

@@ -20,6 +20,8 @@ from pymw_server.embedded.scheduling.request import BRAND, IDENTITY_PREFIX
 RETRY_DELAYS = (
     *("--sched_retry_delay_min", "1", "--sched_retry_delay_max", "3"),
     *("--pers_retry_delay_min", "1", "--pers_retry_delay_max", "3"),
+    # After ten failed requests it wants the project's front page, and would soon wait a day for that.
+    *("--master_fetch_interval", "3"),
 )
 # Never add --no_gui_rpc: without a socket to wait on, the client starts tasks a minute late or never.
 ARGUMENTS = (*client_process.OPTIONS, *RETRY_DELAYS)

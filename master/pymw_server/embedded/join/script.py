@@ -33,7 +33,7 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
     settings = private_client.files(
         url, layout.read_key("volunteer_key"), "$processors", "$memory_percent", options
     )
-    settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release $platform")
+    settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release")
     values = {
         "@URL@": url,
         "@SHARED_KEY@": shared_key.hex(),

@@ -7,7 +7,8 @@ RUN python3 -m venv /opt/pymw && /opt/pymw/bin/pip install --no-cache-dir /src \
     && /opt/pymw/bin/pip uninstall --yes setuptools
 
 FROM debian:bookworm-slim
-RUN apt-get update && apt-get install --yes --no-install-recommends python3 && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates python3 \
+    && rm -rf /var/lib/apt/lists/*
 COPY --from=build /opt/pymw /opt/pymw
 RUN useradd --uid 1000 --create-home pymw && install --directory --owner=pymw /data
 ENV PATH=/opt/pymw/bin:$PATH PIP_NO_CACHE_DIR=1 XDG_CACHE_HOME=/tmp/cache

@@ -13,8 +13,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from pymw_packager import cache
+from pymw_packager.client_programs import PROGRAM_FOLDERS
+from pymw_packager.debian import choice, named_mirror
+from pymw_packager.debian.source import Source
+from pymw_packager.errors import FormatError
 from pymw_packager.files import error_context
-from pymw_packager.interpreters import apt, debian
+from pymw_packager.interpreters import debian
 from pymw_packager.temporary_folder import work_folder
 
 LAYOUT = 1  # raise it when a script could no longer use earlier archives
@@ -28,12 +32,12 @@ def made(machine: str, progress: Callable[[str], None]) -> Path:
     """Return the archive for one of ARCHITECTURES, in the user's cache.
 
     Raises:
-        PackagerError: this machine has no apt, or cannot fetch the packages.
+        PackagerError: this machine has no source of the packages, or cannot fetch them.
     """
     name = f"boinc_client_{machine}.tar.gz"
     with error_context(cache.root(), "written"):
-        source = apt.for_architecture(ARCHITECTURES[machine])
-        packages = source.closure([_PACKAGE])
+        source = choice.for_client(ARCHITECTURES[machine], progress)
+        packages = source.closure([_PACKAGE, "libc6"])
         versions = sorted(f"{package.name} {package.version}" for package in packages)
 
         def make(file: Path) -> None:
@@ -45,12 +49,12 @@ def made(machine: str, progress: Callable[[str], None]) -> Path:
     return archive
 
 
-def _pack(source: apt.Apt, packages: Sequence[str], file: Path) -> None:
+def _pack(source: Source, packages: Sequence[str], file: Path) -> None:
     with work_folder() as work:
         tree = work / "client"
         system = debian.System(source, work / "packages", tree)
         system.unpack(packages)
-        loader = system.install_program("usr/bin/boinc", "bin/boinc")
+        loader = system.install_program(_program_in(work / "packages"), "bin/boinc")
         # The client loads the computer's GPU drivers, which need more parts of the C library than it does.
         system.install_libraries(loader, lean=True)
         system.install_licences()
@@ -61,6 +65,15 @@ def _pack(source: apt.Apt, packages: Sequence[str], file: Path) -> None:
         ):
             for folder in sorted(tree.iterdir()):
                 archive.add(folder, folder.name, filter=_anonymous)
+
+
+def _program_in(packages: Path) -> str:
+    """Return the client's path among unpacked packages. Raises FormatError."""
+    for folder in PROGRAM_FOLDERS:
+        program = packages / folder / "boinc"
+        if program.is_file() and not program.is_symlink():
+            return f"{folder}/boinc"
+    raise FormatError(f"apt's package {_PACKAGE} lacks the program boinc; {named_mirror.ADVICE}.")
 
 
 def _anonymous(member: tarfile.TarInfo) -> tarfile.TarInfo:

@@ -8,16 +8,17 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from pymw_packager import cache, subprocesses
+from pymw_packager.debian import apt, deb_file
 from pymw_packager.errors import FetchError, MissingToolError, PackagerError
 from pymw_packager.files import error_context
-from pymw_packager.interpreters import apt
 from pymw_packager.locks import locked
 from pymw_packager.temporary_folder import work_folder
 
 KIND = "boinc"  # the cache's folder
+PROGRAM_FOLDERS = ("usr/bin", "usr/local/bin")  # in Debian's package, and in that of BOINC's own apt source
 _PACKAGE = "boinc-client"
 _PROGRAMS = ("boinc", "boinccmd")
-_APT = ("apt-get", "apt-cache", "dpkg", "dpkg-deb", "dpkg-query")
+_APT = ("apt-get", "apt-cache", "dpkg", "dpkg-query")
 _START_SECONDS = 60.0
 _SYSTEM_PATH = ["/usr/local/bin", "/usr/bin", "/bin"]
 _INHERITED = re.compile(
@@ -91,7 +92,7 @@ def _fetch(architecture: str) -> Path:
     tree = cache.folder(KIND) / f"{architecture}-{cache.digest(sorted(file.name for file in files))[:12]}"
     with work_folder(tree.parent) as work:
         for file in files:
-            subprocesses.run(["dpkg-deb", "-x", file, work / "new"], FetchError, f"{file.name} is damaged")
+            deb_file.unpack(file, work / "new")
         shutil.rmtree(tree, ignore_errors=True)  # it has not worked
         cache.settle(work / "new", tree)
     return tree
@@ -106,7 +107,8 @@ def _present(architecture: str) -> set[str]:
 
 def _inside(tree: Path) -> Environment:
     """Return the environment variables that find the programs and libraries of unpacked packages."""
-    return _variables([tree / "usr/bin"], sorted({file.parent for file in tree.rglob("*.so*")}))
+    programs = [tree / folder for folder in PROGRAM_FOLDERS]
+    return _variables(programs, sorted({file.parent for file in tree.rglob("*.so*")}))
 
 
 def _variables(programs: Sequence[Path], libraries: Sequence[Path]) -> Environment:

@@ -1,4 +1,4 @@
-"""Downloads from package indexes and conda's channels, over HTTP or from a mirror on a disk."""
+"""Downloads from package indexes, conda's channels and Debian's mirrors, over HTTP or from a disk."""
 
 import functools
 import hashlib
@@ -30,7 +30,7 @@ class Downloader:
     """A pool of connections. Threads may share it. Its methods raise FetchError.
 
     Args:
-        mirror: `downloads.FOR_PIP` or `downloads.FOR_CONDA`, for messages.
+        mirror: `downloads.FOR_PIP`, `FOR_CONDA` or `FOR_DEBIAN`, for messages.
         certificates: paths of certificates to trust, besides the system's; what is not a file is skipped.
         verifies: whether the server's certificate is checked.
         uses_netrc: whether to send the logins of the user's `.netrc`. A login in a URL is always sent.
@@ -79,15 +79,15 @@ class Downloader:
         except (httpx.HTTPError, httpx.InvalidURL) as error:
             raise downloads.failed(url, f"{type(error).__name__}: {error}", self._mirror) from error
 
-    def save(self, url: str, file: Path, sha256: str = "") -> None:
-        """Download a file, and check its hash if one is given. Also raises OSError."""
+    def save(self, url: str, file: Path, sha256: str = "", largest: int | None = None) -> None:
+        """Download a file, and check its hash and its largest size if they are given. Also raises OSError."""
         digest = hashlib.sha256()
         with file.open("wb") as stream:
             for piece in self._pieces(url):
                 digest.update(piece)
                 stream.write(piece)
-                if stream.tell() > LARGEST:
-                    raise downloads.failed(url, "it is far too large", self._mirror)
+                if stream.tell() > (largest or LARGEST):
+                    raise downloads.failed(url, "it is too large", self._mirror)
         if sha256 and digest.hexdigest() != sha256:
             reason = f"it has SHA-256 {digest.hexdigest()} instead of {sha256}"
             raise downloads.failed(url, reason, self._mirror)

@@ -9,6 +9,7 @@ from pymw_packager.errors import FetchError, NetworkError
 FOR_PIP = "of PyPI in the variable PIP_INDEX_URL"
 FOR_CONDA = "of conda-forge in the variable CONDA_CHANNEL_ALIAS"
 FOR_APT = "in apt's sources"
+FOR_DEBIAN = "of Debian with --debian-mirror URL or in the variable PYMW_DEBIAN_MIRROR"
 
 _NETWORK = "check the network and any proxy"
 
@@ -64,7 +65,7 @@ def failed(address: str, reason: str, mirror: str) -> FetchError:
     Args:
         address: what was requested.
         reason: the tool's own words, which are shown only if they are not about the network.
-        mirror: `FOR_PIP`, `FOR_CONDA` or `FOR_APT`.
+        mirror: `FOR_PIP`, `FOR_CONDA`, `FOR_APT` or `FOR_DEBIAN`.
     """
     cause = _cause(reason) or _Cause(reason, can_pass=bool(_BUSY.search(reason)))
     message = f"the download from {address} failed: {cause.words}; {cause.remedy}, or name a mirror {mirror}."

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pymw_platforms import BROWSER, Platform
 
+from pymw_packager.debian import named_mirror
 from pymw_packager.errors import StorageError, UsageError
 from pymw_packager.launcher_config import Prefer
 from pymw_packager.names import WASI, launcher_name
@@ -68,10 +69,11 @@ def add_python_options(parser: argparse.ArgumentParser) -> None:
         metavar="auto|none|freeze|debian|PATH",
         default="auto",
         help="which Python to embed. auto: download one for the platform; none: embed no Python; freeze: "
-        "the Python that runs this command, only for this computer's platform; debian: one from this "
-        "computer's apt sources, only for Linux; PATH: the Python in this directory or archive "
+        "the Python that runs this command, only for this computer's platform; debian: one from "
+        "Debian's packages, only for Linux; PATH: the Python in this directory or archive "
         "(default: auto)",
     )
+    named_mirror.add_option(add)
     add(
         "--python-version",
         metavar="X.Y",

@@ -12,6 +12,8 @@ from pathlib import Path
 import httpx
 import pytest
 from pymw.cli.main import main
+from pymw_packager import client_archive
+from pymw_packager.debian import apt, named_mirror
 from pymw_server.embedded import backup
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
@@ -35,13 +37,28 @@ def without_apt(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
         yield Layout(project.folder)
 
 
+def test_a_server_without_apt_packs_the_same_client_from_a_mirror(
+    lab: Lab, join_script: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv(named_mirror.VARIABLE, apt.debian_mirror("amd64"))
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.delitem(client_archive.ARCHITECTURES, "aarch64")  # it would double the time
+    with Project.create(tmp_path / "login", name="Lab", url="http://login.example.org:8080/pymw/") as project:
+        assert main(["project", "join-script", str(project.folder), "--output", str(tmp_path / "new")]) == 0
+    (archive,) = archives_in((tmp_path / "new").read_bytes())
+    assert archive in archives_in(join_script)
+
+
 def test_a_server_without_apt_takes_archives_from_elsewhere(
     lab: Lab, join_script: bytes, without_apt: Layout, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     output = tmp_path / "join.sh"
     command = ["project", "join-script", str(without_apt.folder), "--output", str(output)]
     assert main(command) != 0 and not output.exists()
-    assert re.search("has no apt.* copy the directory spare/join into", capsys.readouterr().err)
+    assert re.search(
+        "has no apt.*--debian-mirror URL.* copy the directory spare/join into", capsys.readouterr().err
+    )
 
     shutil.copytree(Layout(lab.project.folder).join, without_apt.join)
     output.touch(0o644)
@@ -94,7 +111,7 @@ def test_the_client_for_arm_starts_and_has_its_licences(lab: Lab, join_script: b
     assert "aarch64-unknown-linux-gnu" in subprocess.check_output(start, cwd=tmp_path, text=True, timeout=60)
     with tarfile.open(archive) as opened:
         names = set(opened.getnames())
-    assert {"licenses/libc6", "licenses/libcurl4", "licenses/common-licenses/LGPL-3"} <= names
+    assert {"licenses/libc6", "licenses/libcurl4t64", "licenses/common-licenses/LGPL-3"} <= names
     assert "licenses/boinc-client" in names
 
 

@@ -120,9 +120,9 @@ def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Co
     assert_clean(computer)
 
 
-@pytest.mark.parametrize("suite", ["trixie", *more("sid")])
-def test_a_server_with_a_newer_debian_packs_a_client_that_joins(
-    suite: str, lab: Lab, computer: Computer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("suite", "major"), [("bookworm", "7."), *more(("sid", "8."))])
+def test_a_server_without_a_mirror_packs_apt_s_client_and_that_joins(
+    suite: str, major: str, lab: Lab, computer: Computer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     targets = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Origin: Debian", "Label: Debian"]
     mirror = subprocess.check_output(targets, text=True).split()[0]
@@ -130,6 +130,7 @@ def test_a_server_with_a_newer_debian_packs_a_client_that_joins(
     (tmp_path / "apt.conf").write_text(
         f'Dir::Etc::SourceList "{tmp_path}/sources.list"; Dir::Etc::SourceParts "/dev/null";\n'
     )
+    monkeypatch.setattr("pymw_packager.debian.apt.debian_mirror", lambda _: None)  # as on Ubuntu
     monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delitem(client_archive.ARCHITECTURES, "aarch64")  # it would double the time
@@ -141,7 +142,7 @@ def test_a_server_with_a_newer_debian_packs_a_client_that_joins(
     with pymw.Master("boinc", project=lab.project.folder) as master:
         assert master.submit(abs, -3).result(SOON) == 3
     number = number_in(script.said())
-    assert record_of(lab, number)["client"].startswith("8.")
+    assert record_of(lab, number)["client"].startswith(major)
     os.kill(script.pid, signal.SIGHUP)
     assert script.wait() == 0 and has_left(lab, number)
     assert_clean(computer)

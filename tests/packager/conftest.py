@@ -1,5 +1,8 @@
 """Embedded Pythons; tests that change one use a copy."""
 
+import socket
+from collections.abc import Iterator
+
 import pymw_platforms
 import pytest
 from pymw_packager.interpreters import Runtime
@@ -27,3 +30,11 @@ def frozen_runtime(tmp_path_factory: pytest.TempPathFactory) -> Runtime:
     require(host is not None, "a host that BOINC has a name for")
     assert host is not None
     return runtime(tmp_path_factory, host.name, "freeze")
+
+
+@pytest.fixture
+def closed_url() -> Iterator[str]:
+    """The address of a port that refuses connections, and that no other program can take meanwhile."""
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{closed.getsockname()[1]}"

@@ -9,6 +9,7 @@ from importlib import import_module
 from typing import Any
 
 from pymw.terminal import typed
+from pymw_packager.debian import named_mirror
 from pymw_packager.user_path import user_path
 
 DESCRIPTION = """\
@@ -96,6 +97,7 @@ def add_to(commands: Any) -> None:
         action="store_true",
         help="also run calls that have shared_disk=True: under your account, and without a sandbox",
     )
+    named_mirror.add_option(join.add_argument)
     _add_moves(actions)
     status = _command(actions, "status", "show the tasks, computers and problems", "status")
     status.add_argument(
@@ -187,6 +189,7 @@ def _add_serve(actions: Any) -> None:
         type=user_path,
         help="write the log to this file; a new one is started every day, and old ones are kept for 30 days",
     )
+    named_mirror.add_option(server.add_argument)
     browsers = server.add_mutually_exclusive_group()
     browsers.add_argument(
         "--browser",

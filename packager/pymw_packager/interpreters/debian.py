@@ -12,11 +12,12 @@ from pathlib import Path, PurePosixPath
 
 from pymw_platforms import Platform
 
-from pymw_packager import licences, native_programs, subprocesses
+from pymw_packager import licences, native_programs
+from pymw_packager.debian import choice, deb_file
+from pymw_packager.debian.source import Package, Source
 from pymw_packager.errors import InterpreterError, NoWheelError
 from pymw_packager.executables import elf
 from pymw_packager.interpreters import (
-    apt,
     contents,
     expected_libraries,
     fixed_paths,
@@ -66,13 +67,13 @@ def assemble(
         lean: leave out `contents.NOT_LEAN`.
 
     Raises:
-        InterpreterError: the machine's package sources lack this Python.
+        InterpreterError: the package sources lack this Python.
         FetchError: a package could not be fetched.
-        MissingToolError: this machine has neither Debian nor Ubuntu.
+        MissingToolError: this machine has no apt, and no mirror is named.
     """
     assert platform.debian_architecture, platform.name
     progress(f"fetching the package indexes for {platform.debian_architecture}")
-    source = apt.for_architecture(platform.debian_architecture)
+    source = choice.for_python(minor or library.RUNNING, platform.debian_architecture, progress)
     with tempfile.TemporaryDirectory(prefix="pymw-debian-") as work:
         # On 32-bit computers most packages are Debian's, which are for its default Python.
         own = None if pip_arguments and platform.bits == 32 else library.RUNNING
@@ -109,7 +110,7 @@ def assemble(
 class System:
     """Unpacked packages, from which files are copied into a runtime."""
 
-    def __init__(self, source: apt.Apt, folder: Path, tree: Path) -> None:
+    def __init__(self, source: Source, folder: Path, tree: Path) -> None:
         self._source = source
         self._folder = folder
         self._tree = tree
@@ -119,9 +120,7 @@ class System:
     def unpack(self, names: Sequence[str]) -> None:
         """Fetch and unpack packages, and record the libraries in them."""
         for deb in self._source.fetch(names):
-            subprocesses.run(
-                ["dpkg-deb", "-x", deb, self._folder], InterpreterError, f"{deb.name} could not be unpacked"
-            )
+            deb_file.unpack(deb, self._folder)
         for file in sorted(self._folder.rglob("lib*/**/*.so*")):
             self._libraries.setdefault(file.name, file)
 
@@ -211,7 +210,7 @@ class System:
         return file
 
 
-def _without_data(packages: Sequence[apt.Package], names: Sequence[str]) -> list[str]:
+def _without_data(packages: Sequence[Package], names: Sequence[str]) -> list[str]:
     """Return the names of packages; raise InterpreterError if they read data at a fixed path of Debian's."""
     modules = [package for package in packages if not package.is_library]
     # Libraries further down, such as those of X11, have data that tasks do without.
@@ -230,7 +229,7 @@ def _needs_system(package: str, what: str) -> InterpreterError:
     )
 
 
-def _choose(source: apt.Apt, minor: str | None, own: str | None, platform: Platform) -> str:
+def _choose(source: Source, minor: str | None, own: str | None, platform: Platform) -> str:
     """Return the requested minor version if the distribution has it.
 
     Without a request return `own` if the distribution has that, or else its default.
@@ -241,7 +240,7 @@ def _choose(source: apt.Apt, minor: str | None, own: str | None, platform: Platf
     if minor == default or source.has(f"python{minor}-minimal"):
         return minor
     raise InterpreterError(
-        f"this machine's package sources have Python {default} for {platform.name}, not {minor}; "
+        f"the package sources have Python {default} for {platform.name}, not {minor}; "
         f"use --python-version {default}, or name an interpreter with --interpreter PATH."
     )
 
@@ -252,20 +251,20 @@ def _absolute_links(folder: str, names: Sequence[str]) -> list[str]:
     return [link.name for link in links if link.readlink().is_absolute()]
 
 
-def _default(source: apt.Apt) -> str:
+def _default(source: Source) -> str:
     """Return the minor version of the distribution's default Python, for which it has packages."""
     (package,) = source.show(["python3-minimal"])
     return next(m[1] for name in package.depends if (m := re.fullmatch(r"python(3\.\d+)-minimal", name)))
 
 
-def _debian_names(source: apt.Apt, pip_arguments: Sequence[str], minor: str) -> list[str]:
+def _debian_names(source: Source, pip_arguments: Sequence[str], minor: str) -> list[str]:
     """Return Debian's names of packages; none unless all requests are plain names and Debian has them all."""
     names = [f"python3-{name.lower()}" for name in pip_arguments if re.fullmatch(r"[\w.-]*\w", name)]
     complete = len(names) == len(pip_arguments) and minor == _default(source) and all(map(source.has, names))
     return names if complete else []
 
 
-def _packages(source: apt.Apt, minor: str) -> list[apt.Package]:
+def _packages(source: Source, minor: str) -> list[Package]:
     """Return Python's packages and the libraries that they need, however indirectly."""
     parts = [f"python{minor}-minimal", f"libpython{minor}-minimal", f"libpython{minor}-stdlib"]
     # A separate package up to Python 3.11, the last version with distutils.

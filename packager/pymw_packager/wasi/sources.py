@@ -9,9 +9,10 @@ from importlib import resources
 from pathlib import Path
 
 from pymw_packager import cache, subprocesses
+from pymw_packager.debian import apt
 from pymw_packager.errors import FetchError, FormatError, MissingToolError, UsageError
 from pymw_packager.files import error_context, sha256_of
-from pymw_packager.interpreters import apt, pip
+from pymw_packager.interpreters import pip
 
 if sys.version_info >= (3, 11):
     import tomllib

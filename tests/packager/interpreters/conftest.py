@@ -1,6 +1,5 @@
 """Fixtures that define pip's settings in these tests."""
 
-import socket
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,14 +8,6 @@ import pytest
 
 from tests.packager.interpreters import small_wheels
 from tests.support.warm_pip import Run, warm_pip
-
-
-@pytest.fixture
-def closed_url() -> Iterator[str]:
-    """The address of a port that refuses connections, and that no other program can take meanwhile."""
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        yield f"http://127.0.0.1:{closed.getsockname()[1]}"
 
 
 @pytest.fixture(scope="module")

@@ -14,9 +14,10 @@ from types import SimpleNamespace
 import pymw_platforms
 import pytest
 from pymw_packager import interpreters
+from pymw_packager.debian import apt, choice
 from pymw_packager.errors import FetchError, InterpreterError, MissingToolError
 from pymw_packager.executables import elf, machine_types
-from pymw_packager.interpreters import Runtime, apt, debian, expected_libraries, fixed_paths
+from pymw_packager.interpreters import Runtime, debian, expected_libraries, fixed_paths
 from pymw_packager.interpreters import runtime as runtime_files
 
 from tests.packager.interpreters import probing
@@ -108,9 +109,7 @@ def test_without_debians_tools_it_says_what_is_missing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(
-        MissingToolError, match=r"lacks apt-get or dpkg-deb; .*--platform x86_64-pc-linux-gnu"
-    ):
+    with pytest.raises(MissingToolError, match=r"has no apt .*--debian-mirror URL"):
         platform = pymw_platforms.load("i686-pc-linux-gnu")
         interpreters.build(platform, "auto", None, [], tmp_path / "runtime", lambda step: None)
 
@@ -286,7 +285,7 @@ def test_it_is_built_from_the_sources_of_debian_13(
         "-oDir::Etc::sourceparts=/dev/null",
     ]
     source.refresh()
-    monkeypatch.setattr(apt, "for_architecture", lambda architecture: source)
+    monkeypatch.setattr(choice, "for_python", lambda *_: source)
     platform = pymw_platforms.load("i686-pc-linux-gnu")
     made = interpreters.build(platform, "auto", None, [], empty_chroot.path / "runtime", lambda step: None)
     assert made.minor == "3.13"

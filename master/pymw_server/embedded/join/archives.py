@@ -14,7 +14,8 @@ from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import typed
 from pymw_packager import client_archive, hashing
-from pymw_packager.errors import MissingToolError, PackagerError
+from pymw_packager.debian import named_mirror
+from pymw_packager.errors import FetchError, MissingToolError, PackagerError
 
 from pymw_server.embedded.layout import Layout
 
@@ -34,7 +35,7 @@ class Archive:
 def provide(layout: Layout, say: Callable[[str], None]) -> list[Archive]:
     """Return an archive for each kind of machine that can have one. Raises ProjectError if none can.
 
-    It has apt's newest packages. Without apt or its sources, it is the newest one that the project has.
+    It has the newest packages. If these cannot be fetched, it is the newest one that the project has.
 
     Args:
         say: Is called with each long step, and with each warning.
@@ -44,21 +45,29 @@ def provide(layout: Layout, say: Callable[[str], None]) -> list[Archive]:
         try:
             archives.append(_add(layout, machine, client_archive.made(machine, say)))
         except PackagerError as error:
-            if earlier := _newest(layout, machine, say):
-                archives.append(earlier)
-            elif isinstance(error, MissingToolError):
-                problems[machine] = "this computer has no apt"
-            else:
-                problems[machine] = str(error).partition(";")[0].rstrip(".")
-    remedy = (
-        "On a computer with Debian, run `pymw project create spare` and `pymw project join-script spare`, "
-        f"and copy the directory spare/join into {typed(layout.folder)}"
-    )
+            earlier = _newest(layout, machine, say)
+            if earlier is None:
+                problems[machine] = _explained(error, layout)
+                continue
+            archives.append(earlier)
+            if not isinstance(error, MissingToolError):  # a server without a source always uses copies
+                say(f"warning: the script has the project's earlier client for {machine}, because {error}")
     if not archives:
-        raise ProjectError(f"BOINC's client cannot be packed: {next(iter(problems.values()))}. {remedy}")
+        raise ProjectError(f"BOINC's client cannot be packed: {next(iter(problems.values()))}")
     for machine, problem in problems.items():
-        say(f"warning: computers with {machine} processors cannot join: {problem}. {remedy}.")
+        say(f"warning: computers with {machine} processors cannot join: {problem}.")
     return archives
+
+
+def _explained(error: PackagerError, layout: Layout) -> str:
+    """Return why an archive cannot be made, and how to get it."""
+    problem = str(error)
+    if isinstance(error, FetchError) and named_mirror.VARIABLE not in problem:  # as for ARM on Ubuntu
+        problem += f" To do without apt, {named_mirror.ADVICE}."
+    return (
+        f"{problem} Or run `pymw project create spare` and `pymw project join-script spare` on another "
+        f"computer, and copy the directory spare/join into {typed(layout.folder)}"
+    )
 
 
 def _add(layout: Layout, machine: str, file: Path) -> Archive:

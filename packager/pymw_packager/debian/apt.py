@@ -5,51 +5,20 @@ state and downloads are in our own folder. This needs no root, and does not touc
 """
 
 import os
-import re
 import shutil
 import tempfile
-import time
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_packager import cache, downloads, subprocesses
-from pymw_packager.errors import FetchError, InterpreterError, MissingToolError, NetworkError
+from pymw_packager.debian import named_mirror
+from pymw_packager.debian.source import Package, Source, fields_of, is_fresh
+from pymw_packager.errors import FetchError, InterpreterError, NetworkError, PackagerError
 from pymw_packager.files import sha256_of, write_bytes
 from pymw_packager.locks import locked
 
-FRESH = 3600  # seconds for which indexes are considered up to date
-
-
-PYTHON_ITSELF = re.compile(r"(lib)?python3(\.\d+)?(-minimal|-stdlib|-distutils|-lib2to3)?$")
-
-
-@dataclass(frozen=True)
-class Package:
-    """A binary package as the index describes it.
-
-    Attributes:
-        name: such as ``libssl3``.
-        version: with Debian's revision, such as ``3.0.17-1~deb12u2``.
-        section: such as ``libs``.
-        depends: names that it depends on, the first of each set of alternatives.
-    """
-
-    name: str
-    version: str
-    section: str
-    depends: tuple[str, ...]
-
-    @property
-    def is_library(self) -> bool:
-        """Whether it holds shared libraries that other packages are linked to."""
-        return self.section.split("/")[-1] == "libs"
-
-    @property
-    def is_for_tasks(self) -> bool:
-        """Whether a task can need it at run time."""
-        return self.is_library or self.name.startswith("python3-")
+_HELPER = "/usr/lib/apt/apt-helper"
 
 
 def private_options(state: Path, architecture: str) -> list[str]:
@@ -76,14 +45,31 @@ def private_options(state: Path, architecture: str) -> list[str]:
 
 def download(arguments: Sequence[str], problem: str, folder: str | None = None, remedy: str = "") -> None:
     """Run a command of apt-get that needs the network; see `subprocesses.run`. Raises FetchError."""
-    command, english = ["apt-get", *arguments], {**os.environ, "LC_ALL": "C"}
+    _run_online(["apt-get", *arguments], problem, folder, remedy)
+
+
+def download_file(url: str, file: Path, largest: int) -> None:
+    """Download a file from one of apt's sources, with apt's proxy, login and list of mirrors.
+
+    apt has no option for `largest`, so only the time limit ends an endless file. Raises FetchError, OSError.
+    """
+    options = ["-oAPT::Sandbox::User=", "-oAcquire::Retries=1"]
+    with tempfile.TemporaryDirectory(prefix="pymw-debs-") as folder:
+        fetched = Path(folder, file.name)
+        _run_online([_HELPER, *options, "download-file", url, str(fetched)], "apt could not fetch a file")
+        shutil.copyfile(fetched, file)  # apt's file has the server's time, or is a link into a local mirror
+
+
+def _run_online(command: Sequence[str], problem: str, folder: str | None = None, remedy: str = "") -> None:
+    english = {**os.environ, "LC_ALL": "C"}
     try:
         subprocesses.run(command, FetchError, problem, remedy=remedy, environment=english, folder=folder)
     except FetchError as error:
-        raise downloads.network_error(str(error), downloads.FOR_APT + remedy) or error from None
+        message = downloads.without_passwords(str(error))
+        raise downloads.network_error(message, downloads.FOR_APT + remedy) or FetchError(message) from None
 
 
-class Apt:
+class Apt(Source):
     """apt for one architecture, with its state in the folder ``state``."""
 
     def __init__(self, architecture: str, state: Path) -> None:
@@ -102,7 +88,7 @@ class Apt:
         """
         stamp = self._state / "stamp"
         with locked(self._state):  # apt refuses to run beside another update
-            if _is_fresh(stamp) or _is_fresh(self._gap):
+            if is_fresh(stamp) or is_fresh(self._gap):
                 return
             try:
                 download([*self._options, "update"], "apt could not fetch its indexes")
@@ -122,42 +108,18 @@ class Apt:
             os.utime(self._gap, (0, 0))  # the next attempt asks that source again
             raise NetworkError(f"apt finds no {lack} for {self.architecture}, perhaps because {problem}")
 
-    def show(self, names: Sequence[str]) -> list[Package]:
-        """Return the newest version of each package.
+    def _lack(self, names: str) -> PackagerError:
+        self._blame_gap(names)
+        return InterpreterError(
+            f"this machine's package sources lack {names} for {self.architecture}; add a source that has "
+            f"them (Ubuntu has a separate one for some processors), or {named_mirror.ADVICE}."
+        )
 
-        Raises:
-            InterpreterError: a package is not available for this architecture.
-        """
-        packages = self.available(names)
-        self.check(names, packages)
-        return packages
-
-    def check(self, names: Iterable[str], packages: Sequence[Package]) -> None:
-        """Check that all of these packages were found.
-
-        Raises:
-            InterpreterError: one was not.
-            FetchError: the same while an index is missing.
-        """
-        missing = sorted(set(names) - {package.name for package in packages})
-        if missing:
-            self._blame_gap(", ".join(missing))
-            raise InterpreterError(
-                f"this machine's package sources lack {', '.join(missing)} for {self.architecture}; add a "
-                "source that has them (Ubuntu has a separate one for some processors), or name a Python with "
-                "--interpreter PATH."
-            )
-
-    def has(self, name: str) -> bool:
-        """Whether there is a package of this name for this architecture."""
-        return bool(self.available([name]))
+    def debian_mirror(self) -> str | None:
+        """Return the URL of Debian's main archive, if one of these indexes has come from there."""
+        return _debian_mirror(self._options)
 
     def available(self, names: Iterable[str]) -> list[Package]:
-        """Return the newest version of each of these packages that exists; virtual packages do not count.
-
-        Raises:
-            InterpreterError: apt cannot read its indexes.
-        """
         try:
             text = subprocesses.run(
                 ["apt-cache", *self._options, "show", "--no-all-versions", *names],
@@ -170,33 +132,13 @@ class Apt:
             if "No packages found" in str(error):
                 return []
             raise
-        return [_package(stanza) for stanza in text.split("\n\n") if stanza.strip()]
+        return [Package.of(fields_of(stanza)) for stanza in text.split("\n\n") if stanza.strip()]
 
     def closure(self, names: Sequence[str]) -> list[Package]:
-        """Return these packages and the libraries and packages of Python modules that they need in turn.
-
-        Python itself is left out, since the runtime has it already.
-
-        Raises:
-            InterpreterError: a package is not available for this architecture.
-        """
-        chosen: dict[str, Package] = {}
-        to_look_up, candidates = set(names), self.show(sorted(names)) if names else []
-        while to_look_up:
-            chosen |= {
-                package.name: package
-                for package in candidates
-                if package.name in names or package.is_for_tasks
-            }
-            looked_up = to_look_up | chosen.keys()
-            to_look_up = {
-                name for package in candidates if package.name in chosen for name in package.depends
-            } - looked_up
-            to_look_up = {name for name in to_look_up if not PYTHON_ITSELF.match(name)}
-            candidates = self.available(sorted(to_look_up)) if to_look_up else []
+        packages = super().closure(names)
         if names and self._gap.exists():
             self._check_dependencies(names)
-        return list(chosen.values())
+        return packages
 
     def _check_dependencies(self, names: Sequence[str]) -> None:
         """Raise FetchError unless the indexes have all that these need. Only apt knows virtual packages."""
@@ -207,11 +149,6 @@ class Apt:
             self._blame_gap(f"way to install {', '.join(names)}")
 
     def fetch(self, names: Sequence[str]) -> list[Path]:
-        """Return the files of these packages, from the cache or verified by apt.
-
-        Raises:
-            FetchError: one could not be fetched or verified.
-        """
         with tempfile.TemporaryDirectory(prefix="pymw-debs-") as folder:
             # apt skips packages whose files are already in its current folder, so this is an empty one.
             uris = subprocesses.run(
@@ -244,29 +181,25 @@ def for_architecture(architecture: str) -> Apt:
     have to parse them again.
 
     Raises:
-        MissingToolError: this machine has neither Debian nor Ubuntu.
         FetchError: no index can be fetched, and none are kept from before.
     """
-    if not shutil.which("apt-get") or not shutil.which("dpkg-deb"):
-        raise MissingToolError(
-            "this Python is built from Debian's packages, but this machine lacks apt-get or dpkg-deb; build "
-            "for 64-bit Linux (--platform x86_64-pc-linux-gnu, --platform aarch64-unknown-linux-gnu), for "
-            "volunteers who have a Python (--interpreter none), or name one with --interpreter PATH."
-        )
     apt = Apt(architecture, cache.folder("apt") / architecture)
     apt.refresh()
     return apt
 
 
-def _is_fresh(file: Path) -> bool:
-    return file.exists() and 0 <= time.time() - file.stat().st_mtime < FRESH
+def is_installed() -> bool:
+    """Return whether this computer has Debian's apt."""
+    return all(map(shutil.which, ("apt-get", "apt-cache", "dpkg")))
 
 
-def _package(stanza: str) -> Package:
-    """Read one paragraph of the index."""
-    facts = dict(
-        line.split(": ", 1) for line in stanza.splitlines() if ": " in line and not line.startswith(" ")
-    )
-    groups = f"{facts.get('Depends', '')}, {facts.get('Pre-Depends', '')}".split(",")
-    depends = tuple(group.split("|")[0].split()[0].split(":")[0] for group in groups if group.strip())
-    return Package(facts["Package"], facts["Version"], facts.get("Section", ""), depends)
+def debian_mirror(architecture: str) -> str | None:
+    """Return the URL of Debian's main archive among apt's sources, or None. Raises FetchError."""
+    # Only a source's index says whose it is, and containers come without the system's indexes.
+    return _debian_mirror([]) or for_architecture(architecture).debian_mirror()
+
+
+def _debian_mirror(options: Sequence[str]) -> str | None:
+    command = ["apt-get", *options, "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
+    urls = subprocesses.finished(command, FetchError, "apt cannot list its sources").stdout.splitlines()
+    return next((url.rstrip("/") for url in urls if not url.startswith("cdrom:")), None)

@@ -1,0 +1,10 @@
+"""Fetches and unpacks Debian's packages for any architecture, without root.
+
+choice          decides between a mirror and this computer's apt
+named_mirror    the option and the variable with which users name a mirror
+source          what both kinds of source share: packages and their dependencies
+mirror          reads a mirror, and checks the hashes from `InRelease` to each package
+releases        the pinned releases, and the check of their `InRelease`
+apt             this computer's apt, with its sources and keys
+deb_file        unpacks a package
+"""

@@ -1,0 +1,78 @@
+"""The releases of Debian that PyMW takes from mirrors, and the check of their signed file `InRelease`.
+
+`keys/CODENAME.asc` is `debian-archive-CODENAME-stable.asc` of the package debian-archive-keyring. Debian
+signs each point release with that key. Sequoia checks the signature, because Macs have no gpgv.
+"""
+
+from collections.abc import Callable
+from datetime import date
+from email.utils import parsedate_to_datetime
+from pathlib import Path
+from typing import NamedTuple
+
+from pymw_packager import tools
+from pymw_packager.debian.source import fields_of
+from pymw_packager.errors import FormatError
+
+KEYS = Path(__file__).with_name("keys")
+
+
+class Release(NamedTuple):
+    """A stable release of Debian.
+
+    Attributes:
+        python: the minor version of its Python.
+        lowest_date: of its `InRelease`. That file never expires, so without this limit a mirror could serve
+            packages whose security holes have been known for years.
+    """
+
+    codename: str
+    python: str
+    lowest_date: date
+
+
+class ListedFile(NamedTuple):
+    """A file as `InRelease` or an index describes it. `path` is below the mirror's URL."""
+
+    path: str
+    nbytes: int
+    sha256: str
+
+
+DEBIAN_12 = Release("bookworm", "3.11", date(2026, 7, 1))
+DEBIAN_13 = Release("trixie", "3.13", date(2026, 7, 1))
+BY_PYTHON = {release.python: release for release in (DEBIAN_12, DEBIAN_13)}
+
+
+def signed_files(in_release: bytes, release: Release, say: Callable[[str], None]) -> dict[str, ListedFile]:
+    """Return the files that an `InRelease` lists, by names such as ``main/binary-i386/Packages``.
+
+    Raises:
+        FormatError: it is not Debian's, or too old. The message is only the reason.
+        PackagerError: Sequoia cannot be installed.
+    """
+    fields = fields_of(_signed_text(in_release, release, say))
+    if fields.get("Codename") != release.codename:
+        raise FormatError(f"it is for {fields.get('Codename')}, not for {release.codename}")
+    published = parsedate_to_datetime(fields["Date"]).date()
+    if published < release.lowest_date:
+        raise FormatError(f"it dates from {published}, and PyMW accepts none before {release.lowest_date}")
+    files = {}
+    for line in fields["SHA256"].splitlines():
+        sha256, nbytes, name = line.split()
+        files[name] = ListedFile(f"dists/{release.codename}/{name}", int(nbytes), sha256)
+    return files
+
+
+def _signed_text(in_release: bytes, release: Release, say: Callable[[str], None]) -> str:
+    """Return only the text that the signature covers: a mirror can add more around it."""
+    # OpenPGP's other forms may be compressed, so that a small file could fill the memory.
+    if not in_release.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
+        raise FormatError("it has no signature")
+    sequoia = tools.load("pysequoia", "pysequoia", say)
+    key = sequoia.Cert.from_bytes((KEYS / f"{release.codename}.asc").read_bytes())
+    try:
+        verified = sequoia.verify(bytes=in_release, store=lambda key_ids: [key])
+    except (RuntimeError, OSError) as error:
+        raise FormatError(f"it has no valid signature of Debian's key for {release.codename}") from error
+    return str(verified.bytes, "utf-8")

@@ -1,0 +1,202 @@
+"""Which mirror of Debian is read, and what is refused of it."""
+
+import base64
+import http.server
+import os
+import random
+import re
+import shutil
+import threading
+from contextlib import suppress
+from urllib.parse import urlsplit
+
+import pytest
+from pymw.cli.main import main
+from pymw_packager import cache, cli
+from pymw_packager.debian import apt, choice, named_mirror, releases
+from pymw_packager.debian.mirror import Mirror
+from pymw_packager.errors import FetchError, FormatError, NetworkError
+from pymw_server.embedded.project import Project
+
+from tests.packager.debian.small_mirror import SmallMirror, sequoia
+from tests.support.require import require
+from tests.support.soak import rounds
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def mirror(tmp_path, monkeypatch):
+    """A served mirror, whose key PyMW takes for Debian's. Its server is also a proxy for it."""
+    small = SmallMirror(tmp_path / "debian")
+    (tmp_path / "trixie.asc").write_text(str(small.key.extract_certificate()))
+    monkeypatch.setattr(releases, "KEYS", tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv(named_mirror.VARIABLE, "")  # so that it is restored after the option has set it
+
+    class Handler(http.server.SimpleHTTPRequestHandler):
+        def do_GET(self):
+            self.directory, self.path = str(tmp_path), urlsplit(self.path).path
+            login = base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic "))
+            if small.is_away or login.decode() != small.login:
+                self.send_error(503 if small.is_away else 401)
+            else:
+                super().do_GET()
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        thread = threading.Thread(target=server.serve_forever, args=[0.02])
+        thread.start()
+        small.url = f"http://127.0.0.1:{server.server_port}/debian"
+        yield small
+        server.shutdown()
+        thread.join()
+
+
+def opened(mirror):
+    return Mirror(mirror.url, releases.DEBIAN_13, "amd64", print)
+
+
+def assert_fetches(source, mirror):
+    assert [package.name for package in source.closure(["boinc-client"])] == ["boinc-client", "libc6"]
+    (fetched,) = source.fetch(["libc6"])
+    assert fetched.read_bytes() == max(mirror.folder.glob("pool/libc6_*")).read_bytes()
+
+
+def damage(files):
+    for file in files:
+        content = bytearray(file.read_bytes())
+        content[len(content) // 3] ^= 1
+        file.write_bytes(content)
+
+
+def an_hour_passes():
+    for file in cache.root().glob("apt/*/InRelease"):
+        os.utime(file, (0, 0))
+
+
+@pytest.mark.parametrize("changed", ["InRelease", "Packages.xz", "all.deb"])
+def test_both_commands_refuse_a_changed_file(changed, mirror, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    damage(mirror.folder.rglob(f"*{changed}"))
+    options = ["--debian-mirror", mirror.url, "--output", str(tmp_path / "made")]
+    with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/") as project:
+        assert main(["project", "join-script", str(project.folder), *options]) == 2
+    assert f"{changed} is refused" in capsys.readouterr().err and not (tmp_path / "made").exists()
+    assert cli.main(["--platform", "i686-pc-linux-gnu", "--python-version", "3.13", *options]) == 2
+    assert f"{changed} is refused" in capsys.readouterr().err
+    assert not list(tmp_path.rglob("version.xml")) and not list(cache.root().rglob("*.deb"))
+
+
+def test_it_takes_only_a_recent_file_of_the_release_with_the_pinned_key(mirror):
+    for change, reason in (
+        ({"codename": "sid"}, "it is for sid, not for trixie"),
+        ({"date": "Sat, 09 Aug 2025 10:00:00 UTC"}, "it dates from 2025-08-09"),
+        ({"key": sequoia().Tsk.generate("tests")}, "it has no valid signature"),
+    ):
+        mirror.publish(**change)
+        with pytest.raises(FetchError, match=f"InRelease is refused: {reason}"):
+            opened(mirror)
+    for content, reason in ((b"<html>Log in</html>", "no signature"), (bytes(2_000_001), "too large")):
+        mirror.in_release.write_bytes(content)
+        with pytest.raises(FetchError, match=reason):
+            opened(mirror)
+
+
+def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
+    signed, chance = mirror.in_release.read_bytes(), random.Random(1)
+    listed = releases.signed_files(signed, releases.DEBIAN_13, print)
+    unsigned = b"SHA256:\n 00 1 main/binary-amd64/Packages\n"
+    starts = [0, *(match.end() for match in re.finditer(b"\n", signed))]
+    variants = [signed[:start] + unsigned + signed[start:] for start in starts]
+    variants += [signed[:start] for start in starts]
+    for _ in range(rounds(300, 20_000)):
+        start = chance.randrange(len(signed))
+        variants.append(signed[:start] + chance.randbytes(1) + signed[start + chance.randrange(3) :])
+    for variant in variants:
+        with suppress(FormatError):
+            assert releases.signed_files(variant, releases.DEBIAN_13, print) == listed
+
+
+def test_the_cache_serves_while_the_mirror_is_away_unless_it_is_damaged(mirror):
+    assert_fetches(opened(mirror), mirror)
+    mirror.is_away = True
+    an_hour_passes()
+    assert_fetches(opened(mirror), mirror)
+    damage([*cache.root().glob("apt/*/Packages"), *cache.root().rglob("*.deb")])
+    with pytest.raises(NetworkError, match="status 503"):
+        opened(mirror)
+    mirror.is_away = False
+    assert_fetches(opened(mirror), mirror)
+    mirror.publish(version="2")
+    an_hour_passes()
+    assert_fetches(opened(mirror), mirror)
+
+
+def test_the_variable_names_a_directory_or_a_url_whose_password_is_not_shown(mirror, monkeypatch):
+    mirror.login = "ann:secret"
+    for name in (str(mirror.folder), mirror.url.replace("//", "//ann:secret@") + "/\r"):
+        cache.clear(cache.folder("debs").name)
+        monkeypatch.setenv(named_mirror.VARIABLE, name)
+        assert_fetches(choice.for_client("amd64", print), mirror)
+    damage([mirror.in_release])
+    with pytest.raises(FetchError, match=r"ann:\*\*\*@"):
+        choice.for_client("arm64", print)
+
+
+@pytest.mark.parametrize("name", ["", "localhost/debian", "ftp://localhost/", "http://[::1/debian"])
+def test_serve_refuses_what_is_not_a_mirror_at_its_start(name, capsys):
+    with pytest.raises(SystemExit):
+        main(["project", "serve", "lab", "--debian-mirror", name])
+    assert "neither a directory nor a URL" in capsys.readouterr().err
+
+
+@pytest.fixture
+def set_up_apt(tmp_path, monkeypatch):
+    """A function that gives apt one source and no indexes, as in a container."""
+    require(shutil.which("apt-get"), "apt")
+
+    def set_up(url, settings="", suite="trixie"):
+        (tmp_path / "apt.conf.d").mkdir()
+        (tmp_path / "sources.list").write_text(f"deb [trusted=yes check-date=no] {url} {suite} main\n")
+        (tmp_path / "config").write_text(f'Dir::Etc "{tmp_path}"; Dir::Cache "{tmp_path}";\n{settings}\n')
+        monkeypatch.setenv("APT_CONFIG", str(tmp_path / "config"))
+
+    return set_up
+
+
+@pytest.mark.parametrize("way", ["proxy", "login", "login in the URL", "list", "disk"])
+def test_apt_s_mirror_is_reached_as_apt_reaches_it(way, mirror, set_up_apt, closed_url, tmp_path):
+    mirror.login = "ann:secret" if "login" in way else ""
+    if way == "proxy":
+        set_up_apt(f"{closed_url.rstrip('/')}/debian", f'Acquire::http::Proxy "{mirror.url}";')
+    elif way == "login":
+        (tmp_path / "auth.conf").write_text(f"machine {mirror.url} login ann password secret\n")
+        set_up_apt(mirror.url)
+    elif way == "list":
+        (tmp_path / "mirrors").write_text(f"{mirror.url}-gone\tpriority:1\n{mirror.url}\tpriority:2\n")
+        set_up_apt(f"mirror+file://{tmp_path}/mirrors")
+    elif way == "disk":
+        set_up_apt(mirror.folder.as_uri())
+    else:
+        set_up_apt(mirror.url.replace("//", "//ann:secret@"))
+    source = choice.for_client("amd64", pytest.fail)
+    assert isinstance(source, Mirror)
+    assert_fetches(source, mirror)
+
+
+def test_apt_goes_first_for_a_python_that_it_has(mirror, set_up_apt):
+    set_up_apt(mirror.url)
+    assert isinstance(choice.for_python("3.13", "i386", pytest.fail), apt.Apt)
+
+
+@pytest.mark.parametrize("label", ["Ubuntu", "Debian"])
+def test_without_debian_13_among_its_sources_apt_gives_its_own_client(label, mirror, set_up_apt):
+    mirror.in_release.write_text(mirror.in_release.read_text().replace("Debian", label))
+    mirror.in_release.parent.rename(mirror.folder / "dists/other")
+    set_up_apt(mirror.url, suite="other")
+    said = []
+    assert_fetches(choice.for_client("amd64", said.append), mirror)
+    assert bool(re.search("instead of those of Debian trixie.*404", str(said))) == (label == "Debian")

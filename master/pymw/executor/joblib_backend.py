@@ -32,6 +32,7 @@ from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction, shown_name
+from pymw.tasks.declarations import Interfaces
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 _OTHER_BACKEND_ADVICE = (
@@ -59,6 +60,9 @@ class _Pool(Executor):
         self._initializer_watch = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
+        elif self._interface.kind in Interfaces.WITH_WORKER and self._options.keep_process is None:
+            # As loky does. Otherwise each batch would import joblib and the program's libraries again.
+            self._options = self._options.changed(keep_process=True)
 
     def submit_batch(self, batch: Any) -> list[Future[Any]]:
         """Return a task for a batch; one for each call if they have large arrays, which each may change."""

@@ -13,13 +13,17 @@ class Width:
 
     def __init__(self, interface: Interface) -> None:
         self._interface = interface
-        self._last = 0
+        self._last = (0, 0)
         # Unlike a WeakSet, this can be copied while another thread adds to it.
         self._followers: set[weakref.WeakMethod[Callable[[], None]]] = set()
 
     def __call__(self) -> int:
         """Return how many tasks run at once now; 0 if that is unknown."""
         return self._interface.chunk_width or self._interface.width
+
+    def enough_tasks(self) -> int:
+        """Return how many unfinished tasks keep all workers busy, and let an adaptive cluster grow."""
+        return 2 * (self() or 1) + self._interface.wanted_backlog
 
     def follow(self, method: Callable[[], None]) -> None:
         """Call a method whenever the number has changed, for as long as its object exists.
@@ -30,10 +34,10 @@ class Width:
 
     def check(self) -> None:
         """Tell the followers if the number has changed. The dispatcher's thread calls this."""
-        width = self()
-        if width == self._last:
+        numbers = self(), self.enough_tasks()
+        if numbers == self._last:
             return
-        self._last = width
+        self._last = numbers
         for reference in self._followers.copy():
             if (method := reference()) is not None:
                 method()

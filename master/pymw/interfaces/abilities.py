@@ -313,6 +313,9 @@ class ShowsProgress:
     It may change at any time, and so may `chunk_width`. Call listener.room_again after a change.
     """
 
+    wanted_backlog: int = 0
+    """How many more tasks it wants now than its workers need, because it grows with its queue."""
+
     label: str = ""
     """The run's or program's name, for people who see its tasks elsewhere; set before `open`."""
 

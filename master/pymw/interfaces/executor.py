@@ -33,6 +33,9 @@ _LARGE = 1 << 16  # bytes of a code bundle that is not sent with every task
 # What Dask and Parsl raise when a worker has died; not imported, as neither may be there.
 _DEATHS = {"ExecutorlibSocketError", "KilledWorker", "ManagerLost", "WorkerLost"}
 _PAUSE = 1.0  # seconds between looks at a cluster, whose workers come and go
+# Tasks for each worker that an adaptive cluster gets in advance. Dask adds a worker for every five seconds of
+# work that it sees, and a map's tasks take a twentieth of a second or more: so the cluster at least doubles.
+_BACKLOG = 200
 _WARNING_DELAY = 10.0  # seconds without a worker until a warning
 _NO_WORKERS = "the cluster has no workers: see what its batch system says about their jobs"
 
@@ -65,6 +68,7 @@ class ExecutorInterface(Interface):
         self._is_watched = width is None
         self._workers = width or _workers_of(executor)  # a cluster may have none
         self.width = self.chunk_width = self._workers or 1  # an adaptive cluster grows only if it has tasks
+        self.wanted_backlog = _backlog_of(executor, self.width) if self._is_watched else 0
         self._has_workers = True
         self.in_process = _has_threads(executor)
         self.executor = executor
@@ -95,10 +99,11 @@ class ExecutorInterface(Interface):
         while not self._stopped.wait(_PAUSE):
             try:
                 workers = _workers_of(self.executor)
+                backlog = _backlog_of(self.executor, workers or 1)
             except Exception:  # the cluster is closed, or cannot be reached now
-                workers = 0
-            if workers != self._workers:
-                self._resize(workers)
+                workers = backlog = 0
+            if (workers, backlog) != (self._workers, self.wanted_backlog):
+                self._resize(workers, backlog)
             now = time.monotonic()
             last = now if workers or not self._busy else last
             lacks_workers = now - last > _WARNING_DELAY
@@ -106,9 +111,10 @@ class ExecutorInterface(Interface):
                 log.warning("tasks are waiting: %s", _NO_WORKERS)
             self._has_workers = not lacks_workers
 
-    def _resize(self, workers: int) -> None:
+    def _resize(self, workers: int, backlog: int) -> None:
         with self._lock:
             self._workers = workers
+            self.wanted_backlog = backlog
             self.width = self.chunk_width = workers or 1
             unstarted, self._unstarted = self._unstarted, []
         for attempt in unstarted:
@@ -126,7 +132,8 @@ class ExecutorInterface(Interface):
     def room(self) -> int:
         """Return room for two tasks for each that can run: no worker waits, and priorities still matter."""
         with self._lock:
-            return 0 if self._closed else max(0, 2 * self.width - self._busy - len(self._held))
+            wanted = 2 * self.width + self.wanted_backlog
+            return 0 if self._closed else max(0, wanted - self._busy - len(self._held))
 
     def start(self, tasks: list[Task]) -> None:
         """Submit tasks. One with a time limit waits here until a worker is free."""
@@ -360,6 +367,15 @@ def _has_threads(executor: Executor) -> bool:
         return False
     interpreters: Any = getattr(concurrent.futures, "InterpreterPoolExecutor", ())
     return not isinstance(executor, interpreters)
+
+
+def _backlog_of(executor: Any, width: int) -> int:
+    """Return how many tasks should wait in an executor: none, unless it is Dask's and may still grow."""
+    dask_client: Any = getattr(executor, "_client", None)
+    adaptive: Any = getattr(getattr(dask_client, "cluster", None), "_adaptive", None)
+    if getattr(adaptive, "periodic_callback", None) is None:  # also after `adaptive.stop()`
+        return 0
+    return _BACKLOG * width if len(dask_client.nthreads()) < adaptive.maximum else 0
 
 
 def _workers_of(executor: Any) -> int:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Sized
 from itertools import chain, count, cycle, islice, repeat
 from typing import Any
 
+from pymw.dispatching.width import Width
 from pymw.maps.map_loop import MapLoop
 from pymw.maps.waiting_arguments import WaitingArguments
 from pymw.programs.changes import immutable
@@ -154,7 +155,7 @@ class Chunking:
     def __init__(
         self,
         chunksize: int,
-        width: Callable[[], int],
+        width: Width,
         buffersize: int | None,
         eager: bool,
         loop: MapLoop | None = None,
@@ -190,25 +191,26 @@ class Chunking:
         """Whether all submitted tasks have ended."""
         return not self._running
 
-    def _most_running(self, width: int) -> int:
+    def _most_running(self) -> int:
         """Return how many tasks may be unfinished."""
         if self._is_hurried:
             return sys.maxsize
         if self._is_eager:
             return _TASKS
         # Measured chunks are formed as late as possible. Others may run further ahead as tasks end.
-        return 2 * width if self.learns else min(_TASKS, 2 * width + self._ended)
+        enough = self._width.enough_tasks()
+        return enough if self.learns else min(_TASKS, enough + self._ended)
 
     def are_too_many(self, calls: int) -> bool:
         """Return whether this many more calls cannot be submitted before others have ended."""
-        return self._running + math.ceil(calls / self._size) > self._most_running(self._width() or 1)
+        return self._running + math.ceil(calls / self._size) > self._most_running()
 
     def has_room(self, unread: int, has_length: bool) -> bool:
         """Return whether to submit another task while some are unread."""
         if self.buffersize is not None:
             return unread < self.buffersize
         width = self._width() or 1
-        if self._running >= self._most_running(width):
+        if self._running >= self._most_running():
             return False
         if self.is_free or unread < width:
             return True

@@ -15,13 +15,14 @@ multiprocessing.Pool reads an iterable in another thread, and programs rely on t
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from concurrent.futures import CancelledError
 from functools import partial
 from itertools import islice
 from typing import Protocol
 
 from pymw.dispatching.marks import Marks, Series
+from pymw.dispatching.width import Width
 from pymw.maps.chunking import BYTES_AT_ONCE, Arguments, Chunking
 from pymw.maps.map_piece import Outcomes, Piece, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
@@ -53,7 +54,7 @@ class Feeder:
         calls: Iterable[Arguments],
         length: int | None,
         chunksize: int,
-        width: Callable[[], int],
+        width: Width,
         marks: Marks | None,
     ) -> None:
         """Prepare tasks of `chunksize` calls, which may be MEASURED.
@@ -157,7 +158,7 @@ class Feeder:
     def _has_room(self) -> bool:
         if len(self._unfinished) < 2 * (self._width() or 1):  # no worker is idle, however large the arguments
             return True
-        if self._chunking.learns:
+        if self._chunking.learns and len(self._unfinished) >= self._width.enough_tasks():
             return False
         return len(self._unfinished) < self._most_tasks and self._unfinished_bytes < self._most_bytes
 

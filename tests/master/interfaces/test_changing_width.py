@@ -6,6 +6,7 @@ import sys
 import threading
 import time
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from types import SimpleNamespace
 
 import joblib
 import pymw
@@ -116,6 +117,32 @@ def test_workers_that_come_during_a_map_get_calls_before_any_call_has_ended(prog
         assert values.result(SOON) == list(range(CALLS))
 
 
+def adapt(cluster, maximum):
+    cluster.cluster = SimpleNamespace(_adaptive=SimpleNamespace(maximum=maximum, periodic_callback=object()))
+
+
+@pytest.mark.parametrize("program", PROGRAMS)
+def test_a_cluster_that_begins_to_adapt_sees_the_calls_that_wait(program):
+    with Cluster(0) as cluster, ThreadPoolExecutor(1) as thread:
+        values = thread.submit(PROGRAMS[program], cluster, abs)
+        try:
+            wait_for(lambda: cluster.submitted == 2 or values.done(), "the first tasks")
+            adapt(cluster, WIDE)
+            wait_for(lambda: cluster.submitted >= WIDE or values.done(), "a task for each possible worker")
+        finally:
+            cluster.scale(WIDE)
+        assert values.result(SOON) == list(range(CALLS))
+
+
+def test_priorities_count_again_when_an_adaptive_cluster_has_all_its_workers():
+    with Cluster(1) as cluster:
+        adapt(cluster, 2)
+        with pymw.Master(cluster) as master:
+            assert master._interface.room() > CALLS
+            cluster.scale(2)
+            wait_for(lambda: master._interface.room() == 4, "two tasks for each worker")
+
+
 def test_a_map_uses_new_workers_of_a_user_s_interface_while_the_program_is_elsewhere():
     interface = Inline(hold=True)
     interface.width = 1
@@ -208,24 +235,25 @@ from distributed import Client, LocalCluster
 
 def meet(number):
     os.mkdir(f"call {number}")
-    end = time.monotonic() + 60
+    end = time.monotonic() + 200
     while len(os.listdir()) <= 8 and time.monotonic() < end:
         time.sleep(0.01)
     return len(os.listdir()) > 8
 
 if __name__ == "__main__":
     where = dict(host="127.0.0.1", dashboard_address="127.0.0.1:0")
-    with LocalCluster(n_workers=0, threads_per_worker=8, **where) as cluster, Client(cluster) as client:
+    with LocalCluster(n_workers=0, threads_per_worker=%d, **where) as cluster, Client(cluster) as client:
         with pymw.Master(client.get_executor()) as master:
-            values = master.map(meet, range(20))
-            cluster.scale(1)
+            values = master.map(meet, range(100))
+            cluster.%s
             print(all(values))
 """
 
 
 @pytest.mark.slow
-def test_a_map_that_begins_before_dask_has_workers_uses_all_their_threads(tmp_path):
-    (tmp_path / "program.py").write_text(ON_DASK)
+@pytest.mark.parametrize(("threads", "growth"), [(8, "scale(1)"), (4, "adapt(maximum=2)")])
+def test_a_map_that_begins_before_dask_has_workers_uses_all_their_threads(tmp_path, threads, growth):
+    (tmp_path / "program.py").write_text(ON_DASK % (threads, growth))
     command = [sys.executable, "program.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
     assert done.stdout == "True\n", done.stderr

@@ -48,9 +48,9 @@ def run(program: str, work: Callable[[], int], expected: tuple[type[Exception], 
         work: returns the status. Ctrl-C, SIGTERM or a lost terminal interrupts it, so that it can clean up.
         expected: exceptions whose message is a sentence for the user.
     """
-    signal.signal(signal.SIGTERM, _terminated)
+    handlers = {signal.SIGTERM: signal.signal(signal.SIGTERM, _terminated)}
     if os.name != "nt" and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as nohup sets it
-        signal.signal(signal.SIGHUP, _terminated)
+        handlers[signal.SIGHUP] = signal.signal(signal.SIGHUP, _terminated)
     if os.name == "nt":
         _write_utf_8()
     hook, sys.unraisablehook = sys.unraisablehook, _interrupt_again
@@ -72,6 +72,9 @@ def run(program: str, work: Callable[[], int], expected: tuple[type[Exception], 
         return INTERRUPTED
     finally:
         sys.unraisablehook = hook
+        # A program that has called a command continues. Its forks would inherit ours, and survive SIGTERM.
+        for number, handler in handlers.items():
+            signal.signal(number, handler or signal.SIG_DFL)  # None if it was not set from Python
     return FAILED
 
 

@@ -19,6 +19,7 @@ import warnings
 import zipfile
 import zipimport
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pathlib import Path
 from types import ModuleType
@@ -26,6 +27,7 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+import pymw
 import pymw_worker
 import pytest
 from pymw.programs import code_bundle
@@ -296,6 +298,14 @@ def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
     """Return a function that is called as a worker does it."""
     settings = in_tasks.Settings(PackedSettings(made, Workers(), take_snapshot(len)).pickles)
     return lambda *args: settings.put_all() or function(*args)
+
+
+def test_an_open_executor_does_not_turn_off_the_settings_of_tasks_in_its_process() -> None:
+    """A task may open a master itself, and its worker's next task needs its settings."""
+    place = ("json", "JSONEncoder", "item_separator", "attribute")
+    with ThreadPoolExecutor(1) as threads, pymw.Master(threads):
+        assert with_settings(lambda: json.JSONEncoder.item_separator, (place, "; "))() == "; "
+        in_tasks.leave()
 
 
 def test_settings_of_the_last_function_end_when_another_one_comes() -> None:

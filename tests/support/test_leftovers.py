@@ -1,4 +1,4 @@
-"""A file of tests finds its process as if no other file had run in it."""
+"""A test that leaves something fails, and later ones find their process as if it had not run."""
 
 import os
 from pathlib import Path
@@ -8,35 +8,41 @@ import pytest
 pytestmark = pytest.mark.slow
 
 LEAVES = """
-import json, pickle
+import json, logging, pickle, signal
 from concurrent.futures import ThreadPoolExecutor
 import pymw
 from pymw_packager import command
 from pymw_worker.task_process import library_settings
 
-kept = []
-
-def test_leaves():
-    command.run("pymw", lambda: 0, ())
+def test_command(): command.run("pymw", lambda: 0, ())
+def test_failed_command(): command.run("pymw", lambda: int("x"), (ValueError,))
+def test_caplog(caplog): caplog.set_level(5)
+def test_master(): pymw.left_open = pymw.Executor(interface=ThreadPoolExecutor(1))
+def test_task():
     packed = pickle.dumps([(("json", "added", "attribute"), 5, False)])
     library_settings.Settings({"json": packed}).put_all()
     assert json.added == 5
-    kept.append(pymw.Master(ThreadPoolExecutor(1)))
-    assert library_settings.in_program
+
+def test_leaves_signal(): signal.signal(signal.SIGTERM, print)
+def test_leaves_handler(): logging.root.addHandler(logging.lastResort)
+def test_leaves_level(): logging.root.setLevel(5)
 """
 FINDS = """
-import json, signal
-from pymw_worker.task_process import library_settings
+import json, logging, signal
+import pymw
 
 def test_signals(): assert signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
-def test_masters(): assert not library_settings.in_program
+def test_logger(): assert logging.lastResort not in logging.root.handlers and logging.root.level != 5
+def test_masters(): assert not pymw.left_open.is_usable
 def test_settings(): assert not hasattr(json, "added")
 """
 
 
-def test_handlers_masters_and_settings_do_not_reach_the_next_file(pytester, monkeypatch):
+def test_only_the_test_that_leaves_something_fails(pytester, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]), prepend=os.pathsep)
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     pytester.makepyfile(test_1=LEAVES, test_2=FINDS)
-    pytester.runpytest_subprocess().assert_outcomes(passed=1, failed=3)
-    pytester.runpytest_subprocess("-p", "tests.support.leftovers").assert_outcomes(passed=4)
+    pytester.runpytest_subprocess().assert_outcomes(passed=8, failed=4)
+    result = pytester.runpytest_subprocess("-p", "tests.support.leftovers")
+    result.assert_outcomes(passed=12, errors=3)
+    result.stdout.fnmatch_lines([f"ERROR *::test_leaves_{what}*" for what in ("signal", "handler", "level")])

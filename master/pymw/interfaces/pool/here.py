@@ -12,29 +12,24 @@ import uuid
 from collections.abc import Callable
 from typing import Any
 
-from pymw_worker.task_process import library_settings
-
 from pymw.interfaces.pool.output_files import OutputRequest
 
 Run = Callable[[int], Any]
 _masters: dict[str, Run] = {}  # the ones in this process
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_masters.clear)
-    os.register_at_fork(after_in_child=library_settings.in_program.clear)
 
 
 def register(run: Run) -> str:
     """Register a function that runs tasks in this process by their number; return its key."""
     key = uuid.uuid4().hex
     _masters[key] = run
-    library_settings.in_program.append(key)
     return key
 
 
 def forget(key: str) -> None:
     """Forget a function."""
-    if _masters.pop(key, None) is not None:
-        library_settings.in_program.remove(key)
+    _masters.pop(key, None)
 
 
 def run(

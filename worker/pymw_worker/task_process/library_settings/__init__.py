@@ -30,4 +30,3 @@ Settings = in_force.LibrarySettings
 leave = in_force.process.leave
 keep_changes = in_force.process.keep_changes
 holds_filters = in_force.process.holds_filters
-in_program = in_force.process.masters_here

@@ -64,13 +64,10 @@ class _Process(object):
 
     Attributes:
         settings: The LibrarySettings that are in force; None for none.
-        masters_here: Has an entry for each master that runs its tasks in this process. Then this is the
-            program's own process, which already has its settings.
     """
 
     def __init__(self):
         self.settings = None
-        self.masters_here = []
         self._watches = []  # pairs of a SettingWatch and a _Setting, for those that tasks may change
         self._replaced = {}  # by place: the value that the process had before
         self._kept = set()  # places where the process keeps the value that its initializer has set
@@ -78,8 +75,6 @@ class _Process(object):
 
     def enter(self, settings):
         """Write settings for a call: all for the first one, later those that a task has changed."""
-        if self.masters_here:
-            return
         if self.settings is not None and (
             self.settings is settings or self.settings.packed == settings.packed
         ):

@@ -28,6 +28,7 @@ import pymw.executor as _executor
 import pymw.old_paths as _old_paths
 import pymw.programs.own_modules.import_hook as _import_hook
 import pymw.system.interrupts as _interrupts
+import pymw.system.tk_garbage as _tk_garbage
 from pymw.errors import ArgumentError as ArgumentError
 from pymw.errors import CommandFailed as CommandFailed
 from pymw.errors import FunctionError as FunctionError
@@ -57,6 +58,7 @@ __all__ = ["interfaces", "pymw"]
 
 _import_hook.begin()
 _import_hook.when_imported("joblib.parallel", _executor.register_with_joblib)
+_import_hook.when_imported("tkinter", _tk_garbage.protect)
 _old_paths.follow()
 
 # Imported on first use: worker processes import this package too, and don't need a master.

@@ -87,6 +87,13 @@ def test_each_function_has_its_version_of_a_module_and_what_was_assigned_to_it(t
     assert len(modules) == 2, "a version is imported once"
 
 
+def test_threads_that_get_a_function_together_load_it_once(tmp_path: Path) -> None:
+    slow_module = "import time; time.sleep(0.2); f = abs"
+    with ThreadPoolExecutor(4) as threads:
+        loads = [threads.submit(load, b"cpymw_sent\nf\n.", tmp_path, pymw_sent=slow_module) for _ in range(4)]
+        assert len({each.result() for each in loads}) == 1
+
+
 def test_functions_are_forgotten_by_size(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(code, "_KEPT_BYTES", 3_500_000)
 

@@ -19,6 +19,7 @@ from functools import cache, partial
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, NoReturn
+from weakref import WeakValueDictionary
 
 from pymw_worker import names, text
 from pymw_worker.errors import FormatError, Unloadable
@@ -93,8 +94,9 @@ class Code:
         return self if own is None and not self._has_files else self._in_folder(own)
 
     def __enter__(self) -> None:
-        if sys.modules["__main__"] is not self._main:
-            _in_place.enter(self._modules, self._main, self._loader)
+        with _swapping:  # another thread may be halfway through entering it
+            if sys.modules["__main__"] is not self._main:
+                _in_place.enter(self._modules, self._main, self._loader)
         folder = variables.process.follows_folder and getattr(self._loader.state, "folder", None)
         if folder:  # Surroundings changes it back after the task
             with suppress(OSError):  # it was removed
@@ -259,6 +261,7 @@ class _LoadedFunctions:
     def __init__(self) -> None:
         self.by_digest: OrderedDict[str, Code] = OrderedDict()
         self._lock = threading.RLock()
+        self._loading: WeakValueDictionary[str, threading.RLock] = WeakValueDictionary()  # by digest
         self._dropped_bytes = 0  # since the last garbage collection
 
     def get(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
@@ -267,8 +270,16 @@ class _LoadedFunctions:
             if digest in self.by_digest:
                 self.by_digest.move_to_end(digest)
                 return self.by_digest[digest]
-            if data is None:
-                raise Missing(digest)
+            loading = self._loading.setdefault(digest, threading.RLock())
+        # The threads of a Dask worker get their first tasks together. If each loaded the function, it would
+        # undo the settings and variables of those that run already.
+        with loading:
+            return self.by_digest.get(digest) or self._load(digest, data, scratch)
+
+    def _load(self, digest: str, data: bytes | None, scratch: str | None) -> Code:
+        if data is None:
+            raise Missing(digest)
+        with self._lock:
             self._make_room(len(data))
         try:
             code = Code(data, digest, scratch)  # without the lock: it may wait for a task with files

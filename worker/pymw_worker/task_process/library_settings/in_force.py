@@ -75,9 +75,8 @@ class _Process(object):
 
     def enter(self, settings):
         """Write settings for a call: all for the first one, later those that a task has changed."""
-        if self.settings is not None and (
-            self.settings is settings or self.settings.packed == settings.packed
-        ):
+        present = self.settings  # another thread of a Dask worker may leave them at any time
+        if present is not None and (present is settings or present.packed == settings.packed):
             self._undo_changes()
             return
         self.leave()
@@ -86,11 +85,11 @@ class _Process(object):
             sys.meta_path.insert(0, self._finder)
         for module in settings.packed:
             if module in sys.modules:
-                self.write_module(module)
+                self.write_module(settings, module)
 
-    def write_module(self, module):
+    def write_module(self, settings, module):
         """Write the settings of a module that is loaded."""
-        for setting in self.settings.of_module(module):
+        for setting in settings.of_module(module):
             if setting.place in self._kept:
                 continue
             has_written = self._write(setting)
@@ -201,7 +200,7 @@ class _Loader(object):
         module.__loader__ = module.__spec__.loader = self._loader
         self._loader.exec_module(module)
         if self._process.settings is self._settings:
-            self._process.write_module(name)
+            self._process.write_module(self._settings, name)
 
 
 def _complain(name):

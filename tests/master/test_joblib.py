@@ -44,13 +44,11 @@ def test_calls_run_in_processes_that_the_next_call_uses_again():
     assert len(pids[0] | pids[1]) <= 2
 
 
-@pytest.mark.parametrize(
-    ("options", "processes"), [({}, 1), ({"keep_process": False}, 3), ({"fresh": True}, 3)]
-)
-def test_the_volunteers_worker_keeps_its_process_as_loky_does(options, processes):
-    with joblib.parallel_config("pymw", interface="generic", **options):
-        parallel = joblib.Parallel(batch_size=1, pre_dispatch=1)
-        assert len(set(parallel(joblib.delayed(os.getpid)() for _ in range(3)))) == processes
+@pytest.mark.parametrize("options", [{}, {"keep_process": False}, {"fresh": True}])
+def test_the_volunteers_worker_keeps_its_processes_as_loky_does(options):
+    with joblib.parallel_config("pymw", n_jobs=2, interface="generic", **options):
+        pids = set(joblib.Parallel(batch_size=1)(joblib.delayed(os.getpid)() for _ in range(3)))
+    assert len(pids) == 3 if options else len(pids) <= 2
 
 
 def test_a_time_limit_and_a_death_are_exceptions():

@@ -218,14 +218,6 @@ class Night:
     def finish_all(self) -> None:
         wait_for(lambda: not self.finish() and not self.open_jobs(), "all jobs to end", SOON, self.tell)
 
-    def fail(self) -> None:
-        """A computer loses its jobs, so that the project sends them to another."""
-        self.take()
-        for name in list(self.client.tasks):
-            self.client.fail(name, 203)  # its volunteer has aborted it
-        self.client.ask(0)
-        self.client = FakeVolunteer(self._http, self.client.key, f"{hash(self.client) % 16**32:032x}")
-
     # The program.
 
     def require(self, *packages: str) -> None:
@@ -286,11 +278,6 @@ class Night:
         self.hand_over()
         self.hear(PROMISE, times)
         self.owed.update(self.calls())
-
-    def cancel(self) -> None:
-        self.order("master.cancel()")
-        wait_for(lambda: not self.open_jobs(), "the jobs to be cancelled", SOON, self.tell)
-        self.owed &= self.saved()
 
     def fill_disk(self) -> None:
         resource.prlimit(self.process.pid, resource.RLIMIT_FSIZE, (1, 1))

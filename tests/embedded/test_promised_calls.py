@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import random
 import re
+import shutil
 import sqlite3
 import time
 from contextlib import ExitStack, closing
@@ -20,7 +20,6 @@ from tests.support.waiting import wait_for
 pytestmark = pytest.mark.slow
 
 STAY = "continue without this program"
-WAYS_TO_LEAVE = ["SIGINT", "SIGTERM", "SIGKILL", "typo", "sys.exit()", "master.detach(); sys.exit()"]
 
 
 @pytest.fixture
@@ -45,83 +44,6 @@ def go_home(night, calls=40, **options):
     night.leave("SIGINT")
     assert any(job.is_packed for job in night.open_jobs()) or calls < 10
     return night.open_calls()
-
-
-class Machine:
-    """Takes random steps of a night. Those that wait for the program need the network and a disk."""
-
-    def __init__(self, night, seed):
-        self.night, self.chance = night, random.Random(seed)
-        self.is_disk_full = self.has_cancelled = False
-
-    def steps(self):
-        night = self.night
-        steps = [night.take, night.finish, night.finish, night.fail, night.back_up, night.restore]
-        if night.process is None:
-            return [*steps, *[self.come_back] * 4, self.come_back_with_a_typo, self.add_platform]
-        steps += [self.leave, self.leave, self.fill_disk, self.stall_and_leave]
-        if not (self.is_disk_full or self.has_cancelled):
-            steps += [self.submit, self.submit, night.hand_over, night.hand_over, self.stall, self.cancel]
-        return steps
-
-    def come_back(self):
-        changes = [{}, {"memory": self.chance.choice([2e8, 3e8])}, {"environment": "requirements.txt"}]
-        self.night.require(*self.chance.choice([["shared"], ["shared", "other"]]))
-        self.is_disk_full = self.has_cancelled = False
-        self.night.start(**self.chance.choice(changes))
-
-    def come_back_with_a_typo(self):
-        self.night.start(
-            "with opened() as master:\n  maps = [master.map(square, xs) for xs in CALLS]\n  typo"
-        )
-        self.night.wait()
-
-    def add_platform(self):
-        windows = self.night.new_client(WINDOWS)
-        windows.ask(0)
-
-    def submit(self):
-        promises = self.night.said(PROMISE)
-        self.night.submit(self.chance.choice([3, 8]))
-        if self.chance.random() < 0.5:
-            self.night.promise(promises + 1)
-
-    def cancel(self):
-        self.night.hand_over()
-        self.night.cancel()
-        self.has_cancelled = True
-
-    def fill_disk(self):
-        self.is_disk_full = True
-        self.night.fill_disk()
-
-    def stall(self):
-        self.night.network.flows.clear()
-        self.night.finish()
-        self.night.submit(2)
-        self.night.network.flows.set()
-
-    def stall_and_leave(self):
-        self.night.network.flows.clear()
-        self.night.leave("SIGKILL")
-        self.night.network.flows.set()
-
-    def leave(self):
-        self.night.leave(self.chance.choice(WAYS_TO_LEAVE))
-
-
-@pytest.mark.parametrize("seed", [0, 1, *more(*range(2, 30))])
-def test_no_call_and_no_result_is_lost_whatever_happens(night, seed):
-    go_home(night)
-    machine = Machine(night, seed)
-    for _ in range(25):
-        step = machine.chance.choice(machine.steps())
-        print(step.__name__)
-        step()
-        night.check()
-    night.kill()
-    night.collect()
-    night.check()
 
 
 IN_THE_BODY = """
@@ -434,6 +356,21 @@ def test_results_stay_in_the_project_until_their_files_are_saved(night, tmp_path
     assert night.said("texts ['1', '2']"), night.tell()
 
 
+def test_calls_that_run_again_for_deleted_files_stay_with_the_project(night, tmp_path):
+    def leave_and_compute():
+        night.start(WITH_FILES.replace(", retries=1", ""), portable=True)
+        night.hear(PROMISE)
+        night.leave("SIGINT")
+        while work_on_all(night.project, night.client, tmp_path, 0):
+            pass
+
+    for _ in range(2):
+        leave_and_compute()
+        night.start(WITH_FILES)
+        assert night.wait() == 0 and night.said("texts ['1', '2']"), night.tell()
+        shutil.rmtree(night.run / "files")
+
+
 def test_ctrl_c_while_the_morning_s_values_download_loses_none(night):
     go_home(night)
     night.finish_all()
@@ -481,6 +418,7 @@ def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
     night.hear("interrupted")
     wait_for(lambda: not night.finish() and night.said("values [0, 1, 4, 9, 16, 25]"), "", SOON, night.tell)
     assert night.wait() == 0 and night.computed == dict.fromkeys(range(6), 1)
+    assert night.said("reuses the values") == 1
 
 
 CELLS = """

@@ -383,14 +383,14 @@ class Map:
         if not piece.is_over:
             self._wait_for(lambda: piece.is_over, end)
         self._awaited = None
-        if self._series is not None:
-            self._series.note_read(piece.first)
-            if not (self._pieces or self._is_open):
-                self._series.end_reading()  # `zip`, for one, never asks beyond the last value
         with self._lock:
             self._chunking.read(piece.weight)
         self.files = piece.files()
         values, failures = piece.outcomes()
+        if self._series is not None:
+            self._series.note_read(piece.first)
+            if not (self._pieces or self._is_open):
+                self._series.end_reading()  # `zip`, for one, never asks beyond the last value
         for error in failures.values():
             note_read(error)
         if self._tasks.returns_errors:

@@ -116,8 +116,8 @@ condor_field() { sed -n "s/^$1 *= *\([0-9]*\).*/\1/p" "${_CONDOR_MACHINE_AD:-/de
 # salloc runs its command on the login node, with the job's variables.
 check_node() {
     [ -n "${SLURM_JOB_ID-}" ] && [ -n "${SLURM_JOB_NODELIST-}" ] || return 0
-    nodes=$(timeout 20 scontrol show hostnames "$SLURM_JOB_NODELIST" 2>/dev/null) ||
-        nodes=${SLURMD_NODENAME:-$SLURM_JOB_NODELIST}
+    nodes=$(timeout 20 scontrol show hostnames "$SLURM_JOB_NODELIST" 2>/dev/null)
+    [ -n "$nodes" ] || nodes=${SLURMD_NODENAME:-$SLURM_JOB_NODELIST}
     [ "$(echo "$nodes" | slots_here)" -gt 0 ] || echo "$nodes" | grep -qxF -e "${SLURMD_NODENAME-}" ||
         fail "$(uname -n) is not a node of job $SLURM_JOB_ID. Start the script there with: srun sh join.sh"
 }

@@ -47,6 +47,7 @@ NOT_RUN = [
         "sudo apt",
         "installs BOINC's client as a service; tests/embedded has clients",
     ),
+    ("docs/scientists/guide-lab.md", "echo 'nohup", "needs another computer"),
     ("docs/scientists/guide-lab.md", "ssh desk7", "needs other computers; tests/join has sshd and Slurm"),
     ("docs/scientists/guide-cluster.md", "module load", "needs a cluster; tests/join has Slurm"),
     ("docs/scientists/guide-cluster.md", "pymw project create spare", "needs a login node, as in tests/join"),

@@ -10,25 +10,22 @@ passphrase. NAME.pub beside it is public: a line `ed25519 HEX NAME`, as pymw-pac
 from __future__ import annotations
 
 import os
-import stat
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-import platformdirs
+from pymw_packager import private_keys
+from pymw_packager.errors import UsageError
 from pymw_packager.files import decoded
-from pymw_packager.private_files import own_keys
+from pymw_packager.private_keys import PASSPHRASE as PASSPHRASE  # noqa: PLC0414  released here
+from pymw_packager.private_keys import TaskKey as TaskKey  # noqa: PLC0414  released here
+from pymw_packager.private_keys import folder as folder  # noqa: PLC0414  released here
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments, bundle, container, manifest, signatures
 
 from pymw.errors import KeyFileError
 
-if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-
 DEFAULT = "task"
-PASSPHRASE = "PYMW_PASSPHRASE"  # environment variable, for programs that run unattended
 _SECRET, _PUBLIC = ".pem", ".pub"
 _SIGNED_KINDS = (bundle.KIND, arguments.KIND)
 
@@ -56,32 +53,6 @@ class PublicKey:
     def line(self) -> str:
         """Return the line in the public key's file."""
         return f"{signatures.ALGORITHM} {self.public.hex()} {self.name}\n"
-
-
-class TaskKey:
-    """A key that can sign.
-
-    Attributes:
-        public: 32 bytes.
-    """
-
-    def __init__(self, secret: Ed25519PrivateKey) -> None:
-        self._secret = secret
-        self.public: bytes = secret.public_key().public_bytes_raw()
-
-    @property
-    def id(self) -> str:
-        """Return the key's id in signatures and configurations: 16 hexadecimal digits."""
-        return str(signatures.key_id(self.public))
-
-    def sign(self, message: bytes) -> bytes:
-        """Return the 64 bytes of a signature."""
-        return self._secret.sign(message)
-
-
-def folder() -> Path:
-    """Return the default folder for keys."""
-    return platformdirs.user_config_path("pymw") / "keys"
 
 
 def path_of(name: str = DEFAULT) -> Path:
@@ -129,34 +100,10 @@ def load(path: Path | None = None, passphrase: str = "") -> TaskKey:
     Raises KeyFileError if the file is missing, others can read it, the passphrase is wrong or missing, or
     it does not hold an Ed25519 key.
     """
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey  # noqa: PLC0415
-    from cryptography.hazmat.primitives.serialization import load_pem_private_key  # noqa: PLC0415
-
-    path = path or path_of()
     try:
-        pem = path.read_bytes()
-        mode = path.stat().st_mode
-    except FileNotFoundError as error:
-        raise KeyFileError(
-            f"cannot find the key {path}: check its path, or create it with `pymw keys create`"
-        ) from error
-    except OSError as error:
-        raise KeyFileError(f"the key {path} cannot be read: {error.strerror}") from error
-    if os.name == "posix" and stat.S_IMODE(mode) & 0o077:
-        raise KeyFileError(
-            f"others may read the key {path}: run chmod 600 on it, and create a new key if they have read it"
-        )
-    try:
-        secret = load_pem_private_key(pem, passphrase.encode() if passphrase else None)
-    except TypeError as error:
-        needs = "needs its passphrase" if not passphrase else "has no passphrase, and one was given"
-        raise KeyFileError(f"the key {path} {needs}") from error
-    except ValueError as error:
-        raise KeyFileError(f"the key {path} is damaged, or the passphrase is wrong") from error
-    if not isinstance(secret, Ed25519PrivateKey):
-        raise KeyFileError(f"the key {path} is not an Ed25519 key")
-    own_keys.remember(pem)
-    return TaskKey(secret)
+        return private_keys.load(path or path_of(), passphrase)
+    except UsageError as error:
+        raise KeyFileError(str(error)) from error.__cause__
 
 
 def read_public(path: Path) -> PublicKey:
@@ -202,8 +149,6 @@ def sign(data: bytes, key: TaskKey) -> bytes:
 def sign_head(data: bytes, kind: str, key: TaskKey) -> bytes:
     """Do the same for the beginning of a container. Its head has the hashes of all that follows."""
     try:
-        head = manifest.parse(data, kind, "the data")
-        seal = signatures.line(key.public, key.sign(signatures.message(kind, head.digest)))
-        return data if seal in head.signatures else bytes(manifest.sealed(data, seal))
+        return private_keys.sign_head(data, kind, key)
     except FormatError as error:
         raise KeyFileError(f"it cannot be signed: {error}") from error

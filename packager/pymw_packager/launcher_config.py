@@ -7,7 +7,7 @@ from typing import Any, Literal, cast
 
 from pymw_platforms import load
 
-from pymw_packager import in_launcher
+from pymw_packager import in_launcher, task_keys
 from pymw_packager.errors import FormatError
 from pymw_packager.files import read_text
 from pymw_packager.names import config_name, launcher_name, normal_version, platform_of, runtime_of
@@ -67,6 +67,11 @@ class LauncherConfig:
     task_runtime: str | None = None
     trust: tuple[str, ...] = ()
     revoked: tuple[str, ...] = ()
+
+    @property
+    def valid_keys(self) -> tuple[str, ...]:
+        """The trusted keys that are not revoked."""
+        return tuple(key for key in self.trust if task_keys.id_of(key) not in self.revoked)
 
     def text(self) -> str:
         """Return the text, ASCII with LF line ends, the same for equal configurations."""

@@ -71,14 +71,9 @@ def own_platform() -> str:
 
 
 def missing(output: Path) -> list[str]:
-    """Return the usual app versions that a project's folder of them lacks; none if it has others."""
+    """Return the usual platforms for which a project's folder has no app version, whoever has built it."""
     built = {folder.name for folder in _built(output)}
-    return [] if has_others(output) else [name for name in BUILDS if name not in built]
-
-
-def has_others(output: Path) -> bool:
-    """Return whether a project's folder of app versions has any that its owner has built."""
-    return not all(is_usual(output, folder.parent.name, folder.name) for folder in _built(output))
+    return [name for name in BUILDS if name not in built]
 
 
 def _built(output: Path) -> list[Path]:
@@ -140,7 +135,15 @@ class Builder:
         given_up: the app versions that get no further attempt.
     """
 
-    def __init__(self, output: Path, key: Path | None, version: str = VERSION) -> None:
+    def __init__(
+        self,
+        output: Path,
+        key: Path | None,
+        version: str = VERSION,
+        is_wanted: Callable[[str], bool] = lambda name: True,
+    ) -> None:
+        """`is_wanted` says whether a platform that has no app version should still get a usual one."""
+        self._is_wanted = is_wanted
         self._version = version
         self._options = ["--app-version", version, "--output", str(output), "--json"]
         if key:
@@ -186,7 +189,7 @@ class Builder:
 
     def _run(self, on_end: OnEnd) -> None:
         while name := self._next():
-            if self.problems[name] and not (name in missing(self._output) or self._is_due(name)):
+            if self.problems[name] and not (self._is_due(name) or self._is_wanted(name)):
                 self.given_up.add(name)  # the owner has built others in the meantime
             else:
                 problem = self._problem_of_all or self.build(name)
@@ -220,7 +223,7 @@ class Builder:
                 return
             if self._orders:
                 log.info("still to be built: %s", ", ".join(self._orders))
-            elif not has_others(self._output) and self.given_up.issuperset(missing(self._output)):
+            elif self.given_up.issuperset(missing(self._output)):
                 failed = f", except for {', '.join(sorted(self.given_up))}" if self.given_up else ""
                 log.info("the app versions for all platforms are built%s", failed)
 

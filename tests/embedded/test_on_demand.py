@@ -12,7 +12,10 @@ from pathlib import Path
 import pymw
 import pytest
 from pymw.cli.main import main
-from pymw_packager import usual
+from pymw_packager import app_version, usual
+from pymw_packager.progress import Progress
+from pymw_packager.recipes import Recipe
+from pymw_platforms import load
 from pymw_server.embedded import on_demand
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.on_demand import Platforms
@@ -115,12 +118,10 @@ class TestChoice:
             assert f"type {WINDOWS_32}" in builds.ask(WINDOWS, WINDOWS_32)
             assert LINUX_32 not in builds.builder.problems, "the network would fail it too"
 
-    def test_the_advice_to_build_by_hand_keeps_the_usual_platforms(self, builds: Builds) -> None:
+    def test_an_unusual_platform_is_left_to_the_owner(self, builds: Builds) -> None:
         builds.add(LINUX)
         with builds.serving():
             builds.ask("arm-unknown-linux-gnueabihf")
-            assert "`serve --build-all` finish" in builds.project.delay()
-            builds.add(WINDOWS, "1.00")
             assert "gnueabihf): build one with `pymw-package" in builds.project.delay()
 
     def test_a_restart_continues_for_the_known_computers(self, builds: Builds) -> None:
@@ -131,16 +132,29 @@ class TestChoice:
             assert builds.project.delay() == f"the server is building the app version for {WINDOWS}"
 
     @pytest.mark.parametrize("is_inside", [True, False])
-    def test_nothing_is_built_once_the_owner_has(self, builds: Builds, packages: Packages, is_inside) -> None:
+    def test_an_owners_build_replaces_only_its_platform(
+        self, builds: Builds, packages: Packages, is_inside
+    ) -> None:
         builds.add(LINUX)
         with builds.serving():
             if is_inside:
                 builds.add(WINDOWS_32, "1.04")
             else:
                 builds.project.add_version(packages.get(WINDOWS_32, "none"))
-            assert builds.ask(WINDOWS, WINDOWS_32) == ""
+            assert builds.ask(WINDOWS_32) == ""
+            assert f"type {WINDOWS}" in builds.ask(WINDOWS, WINDOWS_32)
+            builds.end(WINDOWS)
+        assert builds.begun == [WINDOWS]
+
+    def test_a_failed_build_is_not_repeated_once_it_would_be_wrong(self, builds: Builds, monkeypatch) -> None:
+        monkeypatch.setattr(usual, "FIRST_DELAY", 0.001)
+        with builds.serving():
+            recipe = Recipe(platform=load(WINDOWS_32), version="1.00", interpreter="none", network=True)
+            builds.project.add_version(app_version.build(recipe, builds.layout.apps, Progress()).folder)
+            builds.end(LINUX, "no network")
+            wait_for(lambda: builds.builder.is_idle, "the end of the attempts", 100, str)
             assert "has no application" in builds.ask(LINUX_32)
-        assert builds.begun == []
+        assert builds.begun == [LINUX]
 
     def test_all_are_built_beforehand_but_awaited_ones_first(self, builds: Builds) -> None:
         with builds.serving(Platforms.ALL):

@@ -77,12 +77,12 @@ def test_serving_a_missing_folder_says_how_to_create_it(
     assert "pymw project create" in capsys.readouterr().err
 
 
-def test_only_what_is_missing_is_built_and_nothing_once_the_owner_has_built_any(tmp_path: Path) -> None:
+def test_only_what_is_missing_is_built_whoever_has_built_the_others(tmp_path: Path) -> None:
     first, *others = usual.missing(tmp_path)
     (tmp_path / "pymw" / usual.VERSION / first).mkdir(parents=True)
     assert usual.missing(tmp_path) == others
-    (tmp_path / "pymw" / "1.00" / first).mkdir(parents=True)
-    assert usual.missing(tmp_path) == []
+    (tmp_path / "pymw" / "1.00" / others[0]).mkdir(parents=True)
+    assert usual.missing(tmp_path) == others[1:]
 
 
 @contextmanager

@@ -152,8 +152,8 @@ def _warn_at_start(project: Administration, options: argparse.Namespace) -> None
         )
     if options.compute and not options.build and not project.counts().app_versions:
         log.warning("no task can run, because the project has no app version: leave out --no-build")
-    if options.build_all and project.has_owners_versions():
-        log.warning("--build-all builds nothing, because you have built app versions yourself")
+    if options.build and not options.browser and (withheld := project.withheld_builds()):
+        log.warning("%s", withheld)
 
 
 def _building(

@@ -11,7 +11,7 @@ from pymw.tasks import task_keys
 
 from pymw_server.embedded import signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.project import Project, app_versions_in
-from pymw_server.embedded.records import accounts, app_versions, bans, packaging
+from pymw_server.embedded.records import accounts, app_versions, bans, owners_builds, packaging
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
 
@@ -76,10 +76,10 @@ class Administration(Project):
             self._layout, versions, task_keys.read_public(self._layout.task_key).public
         )
 
-    def has_owners_versions(self) -> bool:
-        """Return whether the owner has built an app version, after which the server builds no new ones."""
+    def withheld_builds(self) -> str:
+        """Return which usual platforms the server does not build, why, and how to get them; "" for none."""
         with self._reading() as db:
-            return packaging.has_owners_versions(db, self._layout)
+            return owners_builds.explanation(db, self._layout, self.settings)
 
     def renewable(self) -> list[str]:
         """Return the outdated app versions that the server has built itself, by their folders' names."""

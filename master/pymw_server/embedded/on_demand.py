@@ -19,7 +19,7 @@ from pymw.errors import ProjectError
 from pymw_packager import usual
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, builds, database, packaging
+from pymw_server.embedded.records import app_versions, builds, database, owners_builds, packaging
 from pymw_server.protocol.waiting_causes import Build
 
 # Gets a computer's platforms, the best first, and the best of them that has an app version with a Python, or
@@ -53,9 +53,11 @@ def building(layout: Layout, key: Path | None, platforms: Platforms) -> Iterator
     """
     with database.error_context("read"), closing(database.connect(layout.database)) as db:
         outdated = [] if platforms is Platforms.NONE else packaging.renewable(db, layout)
-        buildable = packaging.buildable(db, layout) if platforms in (Platforms.NEEDED, Platforms.ALL) else []
+        buildable = (
+            owners_builds.buildable(db, layout) if platforms in (Platforms.NEEDED, Platforms.ALL) else []
+        )
         version = usual.next_version(layout.apps) if outdated else usual.current_version(layout.apps)
-        builder = usual.Builder(layout.apps, key, version)
+        builder = usual.Builder(layout.apps, key, version, partial(_is_buildable, layout))
         demand = _Demand(layout, builder)
         if buildable:
             demand.order_for_known_computers(db)
@@ -105,10 +107,19 @@ class _Demand:
             or platform in self._builder.given_up
         ):
             return False
-        if platform in self._builder.problems or platform in packaging.buildable(db, self._layout):
+        if platform in self._builder.problems or platform in owners_builds.buildable(db, self._layout):
             return True
         self._unbuildable.add(platform)
         return False
+
+
+def _is_buildable(layout: Layout, platform: str) -> bool:
+    """Return whether a failed build is still wanted: the owner may have built something since."""
+    try:
+        with database.error_context("read"), closing(database.connect(layout.database)) as db:
+            return platform in owners_builds.buildable(db, layout)
+    except ProjectError:  # as on a full disk, which must not end the attempts
+        return True
 
 
 def _tell_programs(layout: Layout, write: Callable[..., None], *arguments: object) -> None:

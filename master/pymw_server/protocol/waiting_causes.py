@@ -23,10 +23,6 @@ _FORGOTTEN_RUNTIME = (
     'the program does not say runtime="wasi", and the volunteers of this project run only such tasks, as all '
     'browsers do: use pymw.Master(..., runtime="wasi"), or build other app versions with pymw-package'
 )
-_BUILD_ALL_FIRST = (
-    "if computers of other types will join, first let `serve --build-all` finish, because serve adds no "
-    "platform after your own build; then "
-)
 _WHY_SUSPENDED = (
     "by default BOINC pauses while a computer is busy or in use, or on battery, and its user can pause it"
 )
@@ -308,8 +304,7 @@ def _no_version(project: Situation) -> Reason:
         lack = f"no {kind}app version for any known computer ({', '.join(sorted(own_platforms)[:5])})"
     runtime = "" if project.runtime == NATIVE else project.runtime
     tool = "pymw-package" if project.packaging is None else f"`{project.packaging(own_platforms, runtime)}`"
-    first = _BUILD_ALL_FIRST if (project.versions or project.runtime) and project.buildable() else ""
-    return Reason("version", f"{lack}: {first}build one with {tool}", True)
+    return Reason("version", f"{lack}: build one with {tool}", True)
 
 
 def of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:

@@ -49,21 +49,6 @@ def replacing(db: sqlite3.Connection, layout: Layout, settings: Settings) -> str
     return command(db, layout, settings, [version.platform for version in versions if not version.runtime])
 
 
-def has_owners_versions(db: sqlite3.Connection, layout: Layout) -> bool:
-    """Return whether the owner has built an app version, in the project's folder or in another."""
-    from pymw_packager import usual  # noqa: PLC0415  most programs never ask
-
-    added = [(version_text(each.version_num), each.folder_name) for each in app_versions.all_versions(db)]
-    return usual.has_others(layout.apps) or not all(usual.is_usual(layout.apps, *each) for each in added)
-
-
-def buildable(db: sqlite3.Connection, layout: Layout) -> list[str]:
-    """Return the platforms that the server builds when they are needed; none once the owner has built any."""
-    from pymw_packager import usual  # noqa: PLC0415
-
-    return [] if has_owners_versions(db, layout) else usual.missing(layout.apps)
-
-
 def renewable(db: sqlite3.Connection, layout: Layout) -> list[str]:
     """Return the folders' names of the outdated app versions that the server has built itself."""
     from pymw_packager import usual  # noqa: PLC0415  most programs never ask

@@ -27,6 +27,7 @@ from pymw_server.embedded.records import (
     functions,
     hosts,
     load_pauses,
+    owners_builds,
     packaging,
     problems,
     programs,
@@ -160,7 +161,7 @@ def obstacles(db: sqlite3.Connection, settings: Settings, now: float, stopped: s
     situation = _situation(db, settings, now, stopped)
     reasons = list(waiting_causes.obstacles(situation, now))
     if stopped and _will_be_built(situation):
-        # Its advice is a build by hand, after which the server would build nothing any more.
+        # Its advice is a build by hand, which the next start makes unnecessary.
         return [reason for reason in reasons if reason.kind != "version"]
     return reasons
 
@@ -205,7 +206,7 @@ def _situation(db: sqlite3.Connection, settings: Settings, now: float, stopped: 
         builds=() if stopped else builds.unfinished(db),
         packaging=partial(packaging.command, db, database.layout_of(db), settings),
         suspended=attendance.all_paused_since(db, active_since(settings, now), now),
-        buildable=partial(packaging.buildable, db, database.layout_of(db)),
+        buildable=partial(owners_builds.buildable, db, database.layout_of(db)),
     )
 
 

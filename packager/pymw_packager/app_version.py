@@ -89,8 +89,11 @@ class AppVersion:
     @property
     def download(self) -> int:
         """Bytes that each volunteer downloads, once."""
-        is_browser = self.recipe.platform.name == BROWSER
-        return sum(file.size if is_browser else file.size - file.saved for file in self.files)
+        return sum(map(self.download_of, self.files))
+
+    def download_of(self, file: PackagedFile) -> int:
+        """Return the bytes that a volunteer downloads for one of its files."""
+        return file.size if self.recipe.platform.name == BROWSER else file.size - file.saved
 
 
 def build(recipe: Recipe, output: Path, progress: Progress) -> AppVersion:

@@ -17,7 +17,6 @@ from pymw_packager import (
     launcher_config,
     licences,
     payload,
-    task_keys,
     version_xml,
     worker_archive,
 )
@@ -93,7 +92,7 @@ class _Subject:
 
 
 def app_versions(folder: Path) -> list[Path]:
-    """Return the app version folders in an output folder, or the folder itself if it is an app version.
+    """Return the app versions in an output folder or in its pymw/VERSION, or the folder itself if it is one.
 
     Raises:
         StorageError: there is none.
@@ -102,7 +101,8 @@ def app_versions(folder: Path) -> list[Path]:
         raise StorageError(f"{folder} is not a directory; name the --output of a build, or one app version.")
     if (folder / VERSION_XML).exists():
         return [folder.resolve()]
-    folders = sorted(path.resolve() for path in folder.glob(f"{APP}/[!.]*/[!.]*") if path.is_dir())
+    pattern = "[!.]*" if any(folder.glob(f"*/{VERSION_XML}")) else f"{APP}/[!.]*/[!.]*"
+    folders = sorted(path.resolve() for path in folder.glob(pattern) if path.is_dir())
     if not folders:
         raise StorageError(f"{folder} has no directory {APP}/VERSION/PLATFORM; name the --output of a build.")
     return folders
@@ -218,7 +218,7 @@ def _config_faults(subject: _Subject) -> Iterator[str]:
         yield f"{name} has python_min {config.python_min} instead of {PYTHON_MIN}."
     for module in set(MODULES[subject.platform.system]) - set(config.modules):
         yield f"{name} does not ask for the module {module}, which the worker needs."
-    if config.trust and not {task_keys.id_of(key) for key in config.trust} - set(config.revoked):
+    if config.trust and not config.valid_keys:
         yield f"{name} trusts keys that are all revoked, so that no task would run."
     if not subject.is_inside:
         subject.warnings.append(

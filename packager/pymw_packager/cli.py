@@ -8,14 +8,17 @@ from pathlib import Path
 from pymw_platforms import BROWSER, Platform, PlatformError, all_platforms, load
 from rich.console import Console
 
-from pymw_packager import command, progress, recipes, report, side_by_side, task_keys
+from pymw_packager import command, next_steps, progress, recipes, report, side_by_side, task_keys
 from pymw_packager.app_version import AppVersion
-from pymw_packager.check import app_versions, check
+from pymw_packager.check import Verdict, app_versions, check
 from pymw_packager.command import FAILED, FAULTY, OK
 from pymw_packager.errors import PackagerError, UsageError
-from pymw_packager.names import APP, normal_version, version_num
+from pymw_packager.names import APP, FIRST_VERSION, normal_version, version_num
 from pymw_packager.recipes import Recipe
-from pymw_packager.try_out import for_this_machine, try_out
+from pymw_packager.try_out import report as try_report
+from pymw_packager.try_out.keys import Keys
+from pymw_packager.try_out.pythons import TryOut, try_out
+from pymw_packager.try_out.runners import Runners
 from pymw_packager.user_path import user_path
 from pymw_packager.wasi import runtime, sources
 
@@ -32,8 +35,12 @@ and a task's packages travel with the task."""
 
 EXAMPLES = """\
 examples:
+  pymw-package --platform windows_intelx86
+      Build for 32-bit Windows, and print the commands that try and deploy the result.
+  pymw-package --try apps
+      Run a task with each app version that this computer can run, without a project or network.
   pymw-package --platform windows_intelx86 --key lab/keys/task.pub --output lab/apps
-      Add 32-bit Windows to the project lab.
+      Build 32-bit Windows for the project lab. Its server still builds the other usual platforms.
   pymw-package --platform i686-pc-linux-gnu --platform x86_64-pc-linux-gnu --app-version 1.05 --output apps
       Build a new version for two platforms. BOINC never replaces the files of an old version.
   pymw-package --platform windows_intelx86 --package numpy --python-version 3.11
@@ -48,16 +55,15 @@ examples:
       Build app versions for tasks with runtime="wasi", which compute the same bits on every platform.
   pymw-package --check apps
       Verify everything that was built.
-  pymw-package --try apps
-      Let this computer's BOINC client run a task, without a project or network.
 
-exit status: 0 everything worked, 1 --check found faults or the task of --try failed, 2 something could not
-be done, 130 interrupted"""
+exit status: 0 everything worked, 1 an app version has faults or a task of --try failed, 2 something could
+not be done, as when --try can run nothing here, 130 interrupted"""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     options = _parser().parse_args(arguments)
+    options.command_line = sys.argv[1:] if arguments is None else arguments
     return command.run(_PROGRAM, lambda: _run(options), (PackagerError, PlatformError))
 
 
@@ -84,7 +90,8 @@ def _parser() -> argparse.ArgumentParser:
         metavar="DIR",
         type=user_path,
         dest="try_out",
-        help="let this computer's BOINC client run a small task with an app version in DIR",
+        help="verify the app versions in DIR, and run a small task with each that this computer can run: "
+        "natively, or in Wine or QEMU if they are installed",
     )
     add = parser.add_argument_group("where and which version").add_argument
     add(
@@ -97,7 +104,7 @@ def _parser() -> argparse.ArgumentParser:
     add(
         "--app-version",
         metavar="V",
-        default="1.00",
+        default=FIRST_VERSION,
         help="the version, as MAJOR.MINOR (default: %(default)s)",
     )
     recipes.add_python_options(parser)
@@ -116,7 +123,8 @@ def _add_trust(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         help="run only tasks that are signed with this key, such as lab/keys/task.pub or the .pub file of "
-        "`pymw keys create`; may be repeated (default: run any task that the server sends)",
+        "`pymw keys create`; may be repeated (default: run any task that the server sends). "
+        "With --try: the private key to sign with, if it is not in a usual place",
     )
     add(
         "--revoked",
@@ -162,25 +170,39 @@ def _check(options: argparse.Namespace, console: Console) -> int:
     for verdict in verdicts:
         if not options.json:
             report.print_verdict(verdict, console)
-        name = f"{verdict.folder.parent.name}/{verdict.folder.name}"
-        for fault in verdict.faults:
-            command.complain(_PROGRAM, f"{name}: {fault}")
-        for warning in verdict.warnings:
-            command.complain(_PROGRAM, f"warning: {name}: {warning}")
+        _complain_about(verdict)
     return FAULTY if any(verdict.faults for verdict in verdicts) else OK
 
 
+def _complain_about(verdict: Verdict) -> None:
+    name = f"{verdict.folder.parent.name}/{verdict.folder.name}"
+    for fault in verdict.faults:
+        command.complain(_PROGRAM, f"{name}: {fault}")
+    for warning in verdict.warnings:
+        command.complain(_PROGRAM, f"warning: {name}: {warning}")
+
+
 def _try(options: argparse.Namespace, console: Console) -> int:
-    """Run a task with each app version for this machine."""
-    tried = [try_out(folder) for folder in for_this_machine(options.try_out)]
+    """Check each app version, and run tasks with those that this computer can run."""
+    keys, steps = Keys(options.key), progress.for_stderr()
+    outcomes: list[TryOut] = []
+    with Runners(steps) as runners:
+        for folder in app_versions(options.try_out):
+            tried = try_out(folder, runners, keys, steps)
+            if not options.json:
+                report.print_lines(try_report.lines(tried), console)
+            elif tried.need:
+                command.complain(_PROGRAM, f"{folder} is not run: it needs {tried.need}")
+            _complain_about(tried.verdict)
+            for sentence in try_report.failures(tried):
+                command.complain(_PROGRAM, sentence)
+            if not tried.need:
+                outcomes.append(tried)
     if options.json:
-        command.print_json([report.try_out_facts(result) for result in tried])
-    for result in tried:
-        if not result.ended.succeeded:
-            command.complain(_PROGRAM, report.failure(result))
-        elif not options.json:
-            report.print_try_out(result, console)
-    return OK if all(result.ended.succeeded for result in tried) else FAULTY
+        command.print_json([try_report.facts(tried) for tried in outcomes])
+    if not outcomes:
+        raise UsageError(f"no task has run: each app version in {options.try_out} needs what is named above.")
+    return FAULTY if any(tried.is_faulty for tried in outcomes) else OK
 
 
 def _build(options: argparse.Namespace, console: Console) -> int:
@@ -210,6 +232,9 @@ def _build(options: argparse.Namespace, console: Console) -> int:
         command.print_json(
             {"app_versions": [report.built_facts(version) for version in built], "errors": errors}
         )
+    elif built:
+        build = next_steps.Build(options.command_line, options.output, options.key, built)
+        report.print_lines(next_steps.lines(build), console)
     return FAILED if errors else OK
 
 

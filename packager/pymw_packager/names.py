@@ -18,6 +18,7 @@ APP = "pymw"
 PYMW = "pymw-boinc"  # the distribution; it stays on the program's computer, whatever depends on it
 VERSION_XML = "version.xml"
 WASI = "wasi"  # the runtime, and the plan class of its app versions
+FIRST_VERSION = "1.00"  # the default of pymw-package
 HASH_DIGITS = 16
 BROWSER_PAGE = "browser/"  # where browsers take part, below a project's URL
 # How the worker archive's name begins in app versions that give tasks the network.

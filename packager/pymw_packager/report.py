@@ -11,18 +11,22 @@ from rich.table import Table
 from pymw_packager import task_keys
 from pymw_packager.app_version import AppVersion
 from pymw_packager.check import Verdict
-from pymw_packager.names import WASI, version_num
-from pymw_packager.try_out import TryOut
+from pymw_packager.names import WASI, version_num, version_text
 from pymw_packager.wasi import runtime
 
 # By the newest Python that the system runs, as CPython's release notes have it.
 _WINDOWS = (((3, 4), "Windows XP"), ((3, 8), "Windows 7"), ((3, 12), "Windows 8.1"), ((99, 0), "Windows 10"))
+# What gives a Python to the platforms for which PyMW cannot download one: its title there, and its file.
+_PYTHON_ORG = {
+    "i686-apple-darwin": ("the source of Python 3.7.17", "Python-3.7.17.tgz"),
+    "windows_arm64": ("an embeddable package for ARM64", "python-3.11.9-embed-arm64.zip"),
+}
 
 
 def _table(*columns: str) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0), header_style="bold")
     for column in columns:
-        table.add_column(column, justify="right" if column == "bytes" else "left", overflow="fold")
+        table.add_column(column, justify="right" if column.startswith("bytes") else "left", overflow="fold")
     return table
 
 
@@ -35,25 +39,46 @@ def print_built(built: AppVersion, console: Console) -> None:
     recipe = built.recipe
     state = "was there already, unchanged" if built.unchanged else "written"
     _line(console, f"{built.folder}: {state}")
-    table = _table("what", "bytes", "file and SHA-256")
+    table = _table("what", "bytes to download", "file")
     for file in built.files:
-        table.add_row(file.role, f"{file.size:,}", f"{file.name}\n{file.sha256}")
+        table.add_row(file.role, f"{built.download_of(file):,}", file.name)
     console.print(table)
-    python = f"Python {built.python} {_preference(built)}" if built.python else "a Python of the volunteer's"
+    if built.packages:
+        _line(console, f"Packages: {', '.join(map(' '.join, built.packages.items()))}.")
+    _line(console, f"Once, a volunteer with {recipe.platform.title} downloads {decimal(built.download)}.")
+    print_lines(_about_python(built), console)
+    _line(console, f"{task_keys.in_words(recipe.trust, recipe.revoked)}\n")
+
+
+def print_lines(lines: Sequence[str], console: Console) -> None:
+    """Print lines as they are, so that a command among them can be copied."""
+    for line in lines:
+        _line(console, line)
+
+
+def _about_python(built: AppVersion) -> list[str]:
+    """Say what tasks run on, and how to embed a Python if PyMW has none for the platform."""
+    recipe = built.recipe
+    embedded = f"the embedded Python {built.python}"
+    if system := _oldest_windows(built):
+        embedded += f" ({system} or newer)"
+    if not built.python:
+        python = "the volunteer's own Python"
+    elif recipe.prefer == "system":
+        python = f"the volunteer's own Python, or else {embedded}"
+    else:
+        python = f"{embedded}, or else the volunteer's own"
     if recipe.runtime:
         parts = f" with {', '.join(recipe.runtime_packages)}" if recipe.runtime_packages else ""
         watched = "" if recipe.platform.name == BROWSER else f", watched by {python}"
         python = f"the {recipe.runtime} runtime{parts}{watched}"
-    volunteer, download = f"a volunteer with {recipe.platform.title}", decimal(built.download)
-    needs = f" It needs {system} or newer." if (system := _oldest_windows(built)) else ""
-    if built.packages:
-        _line(console, f"Packages: {', '.join(map(' '.join, built.packages.items()))}.")
-    _line(console, f"Once, {volunteer} downloads {download}; tasks run on {python}.{needs}")
-    _line(console, f"{task_keys.in_words(recipe.trust, recipe.revoked)}\n")
-
-
-def _preference(built: AppVersion) -> str:
-    return "if the volunteer has no other" if built.recipe.prefer == "system" else "before any other"
+    lines = [f"Tasks use {python}."]
+    if not built.python and recipe.interpreter == "auto" and recipe.platform.name in _PYTHON_ORG:
+        title, file = _PYTHON_ORG[recipe.platform.name]
+        version = version_text(version_num(recipe.version) + 1)
+        lines.append(f"To embed one, download {title} from python.org.")
+        lines.append(f"Then build again with: --interpreter {file} --app-version {version}")
+    return lines
 
 
 def _oldest_windows(built: AppVersion) -> str:
@@ -142,36 +167,4 @@ def verdict_facts(verdict: Verdict) -> dict[str, Any]:
         "warnings": list(verdict.warnings),
         "trust": [task_keys.id_of(key) for key in verdict.trust],
         "revoked": list(verdict.revoked),
-    }
-
-
-def print_try_out(result: TryOut, console: Console) -> None:
-    """Print that a task ran, and how."""
-    whose = "the embedded" if result.embedded else "this machine's"
-    task = f"a task in {result.ended.elapsed_seconds:.1f} s with {whose} Python {result.python}"
-    _line(console, f"{result.folder}: {result.client} ran {task}.")
-
-
-def failure(result: TryOut) -> str:
-    """Return the sentence that says why a task failed: the last line that it wrote to stderr."""
-    ended = result.ended
-    lines = [line.strip() for line in ended.stderr.splitlines() if line.strip()]
-    reason = lines[-1] if lines else "it wrote nothing to stderr"
-    status = f"{ended.state}, exit status {ended.exit_status}"
-    return f"{result.folder}: the task failed in {result.client} ({status}): {reason}"
-
-
-def try_out_facts(result: TryOut) -> dict[str, Any]:
-    """Return how a task ran, for JSON."""
-    ended = result.ended
-    return {
-        "folder": str(result.folder),
-        "client": result.client,
-        "succeeded": ended.succeeded,
-        "state": ended.state,
-        "exit_status": ended.exit_status,
-        "elapsed_seconds": ended.elapsed_seconds,
-        "python": result.python,
-        "embedded": result.embedded,
-        "stderr": ended.stderr,
     }

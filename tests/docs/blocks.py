@@ -70,3 +70,9 @@ def inline_code_of(page: Path) -> list[str]:
     tokens = MarkdownIt().enable("table").parse(page.read_text(encoding="utf-8"))
     inline = [child for token in tokens for child in token.children or []]
     return [child.content for child in inline if child.type == "code_inline"]
+
+
+def shape(line: str) -> str:
+    """Return a line of output without what differs from one time to the next: numbers, hashes, widths."""
+    line = re.sub(r"(?<![^\W_])[0-9a-f]{16,}(?![^\W_])", "HASH", line)
+    return " ".join(re.sub(r"\d[\d,.:]*", "0", line).split())

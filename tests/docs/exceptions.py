@@ -8,6 +8,7 @@ NOT_RUN = [
         "tests/packager/test_wheel.py installs the distribution, which takes minutes",
     ),
     ("README.md", "ssh desk7", "needs other computers; tests/join has sshd and Slurm"),
+    ("README.md", "pymw-package", "needs Wine; tests/packager/test_next_steps.py compares its output"),
     ("CONTRIBUTING.md", "make quick", "the tests do not run themselves"),
     ("CONTRIBUTING.md", "export SOURCE_DATE_EPOCH", "builds a release; tests/packager/test_wheel.py does it"),
     (
@@ -77,7 +78,7 @@ INSTEAD = [
     (
         "pymw-package",
         "pymw-package --interpreter none",
-        "a Python takes a minute to compress; docs/owners/packaging.md has one",
+        "a Python takes a minute to compress; tests/packager/test_next_steps.py has one",
     ),
     (
         "pymw project serve",

@@ -10,10 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of
+from tests.docs.blocks import OUTPUT, PAGES, READ, ROOT, RUNS, Block, blocks_of, shape
 from tests.docs.exceptions import NOT_RUN
 from tests.docs.reader import Reader
-from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -39,23 +38,11 @@ def running_blocks() -> Iterator[Block]:
 
 RUNNING = list(running_blocks())
 
-PACKAGING = "docs/owners/packaging.md"
-RUN_PAGES = [
-    pytest.param(page, marks=only_soaking("builds several payloads") if page == PACKAGING else [])
-    for page in sorted({block.page for block in RUNNING})
-]
-
-
-def shape(line: str) -> str:
-    """Return a line of output without what differs from one time to the next: numbers, hashes, widths."""
-    line = re.sub(r"(?<![^\W_])[0-9a-f]{16,}(?![^\W_])", "HASH", line)
-    return " ".join(re.sub(r"\d[\d,.:]*", "0", line).split())
+RUN_PAGES = sorted({block.page for block in RUNNING})
 
 
 @pytest.mark.parametrize("page", RUN_PAGES)
-def test_all_of_a_page_runs_as_pasted(page: str, tmp_path: Path, request: pytest.FixtureRequest) -> None:
-    if any("pymw-package --try" in block.text for block in RUNNING if block.page == page):
-        request.getfixturevalue("boinc_client")
+def test_all_of_a_page_runs_as_pasted(page: str, tmp_path: Path) -> None:
     with ExitStack() as running:
         reader = Reader(tmp_path, running)
         said = ""

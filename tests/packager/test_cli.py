@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import resource
 import signal
 import subprocess
@@ -9,7 +10,9 @@ import sys
 from pathlib import Path
 
 import pytest
+from pymw_packager import gzip_transfer
 from pymw_platforms import all_platforms
+from rich.filesize import decimal
 
 from tests.packager.command import COMMAND, run
 from tests.support.waiting import wait_for
@@ -88,8 +91,10 @@ def test_a_build_reports_each_file_and_the_download(tmp_path: Path) -> None:
     for path in folder.iterdir():
         if path.name != "version.xml":
             assert path.name in done.stdout
-            assert f"{path.stat().st_size:,}" in done.stdout
-    assert "a volunteer with Linux, 64-bit x86 downloads" in done.stdout
+            assert f"{gzip_transfer.size(path):,}" in done.stdout
+    column = re.findall(r" ([\d,]+)  pymw_", done.stdout)
+    total = sum(int(number.replace(",", "")) for number in column)
+    assert f"a volunteer with Linux, 64-bit x86 downloads {decimal(total)}" in done.stdout
     assert run("--check", tmp_path).returncode == 0
 
 

@@ -1,72 +1,139 @@
-"""`pymw-package --try`: a real BOINC client runs a task with a built app version."""
+"""`pymw-package --try` runs all that this computer can run. test_next_steps.py has Wine."""
 
 import json
+import os
+import re
+import shutil
+import sys
 from pathlib import Path
 
 import pytest
-from pymw_packager import app_version
-from pymw_packager.app_version import Recipe
-from pymw_packager.progress import Progress
-from pymw_platforms import load, this_host
+from pymw.tasks import task_keys
+from pymw_packager import app_version, cli, native_programs, worker_archive
 
-from tests.packager.command import run
 from tests.support.require import require
+from tests.support.soak import more
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
+
+LINUX, LINUX_32, ARM = "x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "aarch64-unknown-linux-gnu"
+RAN = r"3\.\d+\.\d+ (\(/.*\) )?ran a task in \d+\.\d s"
+KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
+
+
+@pytest.fixture(autouse=True)
+def programs(tmp_path, monkeypatch):
+    """Enters a new folder, and returns a function that leaves only some programs on PATH."""
+    path = os.environ["PATH"]
+    (tmp_path / "bin").mkdir()
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+
+    def only(*names):
+        monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+        for name in names:
+            require(shutil.which(name, path=path), name)
+            (tmp_path / "bin" / name).symlink_to(shutil.which(name, path=path))
+
+    return only
 
 
 @pytest.fixture
-def apps(tmp_path: Path) -> Path:
-    """An output folder with an app version for this machine, whose tasks run on a Python of this machine."""
-    host = this_host()
-    require(host is not None, "a host that BOINC has a name for")
-    assert host is not None
-    output = tmp_path / "apps"
-    app_version.build(Recipe(platform=host, version="1.04", interpreter="none"), output, Progress())
-    return output
+def package(capsys):
+    def run(line, status=0):
+        actual = cli.main(line.split())
+        printed = capsys.readouterr()
+        assert actual == status, printed
+        return printed
+
+    return run
 
 
-def test_the_client_of_this_machine_runs_a_task(boinc_client: None, apps: Path) -> None:
-    other = apps / "pymw" / "1.04" / "windows_arm64"
-    other.mkdir()
-    done = run("--try", apps)
-    assert done.returncode == 0, done.stderr
-    (line,) = done.stdout.splitlines()
-    assert "BOINC client" in line and "with this machine's Python 3." in line
-    assert str(other) not in line
-    (facts,) = json.loads(run("--try", apps, "--json").stdout)
+def bare(*platforms):
+    return "--interpreter none " + " ".join(f"--platform {name}" for name in platforms)
+
+
+@pytest.mark.usual
+def test_the_client_of_this_machine_runs_a_task(boinc_client, package):
+    package(bare(LINUX))
+    (facts,) = json.loads(package("--try apps --json").out)
     assert (facts["succeeded"], facts["exit_status"], facts["embedded"]) == (True, 0, False)
+    assert facts["client"].startswith("BOINC client") and facts["elapsed_seconds"] > 0
 
 
-def test_a_task_that_fails_ends_with_1_and_the_reason(boinc_client: None, apps: Path) -> None:
-    (worker,) = apps.glob("pymw/1.04/*/pymw_worker_*.zip")
+@pytest.mark.parametrize("prefer", ["system", *more("embedded")])
+def test_both_pythons_run_without_boinc(prefer, package, packages, programs, tmp_path, monkeypatch):
+    folder = packages.get(LINUX_32, prefer=prefer)
+    programs()
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    title, embedded, system = package(f"--try {folder}").out.splitlines()
+    assert title == f"{folder}: works on this computer, without BOINC"
+    assert re.fullmatch(f"  embedded Python: {RAN}", embedded)
+    assert re.fullmatch(f"  system's Python: {RAN}", system)
+    assert not (tmp_path / "cache").exists()
+
+
+@pytest.mark.only_if(KERNEL >= (6, 7), reason="earlier kernels let only root register an emulator")
+@pytest.mark.parametrize(
+    ("interpreter", "pythons"), [("none", {"system"}), *more(("auto", {"system", "embedded"}))]
+)
+def test_qemu_runs_another_processors_programs(interpreter, pythons, package, packages, programs):
+    folder = packages.get(ARM, interpreter)
+    programs("qemu-aarch64", "unshare", "sh", "mount")
+    (facts,) = json.loads(package(f"--try {folder} --json").out)
+    assert facts["emulator"] and set(facts["tasks"]) == pythons
+
+
+def test_the_others_are_checked_and_say_what_they_need(package, programs):
+    for platform in ("windows_intelx86", "i686-apple-darwin"):
+        package(bare(platform))
+    programs()
+    printed = package("--try apps", status=2)
+    assert "wine32" in printed.out and "It needs a computer with macOS" in printed.out
+    assert "no task has run" in printed.err
+    package(bare(LINUX_32))
+    assert package("--try apps/pymw/1.00").out.count("not run, but its files are good") == 2
+    (worker,) = Path().glob("apps/pymw/1.00/*darwin/*.zip")
     worker.write_bytes(b"damaged")
-    done = run("--try", apps)
-    assert (done.returncode, done.stdout) == (1, "")
-    (line,) = done.stderr.splitlines()
-    assert "the task failed in BOINC client" in line and "exit status" in line
+    assert f"{worker.name} is damaged" in package("--try apps", status=1).err
 
 
-def test_without_a_client_it_says_what_to_install(apps: Path, tmp_path: Path) -> None:
-    done = run("--try", apps, env={"PATH": str(tmp_path)})
-    assert (done.returncode, done.stdout) == (2, "")
-    assert (
-        "boinccmd is not installed: install the BOINC client (Debian and Ubuntu: boinc-client)" in done.stderr
-    )
+def test_a_task_that_fails_ends_with_1_and_the_reason(package, programs, monkeypatch):
+    def sources(name, real=worker_archive.sources):
+        return {**real(name), f"{name}/__main__.py": b"raise SystemExit('a planted fault')"}
+
+    monkeypatch.setattr(worker_archive, "sources", sources)
+    package(bare(LINUX))
+    programs()
+    printed = package("--try apps", status=1)
+    assert "a planted fault" in printed.out and "the task failed" in printed.err
 
 
-def test_an_app_version_only_for_other_machines_is_refused(apps: Path) -> None:
-    (folder,) = apps.glob("pymw/1.04/*")
-    folder.rename(folder.with_name("windows_arm64"))
-    done = run("--try", apps)
-    assert done.returncode == 2
-    assert "holds no app version for this machine; build one with --platform" in done.stderr
+def test_the_systems_python_does_not_hide_a_broken_embedded_one(package, programs, monkeypatch):
+    def broken(recipe, folder, progress):
+        folder.mkdir()
+        (folder / "python").write_bytes(
+            native_programs.interpreter_host(LINUX).read_bytes()
+        )  # it lacks all else
+        (folder / "python").chmod(0o755)
+        return app_version.Runtime(folder, "python", "{}.{}.0".format(*sys.version_info))
+
+    monkeypatch.setattr(app_version, "_runtime", broken)
+    package(f"--platform {LINUX}")
+    programs()
+    printed = package("--try apps", status=1).out
+    assert "embedded Python: failed" in printed and re.search(f"system's Python: {RAN}", printed)
 
 
-def test_an_app_version_for_signed_tasks_is_refused(tmp_path: Path) -> None:
-    host = this_host() or load("x86_64-pc-linux-gnu")
-    recipe = Recipe(platform=host, version="1.04", interpreter="none", trust=("0" * 64,))
-    app_version.build(recipe, tmp_path, Progress())
-    done = run("--try", tmp_path)
-    assert done.returncode == 2
-    assert "runs signed tasks only" in done.stderr
+def test_a_signed_build_needs_its_private_key(package, programs, monkeypatch):
+    key = task_keys.create(Path("mine.pem"), "secret")
+    task_keys.create()
+    programs()
+    assert "--try apps --key mine.pem\n" in package(f"{bare(LINUX)} --key mine.pub").out
+    assert f"It needs the private key {key.id}" in package("--try apps", status=2).out
+    assert "set PYMW_PASSPHRASE" in package("--try apps --key mine.pem", status=2).err
+    monkeypatch.setenv("PYMW_PASSPHRASE", "secret")
+    package("--try apps --key mine.pub")
+    for name in ("mine.pem", "mine.pub"):
+        shutil.move(name, task_keys.folder())
+    package("--try apps")

@@ -8,6 +8,8 @@ from functools import cache
 from pathlib import Path
 
 from pymw_packager.locks import locked
+from pymw_packager.try_out import qemu
+from pymw_platforms import load
 
 from tests.support.chroot import ENVIRONMENT, Chroot, can_be_root
 from tests.support.require import require
@@ -25,8 +27,8 @@ LINUX = {
 WINDOWS = {"windows_x86_64": "amd64", "windows_intelx86": "i386"}
 WINE_FOLDER = "usr/lib/x86_64-linux-gnu/wine"
 
-# Debian's name of an architecture, and how its programs begin: the class, 32 or 64 bit, and the machine.
-FOREIGN = {"arm64": ("qemu-aarch64-static", 2, 0xB7), "armhf": ("qemu-arm-static", 1, 0x28)}
+# The platforms that QEMU emulates, by Debian's name of their architecture.
+FOREIGN = {architecture: load(name) for name, architecture in LINUX.items() if architecture.startswith("arm")}
 
 # Started as root of a new user namespace, in which a foreign processor's programs can be registered for only
 # the processes of this namespace. It ends as the leash of tests.support.chroot does.
@@ -40,8 +42,6 @@ mount -t binfmt_misc binfmt_misc "$root/sys" && printf %s "$rule" >"$root/sys/re
 mount -t proc proc "$root/proc" && mount --rbind /dev "$root/dev" || exit 125
 unshare --root="$root" --wd="$folder" "$@"
 """
-# Of the header of an ELF program all counts but the system's byte and the type's last bit.
-_MASK = b"\xff" * 7 + b"\0" + b"\xff" * 8 + b"\xfe\xff\xff\xff"
 
 
 @dataclass(frozen=True)
@@ -67,21 +67,14 @@ def within(path: Path, architecture: str) -> Chroot:
     if architecture not in FOREIGN:
         return Chroot(path)
     (path / "sys").mkdir(exist_ok=True)
-    _, width, machine = FOREIGN[architecture]
-    header = bytes([0x7F, *b"ELF", width, 1, 1, *bytes(9), 2, 0, machine, 0])
-    magic, mask = ("".join(f"\\x{byte:02x}" for byte in each) for each in (header, _MASK))
-    return Foreign(path, f":foreign:M::{magic}:{mask}:{emulator(architecture)}:F")
+    return Foreign(path, qemu.binfmt_rule(FOREIGN[architecture], emulator(architecture)))
 
 
 def emulator(architecture: str) -> Path:
     """Return the QEMU that emulates the processor of a foreign architecture."""
     # A newer QEMU puts the embedded C library where an armhf program belongs, which no kernel does.
-    return (
-        _made("debian-root", "bookworm", "amd64", "qemu-user-static")
-        / "usr"
-        / "bin"
-        / FOREIGN[architecture][0]
-    )
+    root = _made("debian-root", "bookworm", "amd64", "qemu-user-static")
+    return root / "usr" / "bin" / f"{qemu.program_name(FOREIGN[architecture])}-static"
 
 
 def whole(suite: str, architecture: str) -> Chroot:

@@ -1,19 +1,43 @@
 """A Windows for one test: a copy of the one from scripts/chroot, with its own registry and drive C:."""
 
+import os
 import secrets
+import shlex
 import shutil
 import subprocess
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path, PureWindowsPath
 
-from tests.support.chroot import ENVIRONMENT, Chroot
+from pymw_packager.try_out.wine import variables
+
+from tests.support.chroot import ENVIRONMENT, Chroot, as_root
 
 TEMPLATE = "var/lib/pymw-wine-prefix"
-_DOWNLOADED = "mscoree,mshtml"  # Wine asks to download them when it meets a fresh prefix
-# These take most of the time of a start. And on a busy machine, the service that runs Wine's drivers can
-# crash while it starts, which Wine reports on the stderr of the program under test.
-_SERVICES = "services.exe,explorer.exe,winemenubuilder.exe"
+# Runs the chroot's program of the same name. Unlike with Chroot.run, what that starts outlives it.
+_FORWARDER = """#!/bin/bash
+root={root}
+for name in ${{!WINE*}} HOME TMPDIR; do variables+=("$name=${{!name#"$root"}}"); done
+mounting='for name in dev proc sys; do mount --rbind /$name "$0/$name" || exit; done; exec "$@"'
+exec {as_root} unshare --mount sh -c "$mounting" "$root" \\
+    unshare --root="$root" --wd="${{PWD#"$root"}}" --setuid=$UID --setgid="$(id -g)" \\
+    env -i PATH=/usr/bin LC_ALL=C.UTF-8 "${{variables[@]}}" "${{0##*/}}" "${{@#"$root"}}"
+"""
+
+
+def as_installed(chroot: Chroot, folder: Path) -> dict[str, str]:
+    """Return the variables with which programs outside find the chroot's Wine, which has no prefix yet.
+
+    Args:
+        folder: an empty one in the chroot. It gets the temporary folder, the only one that Wine can see.
+    """
+    for name in ("bin", "tmp"):
+        (folder / name).mkdir()
+    script = _FORWARDER.format(root=shlex.quote(str(chroot.path)), as_root=shlex.join(as_root()))
+    for name in ("wine", "wineserver"):
+        (folder / "bin" / name).write_text(script)
+        (folder / "bin" / name).chmod(0o755)
+    return {"PATH": f"{folder / 'bin'}:{os.environ['PATH']}", "TMPDIR": str(folder / "tmp")}
 
 
 @dataclass(frozen=True)
@@ -67,14 +91,8 @@ class Wine:
 
     def environment(self, more: Mapping[str, str] | None = None) -> dict[str, str]:
         """Return the variables for a command in the chroot that calls `wine`."""
-        turned_off = _DOWNLOADED if self.has_services else f"{_DOWNLOADED},{_SERVICES}"
-        return {
-            **ENVIRONMENT,
-            "WINEPREFIX": self.chroot.inside(self.prefix),
-            "WINEDLLOVERRIDES": f"{turned_off}=",
-            "WINEDEBUG": "-all",
-            **(more or {}),
-        }
+        own = variables(self.chroot.inside(self.prefix), has_services=self.has_services)
+        return {**ENVIRONMENT, **own, **(more or {})}
 
     def run(
         self,

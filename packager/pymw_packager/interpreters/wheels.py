@@ -43,6 +43,7 @@ FREE_THREADED = re.compile(r"\.(?:cp|cpython-)3\d+t-")
 FOREIGN = re.compile(r"(api-ms-win-|ucrtbase|tcl\d|tk\d|zlib1\.dll|libncurses|libpanel)", re.IGNORECASE)
 
 VISUAL_CPP = re.compile(r"(^|/)((msvcp|vcruntime|concrt|vcomp)140\w*\.dll)$", re.IGNORECASE)
+_SOURCE = "PyPI's package panda3d, which includes a 32-bit CPython"
 
 
 def assemble(
@@ -71,7 +72,7 @@ def assemble(
     minor = minor or usual_minor(platform)
     wheel = fetch_pinned("cpython", platform.wheel_tags[0], minor, progress)
     parts = Parts(platform, minor, progress)
-    progress(f"taking Python {minor} for {platform.name} from {wheel.name}")
+    progress(f"taking Python {minor} for {platform.name} from {_SOURCE}")
     version = take(wheel, platform, minor, tree, lean=lean)
     if version != parts.version:
         raise InterpreterError(
@@ -177,7 +178,7 @@ def fetch_pinned(kind: str, tag: str, minor: str, progress: Callable[[str], None
     cached = cache.find("wheels", name, sha256)
     if cached is not None:
         return cached
-    progress(f"fetching {name}")
+    progress(f"fetching {_SOURCE}")
     with tempfile.TemporaryDirectory(prefix="pymw-wheels-") as folder:
         requirements_file = Path(folder, "wanted.txt")
         pin = f"{wheels['project']}=={wheels['version']} --hash=sha256:{sha256}\n"

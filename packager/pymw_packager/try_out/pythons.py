@@ -1,0 +1,119 @@
+"""Tries both ways in which an app version gets a Python: the embedded one, and the search for the system's.
+
+The first task runs with the app version as it was built. No argument makes a launcher prefer the other way,
+so the second task runs with a copy whose configuration does.
+"""
+
+import shutil
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from pymw_platforms import load
+
+from pymw_packager import in_launcher, launcher_config, version_xml
+from pymw_packager.check import Verdict, check
+from pymw_packager.client_folder import Job
+from pymw_packager.files import error_context
+from pymw_packager.launcher_config import Prefer
+from pymw_packager.names import VERSION_XML, config_name, platform_of
+from pymw_packager.progress import Progress
+from pymw_packager.temporary_folder import work_folder
+from pymw_packager.try_out import task
+from pymw_packager.try_out.keys import Keys
+from pymw_packager.try_out.process import CannotRunError, Runner
+from pymw_packager.try_out.runners import Runners
+from pymw_packager.try_out.task import TaskRun
+
+EMBEDDED, SYSTEM, RUNTIME = "embedded", "system", "runtime"
+_NO_PYTHON = "failed to find a Python"  # the launcher's words
+
+
+@dataclass(frozen=True)
+class TryOut:
+    """What has become of one app version.
+
+    Attributes:
+        verdict: of its check. Nothing runs if it has faults.
+        need: what this computer lacks to run it; "" if nothing.
+        emulator: in which its tasks ran; "" for none.
+        runs: by what they have tried: EMBEDDED, SYSTEM, or the RUNTIME for tasks. The first one is what a
+            volunteer with this computer would get. SYSTEM is missing if the search has found no Python.
+    """
+
+    verdict: Verdict
+    need: str = ""
+    emulator: str = ""
+    runs: dict[str, TaskRun] = field(default_factory=dict)
+
+    @property
+    def failures(self) -> dict[str, TaskRun]:
+        """The runs that have failed, or in which the launcher had to do without the embedded Python."""
+        return {
+            kind: run
+            for kind, run in self.runs.items()
+            if not run.succeeded or (kind == EMBEDDED and not run.is_embedded)
+        }
+
+    @property
+    def is_faulty(self) -> bool:
+        """Whether its check or a task has failed."""
+        return bool(self.verdict.faults or self.failures)
+
+
+def try_out(folder: Path, runners: Runners, keys: Keys, progress: Progress) -> TryOut:
+    """Check the app version in ``…/pymw/VERSION/PLATFORM``, and run tasks with it. Raises PackagerError."""
+    verdict = check(folder)
+    if verdict.faults:
+        return TryOut(verdict)
+    try:
+        job = task.job(keys.for_app_version(folder))
+        with progress.running(), work_folder() as work:
+            launcher = _copy(folder, work)
+            runner = runners.for_launcher(load(platform_of(folder.name)), launcher)
+            return TryOut(verdict, emulator=runner.emulator, runs=_runs(launcher, runner, job))
+    except CannotRunError as error:
+        return TryOut(verdict, need=str(error))
+
+
+def _copy(folder: Path, work: Path) -> Path:
+    """Copy an app version, and return the copy's launcher."""
+    listed = version_xml.read(folder / VERSION_XML)
+    copy = work / folder.parent.name / folder.name
+    with error_context(copy, "written"):
+        copy.mkdir(parents=True)
+        for name in (VERSION_XML, *listed.files):
+            shutil.copyfile(folder / name, copy / name)
+        (copy / listed.main_program).chmod(0o755)
+    return copy / listed.main_program
+
+
+def _runs(launcher: Path, runner: Runner, job: Job) -> dict[str, TaskRun]:
+    """Return `TryOut.runs`. Raises CannotRunError if there is no Python at all."""
+    config = launcher_config.of_app_version(launcher.parent)
+    has_python = config.payload is not None and config.payload.python is not None
+    first = task.run(launcher, runner, job)
+    if not has_python and _NO_PYTHON in first.ended.stderr:
+        raise CannotRunError("an embedded Python, because its launcher finds no suitable one here")
+    if config.task_runtime:
+        return {RUNTIME: first}
+    if not has_python:
+        return {SYSTEM: first}
+    if config.prefer == SYSTEM and first.is_embedded:  # the search has found nothing
+        return {EMBEDDED: first}
+    other: Prefer = "embedded" if config.prefer == SYSTEM else "system"
+    _configure(launcher, replace(config, prefer=other).text().encode("ascii"))
+    runs: dict[str, TaskRun] = {config.prefer: first, other: task.run(launcher, runner, job)}
+    if runs[SYSTEM].is_embedded:
+        del runs[SYSTEM]
+    return runs
+
+
+def _configure(launcher: Path, text: bytes) -> None:
+    with error_context(launcher, "written"):
+        if in_launcher.read(launcher) is None:  # an early release has built it
+            launcher.with_name(config_name(launcher.name)).write_bytes(text)
+            return
+        program = in_launcher.sealed(launcher.read_bytes(), text)
+        launcher.unlink()  # macOS remembers the signature of a file that has run
+        launcher.write_bytes(program)
+        launcher.chmod(0o755)

@@ -1,0 +1,123 @@
+"""Runs one small task with an app version: in this computer's BOINC client if it can, or else without."""
+
+import pickle
+import shutil
+import sys
+import time
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from pymw_worker import names
+from pymw_worker.formats import arguments, bundle, log, outcome
+
+from pymw_packager import private_keys
+from pymw_packager.client_folder import Job
+from pymw_packager.private_keys import TaskKey
+from pymw_packager.temporary_folder import work_folder
+from pymw_packager.trial import Ended, Trial
+from pymw_packager.try_out.process import SECONDS, Runner
+
+_TASK = "try"
+_FUNCTION = "say_python"
+_SOURCE = b"def say_python():\n    import sys\n    print(sys.executable)\n"
+_ANY_PYTHON = "2.5-"
+_UNPACKED = "pymw_runtime_"  # begins the name of the folder into which the launcher unpacks its Python
+# The variable that decides where a launcher without a client unpacks.
+_CACHE_VARIABLE = {"win32": "LOCALAPPDATA", "darwin": "HOME"}.get(sys.platform, "XDG_CACHE_HOME")
+
+
+@dataclass(frozen=True)
+class TaskRun:
+    """One run of the task.
+
+    Attributes:
+        ended: its end, in the words of a BOINC client.
+        client: the name and version of that client; "" if there was none.
+        python: the version of the Python in which it has returned, such as ``3.11.9``; None if it has not.
+        executable: the path of that Python.
+    """
+
+    ended: Ended
+    client: str = ""
+    python: str | None = None
+    executable: str = ""
+
+    @property
+    def succeeded(self) -> bool:
+        """Whether the task has returned."""
+        return self.python is not None
+
+    @property
+    def is_embedded(self) -> bool:
+        """Whether it ran in the app version's own Python."""
+        return _UNPACKED in self.executable
+
+
+def job(key: TaskKey | None) -> Job:
+    """Return a task that prints the path of its Python."""
+    code = bundle.pack(bundle.SOURCE, _FUNCTION, _ANY_PYTHON, _SOURCE)
+    call = arguments.pack(bundle.read(code).digest, _TASK, pickle.dumps(((), {}), protocol=2))
+    if key is not None:
+        code = private_keys.sign_head(code, bundle.KIND, key)
+        call = private_keys.sign_head(call, arguments.KIND, key)
+    inputs = {names.BUNDLE: code, names.ARGUMENTS: call}
+    return Job(inputs, (names.RESULT, names.LOG), f"--python {_ANY_PYTHON} --task {_TASK}")
+
+
+def run(launcher: Path, runner: Runner, task: Job) -> TaskRun:
+    """Run the task as a new volunteer's first one.
+
+    Raises:
+        TrialError: the BOINC client did not start, or did not finish the task in time.
+    """
+    with work_folder() as folder:
+        if runner.emulator or not _has_client():
+            return _with_outputs(TaskRun(_without_client(launcher, runner, task, folder)))
+        with Trial(folder, launcher.parent, task) as trial:
+            ended = trial.wait(SECONDS)
+            ended = replace(ended, elapsed_seconds=_exact_seconds(ended, folder))
+            return _with_outputs(TaskRun(ended, trial.version()))
+
+
+def _exact_seconds(ended: Ended, client_folder: Path) -> float:
+    """Return the time from the creation of the task's slot to its log. The client counts whole seconds."""
+    if names.LOG not in ended.outputs:
+        return ended.elapsed_seconds
+    seconds = ended.outputs[names.LOG].stat().st_mtime - (client_folder / "slots").stat().st_mtime
+    return seconds if seconds > 0 else ended.elapsed_seconds
+
+
+def _has_client() -> bool:
+    # A Mac's client insists on its own accounts.
+    return sys.platform != "darwin" and all(map(shutil.which, ("boinc", "boinccmd")))
+
+
+def _without_client(launcher: Path, runner: Runner, task: Job, folder: Path) -> Ended:
+    slot = folder / "slot"
+    slot.mkdir()
+    for name, content in task.inputs.items():
+        (slot / name).write_bytes(content)
+    runner = replace(runner, environment={**runner.environment, _CACHE_VARIABLE: str(folder)})
+    start = time.monotonic()
+    finished = runner.run([launcher, *task.command_line.split()], slot)
+    return Ended(
+        state="uploaded" if finished.status == 0 else "compute error",
+        exit_status=finished.status,
+        elapsed_seconds=time.monotonic() - start,
+        cpu_seconds=0.0,  # only a client counts them
+        stderr=finished.output,
+        outputs={name: slot / name for name in task.outputs if (slot / name).is_file()},
+    )
+
+
+def _with_outputs(task_run: TaskRun) -> TaskRun:
+    """Add what the task's result and log say."""
+    ended = task_run.ended
+    if not ended.succeeded or ended.outputs.keys() != {names.RESULT, names.LOG}:
+        return task_run
+    result = outcome.read(str(ended.outputs[names.RESULT]))
+    if result.status != outcome.VALUE:  # to BOINC, an exception is a success
+        return replace(task_run, ended=replace(ended, stderr=f"{ended.stderr}\n{result.message}"))
+    task_log = log.read(str(ended.outputs[names.LOG]))
+    executable = task_log.stdout.decode("utf-8", "replace").strip()
+    return replace(task_run, python=str(task_log.facts["python"]), executable=executable)

@@ -16,7 +16,7 @@ times = --durations=10 --times=build/$@-times.tsv
 .DEFAULT_GOAL := help
 
 help:
-	@echo 'make demo    a BOINC project on this machine: server, two volunteers, and a program that uses them'
+	@echo 'make demo    a BOINC project on this machine: a server, a volunteer, two programs; and a build for Windows'
 	@echo '             (ARGS=--browser: volunteers are web browsers; yours, too)'
 	@echo 'make quick   run the tests that take no time'
 	@echo 'make test    test what a user of Linux meets, and a task on each first platform'

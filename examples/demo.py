@@ -2,8 +2,8 @@
 
 Creates a project, and serves it with `--compute`: the server packages PyMW for this machine, and starts an
 unmodified BOINC client. Two programs run their tasks there: examples/monte_pi.py submits all at once, and
-examples/genetic_algorithm.py works in rounds. Then the demo stops all that it started. The project stays on
-loopback.
+examples/genetic_algorithm.py works in rounds. Then the demo stops all that it started, builds for 32-bit
+Windows, and tries that build if Wine is installed. The project stays on loopback.
 
 `make demo ARGS=--browser`: a browser runs the tasks instead of the client, and yours may help it.
 """
@@ -25,15 +25,18 @@ from typing import IO, Any, NoReturn
 import pymw_platforms
 from pymw.boinc.protocol.waiting_reasons import BUILDING
 from pymw.errors import PyMWError
-from pymw_packager import app_version, progress, report, task_keys
+from pymw_packager import app_version, cli, progress, report, task_keys
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import answers, dies_with_us, free_port
+from pymw_packager.command import FAILED
 from pymw_packager.errors import MissingToolError, PackagerError
 from pymw_packager.names import WASI
+from pymw_packager.try_out import runners
 from pymw_platforms import BROWSER
 from pymw_server.embedded.project import Project
 from rich.console import Console
 
+WINDOWS = "windows_intelx86"
 PROCESSORS = 2
 TASKS = 8
 DARTS = 8_000_000
@@ -98,6 +101,9 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
     if status == 0 and not in_browser:
         console.rule("4. Run a program with rounds: python examples/genetic_algorithm.py -i boinc -p lab")
         status = _run(_example("genetic_algorithm.py", lab), lab)
+    if status == 0 and not in_browser:
+        running.close()
+        status = _package_for_windows(folder, console)
     if in_browser and sys.stdin.isatty():
         console.print(
             f"Open {page} to help from your browser. The program is repeated until you press Ctrl-C."
@@ -109,6 +115,19 @@ def _demo(folder: Path, console: Console, running: ExitStack, in_browser: bool) 
         if not in_browser:
             console.print("To help from your browser: make demo ARGS=--browser")
     return status
+
+
+def _package_for_windows(folder: Path, console: Console) -> int:
+    """Build for 32-bit Windows, and try that if Wine is installed; return the exit status."""
+    console.rule(f"5. Build for 32-bit Windows: pymw-package --platform {WINDOWS}")
+    recipe = Recipe(platform=pymw_platforms.load(WINDOWS), version="1.00")
+    report.print_built(app_version.build(recipe, folder / "apps", progress.for_stderr()), console)
+    if need := runners.evident_need(recipe.platform):
+        console.print(f"To run a task with this build, the demo would need {need}.")
+        return 0
+    console.rule("6. Run a task with it: pymw-package --try apps")
+    status = cli.main(["--try", str(folder / "apps")])
+    return 0 if status == FAILED else status  # it has said what this Wine lacks, such as wine32
 
 
 def _package_for_browsers(lab: Path, console: Console) -> None:

@@ -91,6 +91,10 @@ def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Compu
         wait_on(cluster, lambda: computes(killed), "the first values", lab)
         kill_all_of(killed, cluster)
         assert "with 1 processor(s) and 1875 MB" in killed.said()
+        record = record_of(lab, limited.computer)
+        assert (
+            record["allocation_end"] is not None and record_of(lab, killed.computer)["allocation_end"] is None
+        )
         assert (cancelled.wait(), killed.wait()) == ("CANCELLED", "FAILED")
         assert has_left(lab, cancelled.computer) and "left the project" in cancelled.said()
 
@@ -107,3 +111,18 @@ def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Compu
         assert job.wait() == "COMPLETED" and "no call for 15 seconds" in job.said()
     assert all(has_left(lab, job.computer) for job in (killed, *last))
     assert not cluster.traces() and not cluster.processes()
+
+
+def test_the_script_reads_its_own_allocation_from_slurm(cluster: Computer, join_script: bytes) -> None:
+    report = b'read_options; measure; echo "lends $processors $megabytes $(time_left)"'
+    cluster.put("lends.sh", join_script.replace(b'main "$@" </dev/null', report))
+    array = "sbatch --array=1-2 --mem-per-cpu=4000 --time=1-0 --output=lends-%a lends.sh"
+    cluster.run(f"sbatch --mem=300 --time=5 --wrap='{array}'")
+    for output in (cluster.root / "ada/lends-1", cluster.root / "ada/lends-2"):
+        said = wait_for(lambda output=output: output.exists() and output.read_text(), "a job's words", SOON)
+        assert said.startswith("lends 1 3750 ") and 86_000 < int(said.split()[-1]) <= 86_400
+
+    assert "lends 1 900 " in cluster.run("salloc -c 1 sh lends.sh")
+    cluster.put("login.sh", b"uname() { echo login1; }; . ./lends.sh")
+    assert "srun sh join.sh" in cluster.run("salloc -c 1 sh login.sh", status=1)
+    assert cluster.run("srun -n 2 sh lends.sh").count("lends 1 900 ") == 2

@@ -133,9 +133,10 @@ granted_processors() {
     [ "${NHOSTS:-1}" != 1 ] || echo "${NSLOTS-}"
 }
 
-# The same for its megabytes. Slurm sets one of its two variables, and the other may be inherited.
+# The same for its megabytes. Slurm sets at most one of its two variables, and the other may be inherited.
 granted_megabytes() {
     condor_field Memory
+    printf '%s\n' "$slurm_job" | tr ' ' '\n' | sed -n 's/^Mem=//p'
     [ "$(slurm_field MinMemoryNode)" != 0 ] || return 0
     [ -n "$(slurm_field MinMemoryNode)" ] || echo $((${SLURM_MEM_PER_CPU:-0} * slurm_processors))
     [ -n "${SLURM_MEM_PER_CPU:+$(slurm_field MinMemoryCPU)}" ] || echo "${SLURM_MEM_PER_NODE-}"
@@ -262,8 +263,8 @@ request() {
     if command -v curl >/dev/null; then
         HOME=$PWD timeout -s KILL "$1" curl -q -fsS --speed-time 60 ${3:+--data-binary "@$3"} "$2"
     else
-        HOME=$PWD WGETRC=/dev/null SYSTEM_WGETRC=/dev/null \
-            timeout -s KILL "$1" wget -t 1 -O - ${3:+"--post-file=$3"} "$2"
+        true >wgetrc  # in place of the system's and the user's, which may name a proxy
+        HOME=$PWD WGETRC=wgetrc SYSTEM_WGETRC=wgetrc timeout -s KILL "$1" wget -t 1 -O - ${3:+"--post-file=$3"} "$2"
     fi 2>request.log
 }
 

@@ -29,6 +29,7 @@ STOPPED = "pymw_stopped"
 CARD = "pymw_card"
 CALL_TIME = "pymw_call_time"
 CALL_NUMBER = "pymw_call_number"
+JOURNAL = "pymw_journal"
 LACKS = "pymw_lacks"
 DISK_FULL = "pymw_disk_full"
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer

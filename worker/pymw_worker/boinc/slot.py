@@ -81,6 +81,10 @@ class Slot(object):
         has_job = os.path.exists(os.path.join(self.folder, init_data.NAME))
         return has_job and present.st_ino != own.st_ino
 
+    def logical_names(self):
+        """Return names among which are those of the job's input files. Raises EnvironmentError."""
+        return os.listdir(self.folder)
+
     def resolve(self, name):
         """Return the absolute path of the file that a logical name stands for.
 

@@ -44,6 +44,12 @@ def write(path, facts, stdout, stderr, traceback, reports=None):
     container.write(path, KIND, facts, members, compress=True)
 
 
+def pack(facts, stdout, stderr):
+    """Return the bytes of a log without a traceback and reports."""
+    members = {"stdout": stdout, "stderr": stderr, "traceback": text.to_bytes("")}
+    return container.pack(KIND, facts, members, compress=True)
+
+
 def read(source, limit=None):
     """Read a log file (path or bytes) and check all of it; returns a Log.
 

@@ -93,6 +93,10 @@ class Guest(object):
         """Return how many checkpoints its supervisor has seen in this run."""
         return self._supervisor.checkpoints if self._supervisor else 0
 
+    def journal(self):
+        """Return its supervisor's JournalReader, or None."""
+        return self._supervisor.journal if self._supervisor else None
+
     def forget_message(self):
         """Make room for the task's next message."""
         self.message = _NO_MESSAGE

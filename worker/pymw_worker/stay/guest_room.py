@@ -51,6 +51,9 @@ class GuestSlot(Slot):
     def is_lost(self):
         return self._outer.is_lost()
 
+    def logical_names(self):
+        return list(self._inputs)
+
     def resolve(self, name):
         return self._inputs.get(name) or self.path(name)
 

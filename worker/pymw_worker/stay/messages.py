@@ -18,6 +18,7 @@ SILENCE = 8.0  # seconds without an ask after which a worker counts as silent
 MOST_BYTES = 8 << 20  # of a message
 MOST_FILES = 7 << 20  # bytes of the input files in an answer
 MOST_INLINE = 1 << 20  # bytes of the output files in an ask
+PIECE = 1 << 18  # bytes of a part in an ask
 MOST_KEPT = 32 << 20  # bytes of input files that a worker keeps
 MOST_STDERR = 63 << 10  # characters at the end of a job's stderr; as much as a client sends
 MOST_NAMES = 200  # in each list
@@ -41,10 +42,12 @@ _SECRET = re.compile("[0-9a-f]{32}\\Z")
 _NAME = re.compile("[A-Za-z0-9_][A-Za-z0-9._+-]{0,249}\\Z")
 _NUMBER = re.compile("[0-9]{1,9}(\\.[0-9]{1,9})?\\Z")
 _OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
+_PIECE = re.compile("[0-9a-f]{32}( [0-9]{1,12}){4}\\Z")
 _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
 _BYTES = re.compile("[0-9]{1,18}\\Z")
 _MOST_BYTES_IN_FACT = 10**18 - 1
 _MEMORY = ("memory", "kept", "lent")  # the facts of an ask that are left out if they are 0
+_OPTIONAL = ("disk", "delivered", "received")  # the numbers of an answer that are left out if they are None
 _LARGEST = 999999999.0
 _EMPTY = "".encode("ascii")
 
@@ -62,6 +65,25 @@ def secret_in(logical_name):
     return None
 
 
+class Piece(object):
+    """Some bytes of a part (formats/parts.py), with all that the project learns of that part.
+
+    Attributes:
+        part: the part's name, in 32 hexadecimal digits.
+        first, end: the positions of its first call, and of the call after its last one.
+        size: its bytes in all.
+        offset: the number of its bytes before `data`.
+    """
+
+    def __init__(self, part, first, end, size, offset=0, data=_EMPTY):
+        self.part = part
+        self.first = first
+        self.end = end
+        self.size = size
+        self.offset = offset
+        self.data = data
+
+
 class Ask(object):
     """What a worker says.
 
@@ -76,6 +98,7 @@ class Ask(object):
         stderr: what the worker has written about the job, as text.
         outputs: the bytes of output files by logical name. Large ones have been uploaded instead.
         message: the bytes of a trickle-up message about the job.
+        piece: a Piece of the job's finished calls, or None.
         wait: seconds for which the project may wait for a job before it answers.
         left: seconds for which the worker still takes new jobs.
         has: names of the input files that the worker has kept.
@@ -94,6 +117,7 @@ class Ask(object):
         self.stderr = ""
         self.outputs = {}
         self.message = _EMPTY
+        self.piece = None
         self.has = []
         self.memory = self.kept = self.lent = 0.0
 
@@ -111,6 +135,10 @@ class Ask(object):
         members = {"stderr": text.to_bytes(self.stderr), "message": self.message}
         for name, data in self.outputs.items():
             members["outputs/" + name] = data
+        piece = self.piece
+        if piece is not None:
+            facts["piece"] = "%s %d %d %d %d" % (piece.part, piece.first, piece.end, piece.size, piece.offset)
+            members["piece"] = piece.data
         return container.pack(_ASK, facts, members)
 
 
@@ -135,7 +163,18 @@ def read_ask(data):
     ask.stderr = text.to_text(box.read("stderr"))
     ask.message = box.read("message")
     ask.outputs = _members_below(box, "outputs/")
+    if "piece" in box.facts:
+        ask.piece = _piece(box)
     return ask
+
+
+def _piece(box):
+    words = _matching(_PIECE, box.facts["piece"]).split(" ")
+    first, end, size, offset = [int(word) for word in words[1:]]
+    data = box.read("piece")
+    if first >= end or not data or len(data) != min(PIECE, size - offset):
+        raise FormatError("the piece has no calls, or the wrong size")
+    return Piece(words[0], first, end, size, offset, data)
 
 
 class Output(object):
@@ -180,11 +219,15 @@ class Answer(object):
             stays as it is.
         needed: the part of the allowance that is for the new job.
         disk: the bytes of files that the worker's processes may keep; None if that stays as it is.
+        delivered: after a heartbeat, how many of its job's first calls the project has. After STARTED, None
+            means that the project wants no heartbeat.
+        received: the bytes that it has of the part in the ask; None if it has not taken the piece.
     """
 
     def __init__(self, next, job=None, outputs=None):
         self.expects_work = False
         self.allowance = self.disk = None
+        self.delivered = self.received = None
         self.needed = 0.0
         self.next = next
         self.job = job
@@ -198,8 +241,9 @@ class Answer(object):
         if self.allowance is not None:
             facts["allowance"] = "%d" % min(self.allowance, _MOST_BYTES_IN_FACT)
             facts["needed"] = "%d" % min(self.needed, _MOST_BYTES_IN_FACT)
-        if self.disk is not None:
-            facts["disk"] = "%d" % min(self.disk, _MOST_BYTES_IN_FACT)
+        for name in _OPTIONAL:
+            if getattr(self, name) is not None:
+                facts[name] = "%d" % min(getattr(self, name), _MOST_BYTES_IN_FACT)
         if self.outputs:
             facts["outputs"] = _lines(self.outputs)
         if job is not None:
@@ -219,8 +263,9 @@ def read_answer(data):
     answer.expects_work = box.facts.get("expects") == "1"
     if "allowance" in box.facts:
         answer.allowance, answer.needed = _bytes(box, "allowance"), _bytes(box, "needed")
-    if "disk" in box.facts:
-        answer.disk = _bytes(box, "disk")
+    for name in _OPTIONAL:
+        if name in box.facts:
+            setattr(answer, name, _bytes(box, name))
     inputs, outputs = {}, {}
     for line in _parts(box, "outputs", "\n"):
         logical_name, file, max_nbytes, certificate = _matching(_OUTPUT, line).split(" ")

@@ -23,7 +23,6 @@ from pymw_worker.boinc import client as clients
 from pymw_worker.boinc.slot import STDERR_FILE, SlotLost
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import lease, messages, status
-from pymw_worker.stay.announcement import Announcement
 from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.stay.connection import Broken
 from pymw_worker.stay.contact import Contact
@@ -32,6 +31,8 @@ from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.kept_processes import KeptMemory
 from pymw_worker.stay.lease import Lease, Over
+from pymw_worker.stay.own_heartbeat import OwnHeartbeat
+from pymw_worker.stay.part_sender import PartSender
 from pymw_worker.stay.spares import Spares
 from pymw_worker.supervisor import warm
 from pymw_worker.supervisor.supervise import POLL_PERIOD, REPORT_PERIOD
@@ -58,7 +59,7 @@ class Stay(object):
         self._interruption = interruption
         self._python = python
         self._contact = Contact(slot.folder, invitation, client, clock)
-        self._announcement = Announcement(self._contact, client.result_name, clock)
+        self._own_heartbeat = OwnHeartbeat(self._contact, client.result_name, clock)
         self._room = GuestRoom(slot, invitation, options)
         self._spares = Spares(invitation.spares)
         self._starter = self._new_starter(self._room)
@@ -71,15 +72,17 @@ class Stay(object):
         self._has_signed_off = False
         self._guest = self._guest_began = None  # until it has ended, or for a later run of the worker
         self._checkpoints = 0  # of the guest, that the Status knows of
+        self._parts = None  # the guest's PartSender
         self._delivery = self._keep_at = None  # of a result that the project does not have yet
         self._asked_at = 0.0
         self._sent_message = None  # in the beat that is under way
         self._guests = 0
         self._cpu = 0.0
 
-    def announce(self):
-        """Tell the project that the job has started. Call it ten times a second while its own task runs."""
-        self._announcement.attend()
+    def attend_own_task(self, journal):
+        """Keep in touch with the project, as OwnHeartbeat.attend does; return whether it needs the task."""
+        self._own_heartbeat.attend(journal)
+        return not self._own_heartbeat.is_cancelled
 
     def report_own_task(self, cpu, seconds, progress, has_saved):
         """Report to the client while the job's own task runs.
@@ -184,7 +187,7 @@ class Stay(object):
         ask.cpu, ask.elapsed = state.cpu, state.elapsed
         ask.stderr = _own_stderr(self._slot)  # it names the sandbox, and the client's report is minutes away
         delivery = Delivery(ask, files)
-        outputs = self._announcement.outputs(self._attend) if delivery.is_large() else {}
+        outputs = self._own_heartbeat.outputs(self._attend) if delivery.is_large() else {}
         delivery.prepare(outputs, self._contact, 0.0, self._attend)
         return ask
 
@@ -256,6 +259,7 @@ class Stay(object):
         guest = self._guest = Guest(job, self._client, self._attend_guest, is_resumed)
         self._guest_began, self._asked_at = self._lease.active_seconds(), self._clock.now()
         self._checkpoints = 0
+        self._parts = PartSender(self._clock)
         if not is_resumed:
             durable.postpone_sync()  # most guests end, and their results arrive, before a sync would
         try:
@@ -359,15 +363,16 @@ class Stay(object):
         self._status.report(self._total_cpu(), self._lease.active_seconds(), rest)
 
     def _keep_in_touch(self):
-        """Take the answer to the last beat, or send the next one if it is due."""
+        """Take the answer to the last beat, and send the next one if it is due."""
         if self._contact.obstacle():
             return
-        if self._contact.is_beating():
-            self._take(self._contact.end_beat())
-        elif self._clock.now() >= self._asked_at + messages.BEAT:
+        self._take(self._contact.end_beat())
+        is_due = self._clock.now() >= self._asked_at + messages.BEAT or self._parts.is_urgent()
+        if is_due and not self._contact.is_beating():
             ask = self._about_guest(messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING)
             ask.left = self._lease.left()
             self._memory.describe(ask)
+            self._parts.fill(ask, self._guest.journal())
             self._asked_at, self._sent_message = self._clock.now(), ask.message
             self._contact.begin_beat(ask)
 
@@ -376,6 +381,7 @@ class Stay(object):
         if answer is None:
             return
         self._memory.obey(answer, has_guest=True)
+        self._parts.take(answer)
         if self._guest.message == self._sent_message:
             self._guest.forget_message()
         if answer.next in (messages.CANCEL, messages.LEAVE):

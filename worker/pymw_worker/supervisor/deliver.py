@@ -7,7 +7,7 @@ import time
 from pymw_worker import names, outputs
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import FormatError, Unloadable
-from pymw_worker.formats import log, missing_list, outcome
+from pymw_worker.formats import log, missing_list, outcome, parts
 from pymw_worker.supervisor import environment, process
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say, say_unloadable, write
@@ -40,6 +40,7 @@ class RunFacts(object):
         self.stderr = stderr
         self.left = []  # names of files that are deleted with the task's folder
         self.packages = []  # of its environment, as NAME==VERSION
+        self.series = ""  # of the parts that its process has sent
 
 
 def settle(path, status, description, max_result, call=0):
@@ -105,10 +106,24 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
     durable.write_bytes(result, data)
-    facts = _facts(workspace, run)
+    facts = log_facts(workspace, run)
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
     facts.update(_call_time(workspace, run))
+    log.write(
+        log_path,
+        facts,
+        run.stdout[0],
+        run.stderr[0],
+        _traceback(workspace),
+        reports.read(workspace.path(names.REPORTS)),
+    )
+    return delivered
+
+
+def log_facts(workspace, run):
+    """Return the facts of a log that do not depend on the task's outcome. Raises EnvironmentError."""
+    facts = _facts(workspace, run)
     lacking = missing_list.read(workspace.path(names.LACKS))
     if lacking:
         facts[missing_list.FACT] = lacking
@@ -123,15 +138,9 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     if run.packages:
         facts["packages"] = " ".join(run.packages)
         facts["python"] = dict([pin.split("==") for pin in run.packages]).get("python", facts["python"])
-    log.write(
-        log_path,
-        facts,
-        run.stdout[0],
-        run.stderr[0],
-        _traceback(workspace),
-        reports.read(workspace.path(names.REPORTS)),
-    )
-    return delivered
+    if run.series:
+        facts[parts.SERIES] = run.series
+    return facts
 
 
 def explain(workspace, delivered, run):

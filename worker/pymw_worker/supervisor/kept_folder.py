@@ -105,7 +105,7 @@ class KeptFolder(object):
 
     def copy_settings(self, slot):
         """Copy the files that a task itself reads in the Slot of its job. Raises EnvironmentError."""
-        for name in (init_data.NAME, names.SPLIT):
+        for name in (init_data.NAME, names.SPLIT, names.JOURNAL):
             workspace.remove(self._path_of(name))
             if os.path.isfile(slot.path(name)):
                 data = durable.read_plain(slot.path(name), init_data.MAX_SIZE)

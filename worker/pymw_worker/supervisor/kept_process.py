@@ -41,9 +41,8 @@ class JobOutput(Tail):
         self.is_complete = bool(mark)  # last: on Windows, another thread waits for this
 
     def read(self):
-        Tail.add(self, self._undecided)
-        self._undecided = _NOTHING
-        return Tail.read(self)
+        data, cut = Tail.read(self)
+        return data + self._undecided, cut
 
 
 class KeptProcess(object):

@@ -32,12 +32,13 @@ from pymw_worker import names, outputs
 from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
-from pymw_worker.formats import arguments, outcome
+from pymw_worker.formats import arguments, outcome, parts
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
     decoys,
     deliver,
     job_layers,
+    journal_reader,
     live,
     lost_inputs,
     postponing,
@@ -82,6 +83,7 @@ CARD_TIMEOUT = 3.0  # seconds of suspension
 # Why watching the task ended, besides the client's requests.
 ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
 NO_ROOM = "no room on the disk"
+CANCELLED = "the project no longer needs the task"
 # After these the task may be started again.
 _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
 
@@ -99,6 +101,7 @@ class Supervisor(object):
 
     Attributes:
         checkpoints: how many of the task's it has noticed.
+        journal: the JournalReader of the task's process; None if the job delivers no parts.
     """
 
     def __init__(
@@ -136,7 +139,9 @@ class Supervisor(object):
         self._scratch = self._workspace.scratch
         self._all_kills = 0
         self._suspended = False
+        self._first_call = parts.first_call(slot.logical_names())
         self.checkpoints = 0
+        self.journal = None
 
     def _make_runner(self, start, program):
         """Return the part of the supervisor that depends on the kind of the task's process."""
@@ -277,6 +282,8 @@ class Supervisor(object):
         if end == LATE:
             message = "the task ran for more than its limit of %g s, and was stopped" % self._limit
             return self._conclude_stopped(outcome.TOO_LATE, message, "was stopped after its time limit")
+        if end == CANCELLED:  # with an outcome, the client sees no error, and the job can stay for others
+            return self._conclude_stopped("", CANCELLED, "was stopped")
         self._say("ending: %s" % end)
         if end == INTERRUPTED:
             raise Interrupted()
@@ -341,6 +348,7 @@ class Supervisor(object):
             say(message)
 
     def _prepare(self):
+        self.journal = None
         if os.name == "nt" and self._slot.has_client:
             sandbox.open_slot(self._slot.folder)
         self._workspace.prepare(self._may_resume())
@@ -350,6 +358,8 @@ class Supervisor(object):
             self._layers.begin_anew()
         self._runner.prepare()
         self._crashes.announce()
+        if self._first_call is not None:
+            journal_reader.create(self._slot, self._first_call)
         if self._keeper is not None:
             self._keeper.make_room(0)
         state = self._workspace.state
@@ -393,6 +403,22 @@ class Supervisor(object):
         self._next_report = self._clock.now() + REPORT_PERIOD
         self._pause = 0.0
         self._has_card = bool(arguments.gpu(self._arguments)) and not self._layers.is_unpacking
+        if self._first_call is not None:
+            self._open_journal()
+
+    def _open_journal(self):
+        captures, limit = (self._stdout, self._stderr), self._options.max_result
+        self.journal = journal_reader.JournalReader(
+            self._first_call, self._workspace, captures, self._stopwatch, limit, self._is_damaged
+        )
+        self.journal.packages = self._packages()
+
+    def _is_damaged(self):
+        """Return whether the task's Python or one of its layers is damaged."""
+        return (self._python is not None and self._python.is_damaged()) or self._layers.were_damaged()
+
+    def _packages(self):
+        return (self._layers.chosen.packages or []) if self._layers.chosen else []
 
     def _watch(self):
         """Obey requests and report progress until the task has ended or must end; return the reason."""
@@ -413,8 +439,8 @@ class Supervisor(object):
                 return ENDED
             if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
                 return LATE
-            if self._stay is not None:
-                self._stay().announce()
+            if self._stay is not None and not self._stay().attend_own_task(self.journal):
+                return CANCELLED
             if self._suspended:
                 self._messages.tell_suspended()
                 if self._has_card and self._clock.now() >= self._free_card_at:
@@ -557,7 +583,7 @@ class Supervisor(object):
         return status == 0 and bool(layers) and bool(self._python or layers.command())
 
     def _conclude_stopped(self, limit, message, how):
-        """Deliver the outcome of a task that has exceeded one of its limits; return the exit code.
+        """Deliver the outcome of a task that was stopped, as at one of its limits; return the exit code.
 
         Args:
             limit, message: the outcome's type and message, which are the same on all computers.
@@ -613,7 +639,8 @@ class Supervisor(object):
         self._slot.check()
         self._workspace.leave_kept_folder()
         self._runner.release()
-        facts.packages = (self._layers.chosen.packages or []) if self._layers.chosen else []
+        facts.packages = self._packages()
+        facts.series = self.journal.series if self.journal else ""
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
         self._has_delivered = True

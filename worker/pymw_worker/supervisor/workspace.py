@@ -26,6 +26,7 @@ _FILES = (
     names.CARD,
     names.CALL_TIME,
     names.CALL_NUMBER,
+    names.JOURNAL,
     names.LACKS,
     names.DISK_FULL,
     names.CHECKPOINT,

@@ -43,7 +43,7 @@ class Calls(object):
         self.__name__ = getattr(function, "__name__", type(function).__name__)
         self.__globals__ = getattr(function, "__globals__", {})  # for older workers
 
-    def __call__(self, calls, seconds=None, stops=False, survives=False):
+    def __call__(self, calls, seconds=None, stops=False, survives=False, in_parts=False):
         """Make the calls.
 
         Args:
@@ -51,29 +51,31 @@ class Calls(object):
             seconds: The time after which no other call begins; None for no limit.
             stops: Whether no call begins after one that raises.
             survives: Whether the worker should go on with the next call if one crashes its process.
+            in_parts: Whether the project may get calls before the job ends, and have these left out later.
 
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
             and its number leads to the exception's type, its message, and its pickle in base64 or None.
             One that has crashed has the type CRASHED, and the cause in the place of its traceback.
             Outside of a slot, where no results are compared, the tracebacks and the seconds per call follow.
+            If the project makes use of `in_parts`, the position of the first call that was made comes before
+            the values, so that a reader which does not know of it refuses the result.
         """
         task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
         if task_changes is None:
-            return self._call_all(calls, seconds, stops, survives)
+            return self._call_all(_Ended(calls, seconds, in_parts), stops, survives)
         task_changes.begin_series()
         try:
-            return self._call_all(calls, seconds, stops, survives)
+            return self._call_all(_Ended(calls, seconds, in_parts), stops, survives)
         finally:
             task_changes.end_series()
 
-    def _call_all(self, calls, seconds, stops, survives):
+    def _call_all(self, ended, stops, survives):
         function, getpid, process = self.function, os.getpid, os.getpid()
-        ended = _Ended(calls, seconds)
         returned = ended.values
         marker = _CallMarker()
         for call in ended.next_calls():
-            number = len(returned) + 1
+            number = ended.first + len(returned) + 1
             if number in marker.crashes:
                 ended.crash(marker.crashes[number])
                 continue
@@ -86,7 +88,7 @@ class Calls(object):
                     value = function(*args, **kwargs)
                     args = kwargs = None
                 if type(value) not in _ATOMS and self._is_sent:
-                    value = fixed(value)
+                    value, ended.last_pickle = _fixed_with_pickle(value)
             except:
                 # In a fork that the function has made, function.call ends the process.
                 if getpid() != process or issubclass(sys.exc_info()[0], _FATAL) or _is_of_computer():
@@ -172,38 +174,66 @@ class OneOrSeveral(Calls):
 
 
 class _Ended(object):
-    """Collects the values and failures of the calls that have ended, as Calls returns them."""
+    """Collects the values and failures of the calls that have ended, as Calls returns them.
 
-    def __init__(self, calls, seconds):
+    Attributes:
+        first: The position of the call whose value is the first.
+        last_pickle: Of the last value, if it has been pickled.
+    """
+
+    def __init__(self, calls, seconds, in_parts):
         self._calls = calls
         self._seconds = seconds
         self._slot = os.environ.get(names.SLOT_VARIABLE)
         if seconds is not None and self._slot and os.path.lexists(os.path.join(self._slot, _SPLIT)):
             self._seconds = 0.0
-        state = getattr(checkpoint, "load_calls", lambda: None)()
-        self.values, self.failures, self._traces = state or ([], {}, [])
+        self._journal = _open_journal(self._slot) if in_parts else None
+        self._journaled = 0  # values
+        self.first = self._journal.first if self._journal else 0
+        self.last_pickle = None
+        self.values, self.failures, self._traces = _saved_calls(self.first)
         self._began = self._saved = time.time()
         self._pause = PAUSE
         self._crashes = len([failure for failure in self.failures.values() if failure[0] == CRASHED])
 
     def next_calls(self):
         """Yield the calls that have not ended, until the time limit."""
-        for call in self._calls[len(self.values) :]:
+        for call in self._calls[self._position() :]:
             if self.values and self._is_late():
                 return
             if self._slot:
-                self._begin(len(self.values))
+                self._begin(self._position())
+            self.last_pickle = None
             yield call
+
+    def _position(self):
+        """Return the position of the first call that has not ended."""
+        return self.first + len(self.values)
+
+    def _write_journal(self):
+        """Add the calls that have ended. Crashes wait until a call has shown that the computer is sound."""
+        if len(self.values) == self._crashes:
+            return
+        for index in range(self._journaled, len(self.values)):
+            position = self.first + index
+            if position in self.failures:
+                self._journal.add_failure(self.failures[position], self._traces.get(position, ""))
+            else:
+                is_last = index == len(self.values) - 1
+                self._journal.add_value(self.values[index], self.last_pickle if is_last else None)
+        self._journaled = len(self.values)
 
     def _begin(self, number):
         """Make progress and checkpoints apply to this call."""
         if not hasattr(checkpoint, "begin_call"):
             self._begin_in_older_worker(number)
             return
-        reporting.begin_part(number, len(self._calls))
-        checkpoint.begin_call(number, (self.values, self.failures, self._traces))
+        if self._journal is not None:
+            self._write_journal()
+        reporting.begin_part(len(self.values), len(self._calls) - self.first)
+        checkpoint.begin_call(number, (self.first, self.values, self.failures, self._traces))
         now = time.time()
-        if number and not 0 <= now - self._saved < self._pause:
+        if self.values and not 0 <= now - self._saved < self._pause:
             try:
                 checkpoint.save_calls()
             except Exception:  # a value cannot be pickled, or the disk is full: reported when the task ends
@@ -217,7 +247,7 @@ class _Ended(object):
     def fail(self):
         """Record the exception that is being handled."""
         kind, error, frames = sys.exc_info()
-        number = len(self.values)
+        number = self._position()
         message = _ADDRESS.sub("", text.message_of(error))
         try:
             pickler = _host() or values  # a process pool of the master's can send the program's classes
@@ -226,7 +256,7 @@ class _Ended(object):
             pickled = None
         self.failures[number] = (values.type_name(error), message, pickled)
         if len(self._traces) < MAX_TRACEBACKS:
-            self._traces.append("in call %d of this job:\n" % (number + 1) + _traceback(kind, error, frames))
+            self._traces[number] = _traceback(kind, error, frames)
 
     def may_go_on(self):
         """Return whether the job should go on if the next call crashes.
@@ -236,20 +266,22 @@ class _Ended(object):
         """
         if len(self.values) > self._crashes:
             return True
-        return self._crashes + 1 < min(MAX_CRASHES, len(self._calls))
+        return self._crashes + 1 < min(MAX_CRASHES, len(self._calls) - self.first)
 
     def crash(self, description):
         """Record that the next call has crashed an earlier process."""
-        number = len(self.values)
+        number = self._position()
         self.failures[number] = (CRASHED, "", None)  # the description differs between systems
-        self._traces.append("in call %d of this job:\nthe task's process %s\n" % (number + 1, description))
+        self._traces[number] = "the task's process %s\n" % description
         self.values.append(None)
         self._crashes += 1
         self._saved -= self._pause  # a checkpoint is due, or the next crash would repeat all calls again
 
     def result(self):
         """Return what the task returns; the tracebacks, in which replicas may differ, go into the log."""
-        traces = text.to_text("").join(self._traces)
+        traces = text.to_text("")
+        for number, trace in sorted(self._traces.items()):
+            traces += "in call %d of this job:\n" % (number + 1) + trace
         if not self._slot:
             seconds = max(0.0, time.time() - self._began) / (len(self.values) or 1)
             return self.values, self.failures, traces, seconds
@@ -259,13 +291,36 @@ class _Ended(object):
                 stream.write(text.to_bytes(traces))
             finally:
                 stream.close()
-        return self.values, self.failures
+        if self._journal is None:
+            return self.values, self.failures
+        self._journal.discard()
+        return self.first, self.values, self.failures
 
     def _begin_in_older_worker(self, number):
         reporting.progress(float(number) / len(self._calls))
         path = checkpoint._path()
         if path and os.path.exists(path):  # that of another call
             os.remove(path)
+
+
+def _open_journal(slot):
+    """Return the job's Journal; None if its worker or its project knows no parts."""
+    if not slot or not hasattr(names, "JOURNAL"):
+        return None
+    from pymw_worker.task_process.journal import Journal
+
+    try:
+        return Journal(os.path.join(slot, names.JOURNAL))
+    except (EnvironmentError, ValueError):
+        return None
+
+
+def _saved_calls(first):
+    """Return the values, failures and tracebacks in the checkpoint, if they begin at this position."""
+    saved = getattr(checkpoint, "load_calls", lambda: None)()
+    if saved and saved[0] == first:
+        return saved[1:]
+    return [], {}, {}
 
 
 def _is_of_computer():
@@ -288,22 +343,28 @@ def fixed(value):
     It is pickled exactly as the value of a single call. Another pickler would give another value: the
     standard one replaces a method that was assigned to an object by the method of its class.
     """
+    return _fixed_with_pickle(value)[0]
+
+
+def _fixed_with_pickle(value):
+    """Return what `fixed` does, and the value's pickle if that has made one; otherwise None."""
     if type(value) is tuple and not [part for part in value if type(part) not in _ATOMS]:
-        return value
+        return value, None
     host = _host()
     try:
         if host is not None:
-            return host.fixed(value)
+            return host.fixed(value), None
         # The project compares the values in a job's result, and so they cannot stay pickles.
-        return pickle.loads(values.dumps(value))
+        pickled = values.dumps(value)
+        return pickle.loads(pickled), pickled
     except MemoryError:
         raise
     except Exception:  # it cannot be loaded here; or not pickled, which the end of the job reports
         pass
     try:
-        return copy.deepcopy(value)
+        return copy.deepcopy(value), None
     except Exception:
-        return value
+        return value, None
 
 
 def _host():

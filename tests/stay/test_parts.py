@@ -1,0 +1,186 @@
+"""A job of several calls sends the finished ones in its heartbeats, and begins where its project says."""
+
+import pickle
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from pymw_worker import names
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import container, log, parts
+from pymw_worker.stay import messages
+from pymw_worker.stay.messages import Answer
+
+from tests.stay.bench import COUNT, RETURN, ScriptedProject, http_reply, log_in, value_in
+
+pytestmark = pytest.mark.moderate
+
+# Each call is an expression. `wait()` lasts until the test creates the file `enough` in the task's slot.
+CALLS = """
+import os, time
+from pymw_worker import checkpoint
+from pymw_worker.wrappers.calls import Calls
+
+def wait():
+    open("../waiting", "w").close()
+    while not os.path.exists("../enough"):
+        time.sleep(0.01)
+
+def task(expressions, in_parts=True):
+    return Calls(lambda text: eval(text))([(each,) for each in expressions], None, False, True, in_parts)
+"""
+
+
+class Receiver(ScriptedProject):
+    """Takes parts. is_lossy: whether the first answer to each piece gets lost."""
+
+    def __init__(self):
+        self.parts, self.is_lossy, self._bytes = [], False, {}
+        super().__init__()
+
+    def reply(self, path, body):
+        usual = super().reply(path, body)
+        ask = messages.read_ask(body)
+        if ask.state not in (messages.STARTED, messages.RUNNING):
+            return usual
+        answer, piece = Answer(self.to_beats), ask.piece
+        answer.delivered = max(self.calls(), default=-1) + 1
+        if piece:
+            data = self._bytes.setdefault(piece.part, bytearray())
+            if piece.offset == len(data):
+                data += piece.data
+                if len(data) == piece.size:
+                    self.parts.append(parts.read(bytes(data)))
+                if self.is_lossy:
+                    return b""
+            answer.received = len(data)
+        return http_reply(answer.pack())
+
+    def calls(self):
+        numbered = (pair for part in list(self.parts) for pair in enumerate(part.records, part.first))
+        return {position: pickle.loads(record.pickle) for position, record in numbered}
+
+
+@pytest.fixture
+def project():
+    created = Receiver()
+    yield created
+    created.close()
+
+
+def as_guest(carrier, first, *args, **facts):
+    job = carrier.remote.job(CALLS, *args, **facts)
+    job.inputs[parts.mark(first)] = job.inputs[names.BUNDLE]
+    return carrier.remote.offer(job)
+
+
+def as_own_task(carriers, first, *args, **options):
+    carrier = carriers(CALLS, *args, **options)
+    carrier.client.link(parts.mark(first), str(carrier.path(names.BUNDLE)))
+    return carrier
+
+
+def waiting_file(carrier):
+    places = ("waiting", "*.kpt/waiting", "pymw_stay/job/waiting")
+    return carrier.attend(lambda: [path for each in places for path in carrier.slot.glob(each)], "the wait")[
+        0
+    ]
+
+
+def release(carrier):
+    waiting_file(carrier).with_name("enough").touch()
+
+
+@pytest.mark.parametrize(("is_guest", "keep"), [(False, ""), (False, "first"), (True, ""), (True, "first")])
+def test_calls_leave_while_a_later_one_runs(carriers, project, is_guest, keep):
+    calls = ["os.abort()", "print('one')", "[2]", "{}['three']", "(4, 'x')", "wait()", "print('six')"]
+    if is_guest:
+        carrier = carriers().begin()
+        job = as_guest(carrier, 1, calls, keep=keep)
+    else:
+        carrier, job = as_own_task(carriers, 1, calls, keep=keep).begin(), "own_0"
+    carrier.attend(lambda: 4 in project.calls(), "four calls")
+    early = project.calls()
+    kind, _, _, traceback = early.pop(3)
+    assert early == {1: None, 2: [2], 4: (4, "x")} and kind == "KeyError" and "three" in traceback
+    assert b"".join(part.log.stdout for part in project.parts) == b"one\n"
+    release(carrier)
+    done = carrier.hear(job, messages.DONE)
+    first, values, failures = value_in(done)
+    assert (first, values, list(failures)) == (1, [None, [2], None, (4, "x"), None, None], [3])
+    assert log_in(done).facts[parts.SERIES] == project.parts[0].log.facts[parts.SERIES]
+    assert (log_in(done).stdout, log_in(done).facts["calls"]) == (b"one\nsix\n", "6")
+
+
+def test_a_range_holds_only_for_its_own_job_and_only_if_that_allows_it(carrier, project):
+    def value(first, *more):
+        job = as_guest(carrier, first, ["0", "1", "2"], *more, keep="first")
+        return value_in(carrier.hear(job, messages.DONE))
+
+    carrier.begin()
+    assert [value(2), value(0), value(2, False)] == [(2, [2], {}), (0, [0, 1, 2], {}), ([0, 1, 2], {})]
+    assert carrier.call(CALLS, ["0", "1", "2"], keep="first") == ([0, 1, 2], {})
+
+
+def test_a_large_value_arrives_in_pieces_although_answers_are_lost(carrier, project):
+    project.is_lossy = True
+    as_guest(carrier.begin(), 0, ["bytes(range(250)) * 3000", "1", "wait()"])
+    carrier.attend(lambda: 1 in project.calls(), "two calls")
+    assert project.calls() == {0: bytes(range(250)) * 3000, 1: 1}
+
+
+def test_the_calls_around_a_crash_keep_their_positions(carrier, project):
+    as_guest(carrier.begin(), 1, ["0", "os.abort()", "[2]", "os.abort()", "4", "wait()"])
+    carrier.attend(lambda: 4 in project.calls(), "four calls")
+    calls = project.calls()
+    assert (calls[1][0], calls[2], calls[3][0], calls[4]) == ("(crashed)", [2], "(crashed)", 4)
+
+
+def test_a_job_with_a_range_continues_from_its_checkpoint(carriers, project):
+    calls = ["0", "os.getpid()", "checkpoint.load() or checkpoint.save('saved') or wait()", "[3]", "wait()"]
+    carrier = as_own_task(carriers, 1, calls).begin()
+    carrier.attend(project.calls, "a call")
+    waiting_file(carrier)
+    pid = project.calls()[1]
+    carrier.process.terminate()
+    carrier.attend(carrier.ended, "the worker to end")
+    carrier.begin().attend(lambda: 3 in project.calls(), "the next calls")
+    assert project.calls() == {1: pid, 2: "saved", 3: [3]}
+    release(carrier)
+    assert value_in(carrier.hear("own_0", messages.DONE)) == (1, [pid, "saved", [3], None], {})
+
+
+def test_a_call_that_takes_over_all_descriptors_gets_no_record_in_its_file(carrier):
+    take_over = "[os.dup2(own, each) for own in [os.open('own', 66)] for each in range(3, own)] and 0"
+    job = as_guest(carrier.begin(), 0, [take_over, "os.path.getsize('own')"])
+    assert value_in(carrier.hear(job, messages.DONE)) == (0, [0, 0], {})
+
+
+def test_no_exception_leaves_a_computer_whose_layers_are_damaged(carrier, project):
+    damage = "from pymw_worker.supervisor.job_layers import JobLayers;JobLayers.were_damaged=lambda _:True"
+    as_guest(carrier.begin(first=damage), 0, ["1 / 0", "wait()"])
+    waiting_file(carrier)
+    beats = len(project.asks)
+    carrier.attend(lambda: len(project.asks) > beats + 3, "further heartbeats")
+    assert project.parts == []
+
+
+def test_a_cancelled_own_task_stops_and_its_job_stays(carriers, project):
+    carrier = carriers(COUNT).begin()
+    carrier.attend(lambda: len(project.signs) > 1, "heartbeats")
+    project.to_beats = messages.CANCEL
+    carrier.hear("own_0", messages.DONE)
+    project.to_beats = messages.NOTHING
+    assert carrier.call(RETURN, 7) == (7,)
+
+
+@given(
+    st.lists(st.sampled_from([b"value ", b"failure ", b"1\n", b"0\n", b"9" * 12, b"\n", b"\xff"])), st.text()
+)
+def test_any_part_is_read_whole_or_refused(words, first):
+    members = {"records": b"".join(words), "log": log.pack({}, b"", b"")}
+    try:
+        part = parts.read(container.pack(parts.KIND, {"first": first or "0"}, members))
+    except FormatError:
+        return
+    assert part.first >= 0 and b"".join(record.pack() for record in part.records) == members["records"]

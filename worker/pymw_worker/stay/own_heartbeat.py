@@ -1,0 +1,65 @@
+"""The heartbeat of a job's own task.
+
+Its first beat tells the project that the client has started the job, so that the project leaves it on this
+computer. The later ones bring the project finished calls, and learn whether it still needs the job.
+"""
+
+from pymw_worker.stay import messages
+from pymw_worker.stay.part_sender import PartSender
+
+_RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
+_UNWANTED_PERIOD = 300.0  # seconds, if the project has too many connections, or is too old for heartbeats
+
+
+class OwnHeartbeat(object):
+    """The heartbeat of one job.
+
+    Args:
+        contact: the Contact.
+        name: of the job.
+
+    Attributes:
+        is_cancelled: whether the project no longer needs the job, and will ignore its result.
+    """
+
+    def __init__(self, contact, name, clock):
+        self.is_cancelled = False
+        self._contact = contact
+        self._name = name
+        self._clock = clock
+        self._parts = PartSender(clock)
+        self._due = clock.now()
+        self._outputs = None
+
+    def attend(self, journal):
+        """Send a beat if one is due, without waiting. Call it ten times a second while the job's task runs.
+
+        Args:
+            journal: that task's JournalReader, or None.
+        """
+        if self._contact.obstacle():
+            return
+        answer = self._contact.end_beat()
+        if answer is not None:
+            self._take(answer)
+        is_due = self._clock.now() >= self._due or self._parts.is_urgent()
+        if is_due and not self._contact.is_beating():
+            self._due = self._clock.now() + _RETRY_PERIOD
+            ask = self._new_ask()
+            self._parts.fill(ask, journal)
+            self._contact.begin_beat(ask)
+
+    def outputs(self, attend):
+        """Return a messages.Output for each output of the job. Raises what Contact.ask does."""
+        if self._outputs is None:
+            self._outputs = self._contact.ask(self._new_ask(), 0.0, attend).outputs
+        return self._outputs
+
+    def _new_ask(self):
+        return self._contact.new_ask(self._name, messages.STARTED)
+
+    def _take(self, answer):
+        self._outputs = answer.outputs
+        self._parts.take(answer)
+        self.is_cancelled = answer.next == messages.CANCEL
+        self._due = self._clock.now() + (_UNWANTED_PERIOD if answer.delivered is None else messages.BEAT)

@@ -13,8 +13,9 @@ _ITS_RESULTS = "FROM result WHERE result.workunit = workunit.id"
 
 # Each promise, with a query for the rows that break it.
 _BREACHES = {
-    "no computer has two attempts at a workunit; one that was moved, or had a damaged file, is none": """
+    "no computer has two attempts at a workunit; one that was moved, damaged or useful is none": """
         SELECT workunit, host FROM result WHERE host IS NOT NULL AND role != 'moved' AND cause != 'damaged'
+            AND delivered_work IS NULL
         GROUP BY workunit, host HAVING count(*) > 1""",
     "a node with a script's computer has only one attempt at a workunit whose results must agree": """
         SELECT workunit, domain_name FROM result JOIN host ON host.id = result.host
@@ -36,7 +37,16 @@ _BREACHES = {
     "exactly the workunits that have ended are announced": f"""
         SELECT name FROM workunit WHERE {_HAS_ENDED} != (id IN (SELECT workunit FROM finished))""",
     "a workunit has no more attempts than it allows": f"""
-        SELECT name FROM workunit WHERE (SELECT count(*) {_ITS_RESULTS} AND role = '') > max_total_results""",
+        SELECT name FROM workunit
+        WHERE max_total_results < (
+            SELECT count(*) {_ITS_RESULTS} AND role = '' AND delivered_work IS NULL)""",
+    "no attempt leaves out a call that the project lacks, and a call is left for the result": f"""
+        SELECT name FROM workunit
+        WHERE delivered >= calls OR EXISTS (SELECT 1 {_ITS_RESULTS} AND first_call > delivered)""",
+    "a piece belongs to an attempt at a workunit without replicas": """
+        SELECT id FROM piece WHERE NOT EXISTS (
+            SELECT 1 FROM result JOIN workunit ON workunit.id = result.workunit
+            WHERE result.id = piece.result AND workunit.id = piece.workunit AND target_nresults = 1)""",
     "an open workunit has an open result, and one that has ended has no unsent one": f"""
         SELECT name FROM workunit WHERE CASE WHEN {_HAS_ENDED}
             THEN EXISTS (SELECT 1 {_ITS_RESULTS} AND {_UNSENT})

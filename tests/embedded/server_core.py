@@ -21,6 +21,7 @@ from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays.exchange import Exchange
 from pymw_server.embedded.validation import deadlines
 from pymw_worker import names
+from pymw_worker.formats import parts
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Ask
 
@@ -55,22 +56,30 @@ class Given(NamedTuple):
     Attributes:
         output: The name of its first output file.
         secret: With which its worker may stay; "" if it is not invited.
+        first_call: The position at which it begins; None if it delivers no parts.
     """
 
     name: str
     output: str
     secret: str = ""
+    first_call: int | None = None
 
 
 def given_in(reply: Reply) -> list[Given]:
     """Return the new jobs in a scheduler's reply."""
-    secrets = {}
+    secrets, first_calls = {}, {}
     for text in reply.blocks("workunit"):
+        first_calls[Reply(text).value("name")] = parts.first_call(Reply(text).values("open_name"))
         if invitation := re.search("<open_name>pymw_stay_([0-9a-f]{32})<", text):
             secrets[Reply(text).value("name")] = invitation[1]
     results = (Reply(text) for text in reply.blocks("result"))
     return [
-        Given(result.value("name"), result.value("file_name"), secrets.get(workunit, ""))
+        Given(
+            result.value("name"),
+            result.value("file_name"),
+            secrets.get(workunit, ""),
+            first_calls.get(workunit),
+        )
         for result in results
         if (workunit := result.value("wu_name"))  # the others only get a new deadline
     ]
@@ -122,7 +131,10 @@ class ServerCore:
         guest, self.allowance = step.guest, step.allowance
         if guest and guest.id != carrier.guest and self._is_checked:
             invariants.check_new_guest(self.db, carrier.host, carrier.name)
-        return step.action, guest and Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0))
+        if guest is None:
+            return step.action, None
+        first_call = parts.first_call(file.logical_name for file in guest.workunit.inputs)
+        return step.action, Given(guest.name, jobs.output_name(guest.name, guest.nonce, 0), "", first_call)
 
     def status(self, identity: str, now: float, time_left: float | None = None) -> dict[str, str]:
         """Answer a script that asks about its computer."""

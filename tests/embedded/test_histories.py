@@ -16,11 +16,11 @@ import pytest
 from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
-from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Input, Output, Workunit
+from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Input, Output, Workunit, output_name
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_server.embedded import private_client
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, submission
+from pymw_server.embedded.records import database, parts, submission
 from pymw_server.embedded.scheduling.request import Computer, ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.settings import Settings
@@ -33,6 +33,7 @@ from tests.support.soak import rounds
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.usual]
 
 HOSTS = 5
+CALLS = 8  # of a workunit that delivers in parts
 SETTINGS = Settings(name="Lab", url="http://127.0.0.1/pymw/", deadline_grace=1, max_in_progress=3)
 SECRET = b"secret"
 FPOPS = 1e9
@@ -85,6 +86,7 @@ class History(RuleBasedStateMachine):
         self.found: dict[str, Digest] = {}
         self.requests: list[SchedulerRequest] = []
         self.asks: list[Ask] = []
+        self.first_calls: dict[str, int] = {}  # of the uploaded results, by their files' names
         self.news: list[int] = []
         self.workunits: dict[str, Workunit] = {}
         self.sticky: list[set[str]] = [set() for _ in range(HOSTS)]
@@ -130,6 +132,7 @@ class History(RuleBasedStateMachine):
         memory: float = 100 * MB,
         data: Sequence[str] = (),
     ) -> None:
+        in_parts = quorum + more == 1 and total % 2 == 0
         workunit = Workunit(
             name=f"wu{next(self.names)}",
             inputs=(*INPUTS, *(Input(name, "pymw_data_0", sticky=True) for name in data)),
@@ -142,6 +145,8 @@ class History(RuleBasedStateMachine):
             max_total_results=max(total, quorum + more),
             rsc_fpops_est=length[0],
             delay_bound=length[1],
+            in_parts=in_parts,
+            calls=CALLS if in_parts else 1,
         )
         self.workunits[workunit.name] = workunit
         assert self.server.submit([workunit], self.now) == 1
@@ -252,6 +257,7 @@ class History(RuleBasedStateMachine):
         self.reports[job.host].append(ReportedResult(job.own.name, 0, 5, 1.0, 1.0, "", files))
 
     def upload(self, result: Given, value: str) -> Digest:
+        self.first_calls.setdefault(result.output, result.first_call or 0)
         return self.found.setdefault(result.output, Digest(1, value, hashlib.sha256(value.encode()).digest()))
 
     @precondition(lambda self: self.jobs)
@@ -311,6 +317,42 @@ class History(RuleBasedStateMachine):
             ask = self.about(job, messages.DROPPED if job.held else "", left)
             job.held = None
             self.send(job, ask, lose)
+
+    def with_parts(self) -> list[Job]:
+        holding = [job for job in self.workers() if job.is_lasting and job.held]
+        return [job for job in holding if job.held.first_call is not None]
+
+    @precondition(lambda self: self.with_parts())
+    @rule(
+        data=st.data(),
+        skipped=st.sampled_from([0, 0, 1, 2]),
+        calls=st.integers(1, 4),
+        pieces=st.sampled_from([[0, 1], [0, 0, 1], [0], [1]]),
+    )
+    def deliver_part(self, data: st.DataObject, skipped: int, calls: int, pieces: list[int]) -> None:
+        """A part's two bytes name its calls. Pieces, and earlier parts, may be lost or repeated."""
+        job = data.draw(st.sampled_from(self.with_parts()))
+        first = job.held.first_call + skipped
+        content = bytes([first, first + calls])
+        for offset in pieces:
+            ask = self.about(job, messages.STARTED if job.held == job.own else messages.RUNNING, left=100)
+            ask.piece = messages.Piece(content.hex(), *content, 2, offset, content[offset : offset + 1])
+            self.send(job, ask, lose=True)
+
+    @invariant()
+    def the_project_has_every_call_that_is_not_made_again(self) -> None:
+        rows = self.server.db.execute("""
+            SELECT workunit.name, delivered, result.name, nonce
+            FROM workunit LEFT JOIN result ON result.id = canonical WHERE calls > 1""")
+        for name, delivered, canonical, nonce in rows.fetchall():
+            contents, present = dict[str, bytes](), set[int]()
+            for piece in parts.pieces(self.server.db, {name: 0}):
+                contents[piece.part] = contents.get(piece.part, b"") + piece.data
+                if piece.is_last:
+                    first, end = contents[piece.part]
+                    present.update(range(first, end))
+            needed = self.first_calls[output_name(canonical, nonce, 0)] if canonical else delivered
+            assert present >= set(range(needed))
 
     @precondition(lambda self: self.asks)
     @rule(data=st.data())

@@ -10,12 +10,12 @@ import logging
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Comparison, Computer, Overview, PlatformOffer
+from pymw.boinc.protocol.abilities import Comparison, Computer, Overview, Piece, PlatformOffer
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -161,6 +161,12 @@ class EmbeddedBackend(Backend):
             yield from messages
             has_more = bool(messages)
 
+    def delivered_calls(self, batch: str) -> Mapping[str, int]:
+        return self._project.delivered_calls(f"{batch}_")
+
+    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+        return self._project.pieces(after)
+
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         with suppress(ProjectError):  # a page is not worth a program's tasks
             return self._project.note_calls(batch, functions, earlier)
@@ -247,5 +253,7 @@ def _ended(finished: Finished) -> FinishedJob:
             by=endings.facts(outcome.by),
             files=files.get(names.FILES),
             is_removed=names.RESULT not in files,
+            has_parts=finished.has_parts,
         )
-    return endings.failed(finished.name, outcome.mask, outcome.attempts)
+    failed = endings.failed(finished.name, outcome.mask, outcome.attempts)
+    return replace(failed, has_parts=finished.has_parts)

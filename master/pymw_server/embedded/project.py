@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
+from pymw.boinc.protocol.abilities import Piece
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -49,6 +50,7 @@ from pymw_server.embedded.records import (
     job_queries,
     messages,
     packaging,
+    parts,
     programs,
     removal,
     submission,
@@ -455,6 +457,16 @@ class Project:
         """Return the messages of running tasks after a given one; see messages.since."""
         with self._reading() as db:
             return messages.since(db, last, prefix)
+
+    def delivered_calls(self, prefix: str) -> dict[str, int]:
+        """Return how many calls unfinished jobs have delivered; see parts.delivered_calls."""
+        with self._reading() as db:
+            return parts.delivered_calls(db, prefix)
+
+    def pieces(self, after: Mapping[str, int]) -> list[Piece]:
+        """Return the next pieces of some jobs' parts; see parts.pieces."""
+        with self._reading() as db:
+            return parts.pieces(db, after)
 
     def note_calls(
         self, batch: str, counts: Mapping[str, FunctionCounts], earlier: Sequence[str] = ()

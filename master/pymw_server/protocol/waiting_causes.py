@@ -32,7 +32,7 @@ _ALL_LEFT = (
 )
 _CUT_OFF = (
     "it was cut off {times} times because its computer left, after at most {longest}: if that was the time "
-    "limit of batch jobs, give them more time, or make the calls shorter"
+    "limit of batch jobs, give them more time, or {remedy}"
 )
 _CUT_OFF_ON_SHARED_DISK = (
     "it was cut off {times} times because its computer left, after at most {longest}: it continues from its "
@@ -42,6 +42,7 @@ _TOO_LONG = (
     "it may take {needed}, but its batch job had only {left} left, and no other computer had the time: "
     "submit jobs with a longer time limit, or make the calls shorter"
 )
+_CUT_OFF_TOGETHER = "pass chunksize=1 to the map, because {calls} calls begin again together each time"
 _PAUSING = (
     "BOINC pauses again and again on {name}; if nobody uses that computer, the cause is its setting "
     '"Suspend when non-BOINC CPU usage is above", because BOINC takes short processes for other programs'
@@ -197,6 +198,7 @@ class JobFacts:
         cut_offs: for how many seconds it had been computed, each time that its computer left.
         has_shared_disk: whether it has the option shared_disk.
         refusal: why a computer cannot use that disk; "" if all can.
+        whole_calls: how many of its calls begin again after that.
     """
 
     holders: Sequence[Holder] = ()
@@ -217,6 +219,7 @@ class JobFacts:
     cut_offs: Sequence[float] = ()
     has_shared_disk: bool = False
     refusal: str = ""
+    whole_calls: int = 1
 
 
 def _no_computer(url: str) -> str:
@@ -358,7 +361,10 @@ def _with_cut_offs(reason: Reason, job: JobFacts) -> Reason:
     if len(cut_offs) < 2:
         return reason
     words = _CUT_OFF_ON_SHARED_DISK if job.has_shared_disk else _CUT_OFF
-    advice = words.format(times=len(cut_offs), longest=duration(max(cut_offs)))
+    remedy = "make the calls shorter"
+    if job.whole_calls > 1:
+        remedy = _CUT_OFF_TOGETHER.format(calls=job.whole_calls)
+    advice = words.format(times=len(cut_offs), remedy=remedy, longest=duration(max(cut_offs)))
     return replace(reason, kind="cut-off", text=f"{reason.text}; {advice}", is_fixable=True)
 
 

@@ -213,6 +213,36 @@ class RelaysMessages:
         return ""
 
 
+@dataclass(frozen=True)
+class Piece:
+    """Some bytes of a part (pymw_worker/formats/parts.py).
+
+    Attributes:
+        number: Later pieces have higher ones.
+        part: A name that only the pieces of this part have.
+        host: The number of the computer that has sent it.
+    """
+
+    job: str
+    number: int
+    part: str
+    is_last: bool
+    host: int
+    data: bytes
+
+
+class KeepsParts:
+    """Keeps the calls that jobs deliver while they run."""
+
+    def delivered_calls(self, batch: str) -> Mapping[str, int]:
+        """Return how many of their first calls a batch's unfinished jobs have delivered, if any."""
+        return {}
+
+    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+        """Return the next pieces of some jobs, given the number of the last one that was read of each."""
+        return ()
+
+
 class AsksToCompare:
     """Lets the program decide whether results agree."""
 

@@ -86,7 +86,7 @@ class Job:
         blobs_size: the bytes in these.
         layers, platforms: more inputs, and the platforms for which these were chosen.
         layers_disk: bytes that its layers take on a computer.
-        function, calls, network, priority, shared_disk, is_transient: as in Workunit.
+        function, calls, in_parts, network, priority, shared_disk, is_transient: as in Workunit.
     """
 
     name: str
@@ -107,6 +107,7 @@ class Job:
     lifetimes: Mapping[str, int] = field(default_factory=dict)
     blobs_size: int = 0
     shared_disk: str = ""
+    in_parts: bool = False
 
     @property
     def runs_on(self) -> tuple[str, ...]:
@@ -156,6 +157,7 @@ class Job:
             platforms=self.runs_on,
             function=self.function,
             calls=self.calls,
+            in_parts=self.in_parts,
             network=self.network,
             shared_disk=self.shared_disk,
             priority=float(max(-HIGHEST_PRIORITY, min(self.priority, HIGHEST_PRIORITY))),
@@ -211,6 +213,7 @@ class FinishedJob:
         disagreeing: the results, if too few of them agree.
         is_removed: whether it has succeeded, but the project no longer has its result.
         is_unreachable: whether this program has given up fetching its outcome, which the project keeps.
+        has_parts: whether the project has calls of it that its result may lack.
     """
 
     name: str
@@ -225,12 +228,14 @@ class FinishedJob:
     files: Path | None = None
     is_removed: bool = False
     is_unreachable: bool = False
+    has_parts: bool = False
 
 
 class Backend(
     abilities.StatesOffers,
     abilities.HasLimits,
     abilities.RelaysMessages,
+    abilities.KeepsParts,
     abilities.AsksToCompare,
     abilities.ExplainsWaiting,
     ABC,

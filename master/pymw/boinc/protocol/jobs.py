@@ -40,6 +40,7 @@ _ADDED = {
     "gpu": "",
     "gpu_memory": 0,
     "shared_disk": "",
+    "in_parts": False,
 }
 
 # Clients keep sticky files forever, unless the server limits the time after their last use.
@@ -135,6 +136,7 @@ class Workunit:
         platforms: only app versions of these may run it; empty: all may.
         gpu, gpu_memory: what its graphics card must be for, "" if it needs none; and its least bytes.
         shared_disk: a digest of the Python and the directories that its computer must see; "" for none.
+        in_parts: whether it may deliver finished calls while it runs, and be sent again without these.
         function, calls: the name of the function that it calls, and how often. They are not a part of its
             text.
         network: whether its task may use the network, and so may have effects; None if that is unknown. This
@@ -166,6 +168,7 @@ class Workunit:
     gpu: str = ""
     gpu_memory: int = 0
     shared_disk: str = ""
+    in_parts: bool = False
     function: str = field(default="", compare=False)
     calls: int = field(default=1, compare=False)
     network: bool | None = field(default=None, compare=False)
@@ -195,6 +198,8 @@ class Workunit:
             raise ProjectError(
                 f"{self.batch[:200]!r} cannot name a batch: use one line of at most 200 characters"
             )
+        if self.in_parts and (self.target_nresults > 1 or not self.inputs):
+            raise ProjectError(f"the workunit {self.name} needs an input and no replicas to deliver in parts")
         self._check_files()
         self._check_limits()
 

@@ -46,6 +46,7 @@ def job(workunit: Workunit) -> str:
         # Older projects treat every <alike> as true.
         f"<alike>{workunit.alike if workunit.alike == VERSION else ''}</alike>\n" if workunit.alike else "",
         "<by_program/>\n" if workunit.by_program else "",
+        "<in_parts/>\n" if workunit.in_parts else "",
         element("runtime", workunit.runtime) if workunit.runtime else "",
         element("gpu", workunit.gpu) + element("gpu_memory", workunit.gpu_memory) if workunit.gpu else "",
         element("shared_disk", workunit.shared_disk) if workunit.shared_disk else "",

@@ -23,7 +23,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.abilities import Comparison, Overview
+from pymw.boinc.protocol.abilities import Comparison, Overview, Piece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     FinishedJob,
@@ -322,6 +322,15 @@ class RemoteBackend(DescribedBackend):
         except (Unreachable, Rejected, ReplyTooLarge) as error:
             log.info("cannot get messages of running tasks now: %s", error)
             return []
+
+    def delivered_calls(self, batch: str) -> Mapping[str, int]:
+        try:
+            return self._quick_rpc.delivered_calls(batch) if self.is_embedded else {}
+        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
+            return {}
+
+    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+        return self._rpc.pieces(after)
 
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:
         try:

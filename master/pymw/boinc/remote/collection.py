@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Executor
+from dataclasses import replace
 from pathlib import Path
 
 from pymw_worker.boinc.exit_codes import true_status
@@ -156,9 +157,9 @@ class Collection:
             return FinishedJob(job, reason=endings.failure_reason(job, ErrorMask.CANCELLED), cancelled=True)
         try:
             fields = self._rpc.completed_job(job)
-            if self._jobs.status(job) == DONE:
-                return self._success(job, fields)
-            return self._failure(job, fields)
+            read = self._success if self._jobs.status(job) == DONE else self._failure
+            finished = read(job, fields)
+            return finished and replace(finished, has_parts=bool(fields.integer("has_parts")))
         except (Rejected, ReplyTooLarge) as error:
             is_gone = isinstance(error, Rejected) and error.reason.startswith(_NO_JOB)
             if is_gone and self._jobs.status(job) != ERROR:

@@ -134,7 +134,8 @@ class News:
                 with suppress(OSError):
                     path.unlink()
             return None
-        return FinishedJob(job, paths[names.RESULT], paths[names.LOG], by=_by(Fields(fields.get("by", ""))))
+        by, has_parts = _by(Fields(fields.get("by", ""))), bool(fields.integer("has_parts"))
+        return FinishedJob(job, paths[names.RESULT], paths[names.LOG], by=by, has_parts=has_parts)
 
 
 def _by(fields: Fields) -> dict[str, str]:

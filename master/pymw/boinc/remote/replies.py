@@ -6,11 +6,13 @@ output of tasks. So they are read element by element (pymw.boinc.protocol.markup
 
 from __future__ import annotations
 
+import base64
 import html
 import re
 from dataclasses import dataclass
 
 from pymw.boinc.protocol import endings
+from pymw.boinc.protocol.abilities import Piece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.remote import limits
@@ -99,6 +101,22 @@ def first_element(text: str, tag: str) -> str:
 def elements_named(text: str, tag: str) -> list[Fields]:
     """Return the fields of each element of this name."""
     return [Fields(content) for name, content in elements(text) if name == tag]
+
+
+def piece(fields: Fields) -> Piece:
+    """Read a piece of a part. Damaged data count as none, so that the part is refused."""
+    try:
+        data = base64.b64decode(fields.get("data", ""))
+    except ValueError:
+        data = b""
+    return Piece(
+        job=fields.name("job_name"),
+        number=fields.integer("number", high=LARGEST_ID),
+        part=fields.name("part"),
+        is_last=bool(fields.integer("is_last")),
+        host=fields.integer("hostid", high=LARGEST_ID),
+        data=data,
+    )
 
 
 def stderr(fields: Fields) -> str:

@@ -16,6 +16,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
+from pymw.boinc.protocol.abilities import Piece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
@@ -192,6 +193,19 @@ class Rpc:
             if tag == "message"
         ]
         return Fields(content).integer("last_message", last, high=LARGEST_ID), messages
+
+    def delivered_calls(self, batch: str) -> dict[str, int]:
+        """Ask an embedded project what Backend.delivered_calls returns."""
+        content = self._query("query_delivered", element("batch_name", batch))
+        return {job.name("job_name"): job.integer("calls") for job in replies.elements_named(content, "job")}
+
+    def pieces(self, after: Mapping[str, int]) -> list[Piece]:
+        """Ask an embedded project what Backend.pieces returns."""
+        wanted = [
+            block("job", element("job_name", job), element("after", number)) for job, number in after.items()
+        ]
+        content = self._query("query_pieces", *wanted)
+        return [replies.piece(fields) for fields in replies.elements_named(content, "piece")]
 
     def wait_for_jobs(self, programs: Iterable[str], sequence: int, seconds: float) -> str:
         """Wait until jobs of these programs' batches have ended after `sequence`; see news.py.

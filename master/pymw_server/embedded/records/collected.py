@@ -49,6 +49,7 @@ def release(db: sqlite3.Connection, layout: Layout, workunits: Sequence[str]) ->
         # The program releases its large data itself, because it may use them again.
         inputs += [file.file for file in workunit.inputs if not file.sticky and not is_blob_file(file.file)]
         outputs += _outputs(db, row["id"], workunit)
+        db.execute("DELETE FROM piece WHERE workunit = ?", (row["id"],))
     input_files.drop_finished(db, layout, inputs)
     return [name for name in workunits if name not in needed], Leftovers(outputs=outputs)
 

@@ -15,7 +15,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
 from pymw_packager.names import platform_of
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import problems, tallies
+from pymw_server.embedded.records import parts, problems, tallies
 from pymw_server.embedded.records.hosts import is_scripts
 from pymw_server.embedded.records.schema import HAS_LEFT
 
@@ -38,12 +38,16 @@ class Failure:
 
 @dataclass(frozen=True, slots=True)
 class Finished:
-    """A workunit that has ended. Later ones have a higher `sequence`."""
+    """A workunit that has ended. Later ones have a higher `sequence`.
+
+    With `has_parts`, the project has calls of it that its outcome may lack.
+    """
 
     sequence: int
     name: str
     batch: str
     outcome: Success | Failure
+    has_parts: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -203,7 +207,8 @@ def hosts(db: sqlite3.Connection, limit: int = -1) -> list[HostSummary]:
 
 
 def _finished(db: sqlite3.Connection, layout: Layout, row: sqlite3.Row) -> Finished:
-    return Finished(row["sequence"], row["name"], row["batch"], _outcome(db, layout, row))
+    has_parts = row["delivered"] > 0 and parts.exist(db, row["id"])
+    return Finished(row["sequence"], row["name"], row["batch"], _outcome(db, layout, row), has_parts)
 
 
 def _outcome(db: sqlite3.Connection, layout: Layout, workunit: sqlite3.Row) -> Success | Failure:

@@ -28,6 +28,7 @@ OVER = f"state = {State.OVER:d}"
 SUCCESS = f"outcome = {Outcome.SUCCESS:d}"
 ACTIVE = "stage IN ('', 'computing')"  # earlier releases have left the stage empty
 HAS_LEFT = "last_rpc < 0"  # for rows of `host` (departures.py)
+HAS_OPEN_PARTS = "delivered > 0 AND canonical IS NULL AND error_mask = 0"  # for rows of `workunit`
 
 
 def program_of(row: str) -> str:
@@ -166,7 +167,7 @@ CREATE TABLE key_change (
 );
 """
 
-_WORKUNITS = """
+_WORKUNITS = f"""
 -- A file in the folder `download` that jobs may name (input_files.py).
 CREATE TABLE input_file (
     name TEXT PRIMARY KEY,
@@ -199,6 +200,8 @@ CREATE TABLE workunit (
     batch TEXT NOT NULL,
     created REAL NOT NULL,
 
+    delivered INTEGER NOT NULL DEFAULT 0,  -- how many of its first calls have come in parts (parts.py)
+
     -- How it has ended, which happens once.
     canonical INTEGER,  -- the id of the result that was accepted
     raised INTEGER NOT NULL DEFAULT 0,  -- whether that result is an exception: for BOINC, a success
@@ -223,6 +226,7 @@ CREATE TABLE workunit (
     job TEXT NOT NULL  -- jobs.Workunit as JSON
 );
 CREATE INDEX workunit_batch ON workunit (batch);
+CREATE INDEX workunit_in_parts ON workunit (name) WHERE {HAS_OPEN_PARTS};
 CREATE INDEX workunit_failed ON workunit (id) WHERE error_mask != 0;
 CREATE INDEX workunit_without_value ON workunit (id) WHERE error_mask != 0 OR raised;
 
@@ -265,6 +269,11 @@ CREATE TABLE result (
     worked REAL NOT NULL DEFAULT 0,  -- for how long it has been computed
     remaining REAL,  -- the client's last estimate of the time that it still takes
     stalled REAL,  -- since when it should run, and does not
+
+    -- The calls that it delivers while it runs (parts.py).
+    first_call INTEGER NOT NULL DEFAULT 0,  -- the position at which it begins
+    part_bytes INTEGER NOT NULL DEFAULT 0,
+    delivered_work REAL,  -- `worked` when it has last delivered new calls; NULL if it never has
 
     -- Its parts of program.used, and of program.advance while it is in progress.
     charged REAL NOT NULL DEFAULT 0,
@@ -324,6 +333,19 @@ CREATE TABLE message (
 CREATE INDEX message_result ON message (result);
 CREATE INDEX message_workunit ON message (workunit);
 
+-- Some bytes of a part (parts.py). A program remembers the last id that it has read of each workunit.
+CREATE TABLE piece (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    workunit INTEGER NOT NULL,
+    result INTEGER NOT NULL,
+    part TEXT NOT NULL,  -- the name that its worker has given the part
+    first_call INTEGER NOT NULL,  -- of the part
+    is_last INTEGER NOT NULL,
+    data BLOB NOT NULL
+);
+CREATE INDEX piece_workunit ON piece (workunit);
+CREATE INDEX piece_part ON piece (result, part);
+
 -- A file that has not arrived, although its result is finished (undelivered.py).
 CREATE TABLE undelivered (
     result INTEGER NOT NULL,
@@ -372,6 +394,7 @@ CREATE TABLE stay (
 );
 CREATE INDEX stay_host ON stay (host);
 CREATE INDEX stay_staying ON stay (address) WHERE began IS NOT NULL AND ended IS NULL;
+CREATE INDEX stay_connected ON stay (address) WHERE address != '' AND ended IS NULL;
 """
 
 _PROGRAMS = """

@@ -16,6 +16,8 @@ from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_worker.stay import messages
 
+from pymw_server.embedded.records import parts
+
 STAYING = "began IS NOT NULL AND ended IS NULL"  # for rows of `stay`
 # In a stay's last seconds, its client gets the next job for that processor (stays/client_queue.py). A client
 # asks every five to seven seconds, so it has two chances.
@@ -28,6 +30,7 @@ SUSPENDED_SINCE = f"CASE WHEN result.stalled < {HEARD} - {messages.SILENCE} THEN
 
 _HELD = f"""
 SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,
+    result.first_call, workunit.delivered,
     result.state = {State.IN_PROGRESS:d} AS is_in_progress,
     (result.state = {State.IN_PROGRESS:d} OR result.outcome = {Outcome.NO_REPLY:d})
         AND workunit.error_mask = 0 AS is_needed
@@ -110,6 +113,7 @@ class HeldJob:
     Attributes:
         sent: Unix time.
         is_needed: Whether a client would be left to finish it, as it is even after its deadline.
+        delivered: How many of its workunit's first calls the project has.
     """
 
     id: int
@@ -119,6 +123,7 @@ class HeldJob:
     workunit: Workunit
     is_in_progress: bool = True
     is_needed: bool = True
+    delivered: int = 0
 
 
 _COLUMNS = [each.name for each in fields(Carrier)]
@@ -168,9 +173,10 @@ def held(db: sqlite3.Connection, carrier: Carrier) -> HeldJob | None:
         name=row["name"],
         nonce=row["nonce"],
         sent=row["sent"],
-        workunit=jobs.read(row["job"]).on(row["platform"]),
+        workunit=parts.from_call(jobs.read(row["job"]).on(row["platform"]), row["first_call"]),
         is_in_progress=bool(row["is_in_progress"]),
         is_needed=bool(row["is_needed"]),
+        delivered=row["delivered"],
     )
 
 

@@ -59,6 +59,12 @@ WHEN NOT NEW.raised AND (SELECT problem FROM result WHERE id = NEW.canonical) !=
     UPDATE workunit SET raised = 1 WHERE id = NEW.id;
 END;
 
+-- A result with values repeats the calls of its own parts.
+CREATE TRIGGER parts_repeated AFTER UPDATE OF canonical ON workunit WHEN NEW.calls > 1 BEGIN
+    DELETE FROM piece WHERE result = NEW.canonical
+        AND first_call >= (SELECT first_call FROM result WHERE id = NEW.canonical AND problem = '');
+END;
+
 CREATE TRIGGER workunit_ended AFTER UPDATE OF canonical, raised, error_mask ON workunit BEGIN
     UPDATE tally SET succeeded = succeeded + {_change(HAS_VALUE)}, failed = failed + {_change(HAS_FAILED)};
     UPDATE batch_tally SET done = done + {_change(HAS_VALUE)}, failed = failed + {_change(HAS_FAILED)},
@@ -181,11 +187,13 @@ def _share(row: str) -> dict[str, str]:
     """Return the SQL for what a result adds to each column of time_account: nothing until it is over."""
     known = f"({row}.in_calls + {row}.starting + {row}.lost)"
     width, is_used = f"({row}.{OVER}) * {row}.width", _IS_USED.format(row)
+    spent = f"max({row}.held, {known})"
+    in_parts = f"min(coalesce({row}.delivered_work, 0), {spent})"
     return {
-        "calls": f"{width} * {is_used} * {row}.in_calls",
+        "calls": f"{width} * CASE WHEN {is_used} THEN {row}.in_calls ELSE {in_parts} END",
         "starting": f"{width} * {is_used} * {row}.starting",
         "transferring": f"{width} * {is_used} * ({row}.held - {known})",
-        "discarded": f"{width} * CASE WHEN {is_used} THEN {row}.lost ELSE max({row}.held, {known}) END",
+        "discarded": f"{width} * CASE WHEN {is_used} THEN {row}.lost ELSE {spent} - {in_parts} END",
         "attempts": f"({row}.{OVER})",
     }
 

@@ -49,7 +49,7 @@ from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
-_WORKUNIT = "SELECT id, min_quorum, delay_bound, job FROM workunit WHERE name = ?"
+_WORKUNIT = "SELECT id, min_quorum, delay_bound, job, calls, delivered FROM workunit WHERE name = ?"
 _RESULTS = f"""
 SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_end,
     {load_pauses.IS_PAUSING} AS is_pausing,
@@ -58,7 +58,8 @@ SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_
     (SELECT since FROM pause WHERE result = result.id AND reason = '') AS suspended,
     {stays.HEARD} AS heard, {stays.SUSPENDED_SINCE} AS guest_suspended
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
-_CALL = "SELECT id AS workunit, job, calls, function FROM workunit WHERE id = ?"
+_CALL = """
+SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM workunit WHERE id = ?"""
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
@@ -240,7 +241,8 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         is_untried=not deadlines.is_tried_by_all(db, settings, workunit["id"], now),
         is_per_account=settings.one_result_per_account,
         was_sent=any(row["host"] is not None for row in rows),
-        cut_offs=[row["worked"] for row in rows if row["cause"] == Cause.LEFT.value],
+        cut_offs=_cut_offs(rows, workunit["delivered"]),
+        whole_calls=1 if workunit["delivered"] else workunit["calls"],
         until=max(unsent, default=None),
         wrong_clocks=_wrong_clocks(rows),
         problem=next(
@@ -325,6 +327,12 @@ def _unmet(db: sqlite3.Connection, workunit: jobs.Workunit, now: float) -> str:
 def _fits(db: sqlite3.Connection, job: str, now: float) -> bool:
     """Return whether a known computer has what a workunit needs, given its column `job`."""
     return not _unmet(db, jobs.read(job), now)
+
+
+def _cut_offs(results: Sequence[sqlite3.Row], delivered: int) -> list[float]:
+    """Return JobFacts.cut_offs. Those before the job's last progress do not count."""
+    in_vain = [row for row in results if row["first_call"] == delivered]
+    return [row["worked"] for row in in_vain if row["cause"] == Cause.LEFT.value]
 
 
 def _wrong_clocks(results: Sequence[sqlite3.Row]) -> list[int]:

@@ -86,7 +86,7 @@ class FinishedJobs:
 
 def _job(finished: Finished) -> str:
     outcome = finished.outcome
-    status = element("job_name", finished.name)
+    status = element("job_name", finished.name) + element("has_parts", int(finished.has_parts))
     if not isinstance(outcome, Success):
         return block("job", status, element("status", "ERROR"))
     return block("job", status, element("status", "DONE"), *_outputs(outcome))

@@ -46,6 +46,7 @@ def read_job(text: str) -> Workunit:
         cores=job_fields.integer("cores", 1),
         alike=VERSION if job_fields.get("alike") == VERSION else "alike" in job_fields,
         by_program="by_program" in job_fields,
+        in_parts="in_parts" in job_fields,
         runtime=job_fields.name("runtime") if "runtime" in job_fields else "",
         gpu=job_fields.name("gpu"),
         gpu_memory=job_fields.integer("gpu_memory", 0, 0, 2**53),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import html
 import sqlite3
 import time
@@ -14,7 +15,7 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw_packager.names import APP
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import job_queries, messages, packaging, time_shares, waiting
+from pymw_server.embedded.records import job_queries, messages, packaging, parts, time_shares, waiting
 from pymw_server.embedded.records.job_queries import Success
 from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.rpc.batches import Batch
@@ -121,13 +122,14 @@ def query_completed_job(db: sqlite3.Connection, layout: Layout, request: str) ->
     if not finished:
         raise Refusal("no such job, or it has not ended")
     outcome = finished[0].outcome
+    has_parts = element("has_parts", int(finished[0].has_parts))
     if isinstance(outcome, Success):
         canonical = db.execute("SELECT id FROM result WHERE name = ?", (outcome.by.name,)).fetchone()["id"]
         summary = element("error_mask", 0) + element("canonical_resultid", canonical)
-        return block("completed_job", summary, _attempt(outcome.by, outcome.by.stderr))
+        return block("completed_job", summary, has_parts, _attempt(outcome.by, outcome.by.stderr))
     ended = endings.failed(name, outcome.mask, outcome.attempts)
     attempt = _attempt(outcome.attempts[-1], ended.stderr) if outcome.attempts else ""
-    return block("completed_job", element("error_mask", int(outcome.mask)), attempt)
+    return block("completed_job", element("error_mask", int(outcome.mask)), has_parts, attempt)
 
 
 def query_comparisons(db: sqlite3.Connection, layout: Layout, request: str) -> str:
@@ -151,6 +153,32 @@ def query_messages(db: sqlite3.Connection, layout: Layout, request: str) -> str:
     last, new = messages.since(db, last, fields.name("batch_name") + "_")
     return element("last_message", last) + "".join(
         block("message", element("job_name", job), task_messages.text(message)) for job, message in new
+    )
+
+
+def query_delivered(db: sqlite3.Connection, layout: Layout, request: str) -> str:
+    """Return how many calls a program's unfinished jobs have delivered."""
+    delivered = parts.delivered_calls(db, Fields(request).name("batch_name") + "_")
+    return "".join(
+        block("job", element("job_name", job), element("calls", calls)) for job, calls in delivered.items()
+    )
+
+
+def query_pieces(db: sqlite3.Connection, layout: Layout, request: str) -> str:
+    """Return the next pieces of some jobs' parts."""
+    wanted = [Fields(text) for tag, text in elements(request) if tag == "job"]
+    after = {job.name("job_name"): job.integer("after", high=_LARGEST_ID) for job in wanted}
+    return "".join(
+        block(
+            "piece",
+            element("job_name", piece.job),
+            element("number", piece.number),
+            element("part", piece.part),
+            element("is_last", int(piece.is_last)),
+            element("hostid", piece.host),
+            element("data", base64.b64encode(piece.data).decode()),
+        )
+        for piece in parts.pieces(db, after)
     )
 
 
@@ -237,5 +265,7 @@ QUERIES: dict[str, Query] = {
     "query_completed_job": query_completed_job,
     "query_comparisons": query_comparisons,
     "query_messages": query_messages,
+    "query_delivered": query_delivered,
+    "query_pieces": query_pieces,
     "query_advice": query_advice,
 }

@@ -43,11 +43,16 @@ _ACTIVE = (Stage.COMPUTING.value, Stage.HELD.value)
 
 _COMPUTER = """
 SELECT id, fpops, processors, usage, last_rpc, period, paused_since, script_heard, allocation_end FROM host"""
-_LONGEST_CUT_OFF = f"SELECT max(worked) FROM result WHERE workunit = ? AND cause = '{Cause.LEFT.value}'"
+_LONGEST_CUT_OFF = f"""
+SELECT max(worked) FROM result JOIN workunit ON workunit.id = result.workunit
+WHERE workunit = ? AND cause = '{Cause.LEFT.value}' AND first_call = delivered"""
 _RECENT = f"{_COMPUTER} WHERE last_rpc > ? ORDER BY last_rpc DESC LIMIT {_MOST_HOSTS}"
+# A job that delivers in parts counts as one of its remaining calls, which began at its last delivery.
 _COLUMNS = f"""
-    result.id, result.workunit, result.host, result.card, result.stage, result.sent, result.worked,
-    result.stay, result.started, result.stalled, workunit.job, workunit.calls, workunit.function,
+    result.id, result.workunit, result.host, result.card, result.stage, result.sent,
+    max(0, result.worked - coalesce(delivered_work, 0)) AS worked,
+    result.started + coalesce(delivered_work, 0) AS started, workunit.calls - workunit.delivered AS calls,
+    result.stay, result.stalled, workunit.job, workunit.function, workunit.delivered,
     workunit.min_quorum, {program_of("workunit")} AS program,
     (SELECT since FROM pause WHERE result = result.id) AS set_aside,
     coalesce({stays.HEARD}, result.sent) AS heard,
@@ -198,15 +203,18 @@ class Predictor:
         return max(_UNKNOWN_SECONDS, 2 * computer.longest_run.get(function, 0.0))
 
     def call_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
-        """Return how much of an allocation one call needs, given its `workunit`, `job` and `calls`.
+        """Return how much of an allocation a job's next call needs.
 
         That is the most that was declared, learned, or computed before a cut-off; 0 if nothing is known.
+
+        Args:
+            row: Has the job's `workunit`, `job`, its `delivered` calls and its other `calls`.
         """
         lengths = [self.seconds(computer, function, self.pace(function).operations)]
         operations = jobs.read(row["job"]).rsc_fpops_est
         if operations != UNKNOWN_FPOPS:  # a script's client has run no benchmark, and claims to be slow
-            lengths.append(operations / TYPICAL_FPOPS / row["calls"])
-        if row["calls"] == 1:
+            lengths.append(operations / TYPICAL_FPOPS / (row["delivered"] + row["calls"]))
+        if row["calls"] == 1 or row["delivered"]:
             (cut_off,) = self._db.execute(_LONGEST_CUT_OFF, (row["workunit"],)).fetchone()
             lengths.append(cut_off or 0.0)
         return max(lengths)

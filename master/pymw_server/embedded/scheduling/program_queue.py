@@ -24,7 +24,8 @@ _MAX_POSTPONED = 64
 
 COLUMNS = """
 result.id, result.name, result.nonce, result.workunit, result.created, result.stage, result.program,
-result.priority, result.retry, workunit.job, workunit.function, workunit.calls, workunit.network,
+result.priority, result.retry, workunit.job, workunit.function, workunit.network,
+workunit.calls - workunit.delivered AS calls, workunit.delivered,
 workunit.too_little_memory, alike.kind"""
 JOINS = "CROSS JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"
 _UNSENT = f"""

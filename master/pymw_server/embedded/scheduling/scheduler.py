@@ -58,6 +58,7 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host, TooManyHosts
 from pymw_server.embedded.records.input_files import Staged
+from pymw_server.embedded.records.parts import begin_attempt
 from pymw_server.embedded.scheduling import (
     installation,
     job_log,
@@ -525,9 +526,8 @@ class Scheduler:
                 self._forget(jobs.output_name(row["name"], row["nonce"], position))
             deadline, nonce = now + workunit.delay_bound, jobs.new_nonce()
             db.execute("UPDATE result SET deadline = ?, nonce = ? WHERE id = ?", (deadline, nonce, row["id"]))
-            resent.append(
-                Assignment(row["name"], nonce, deadline, workunit.on(version.platform), version, row["card"])
-            )
+            workunit = begin_attempt(db, row["id"], workunit.on(version.platform))
+            resent.append(Assignment(row["name"], nonce, deadline, workunit, version, row["card"]))
         return resent
 
     def _key(self, db: sqlite3.Connection) -> str:

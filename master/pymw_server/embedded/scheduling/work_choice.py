@@ -25,7 +25,7 @@ from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import State
 
-from pymw_server.embedded.records import programs, shared_disks
+from pymw_server.embedded.records import parts, programs, shared_disks
 from pymw_server.embedded.records.app_versions import AppVersion, for_workunit
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import homogeneous, learning, splitting
@@ -500,7 +500,7 @@ class ResultQueue:
         else:  # records/stages.py sets its stage
             db.execute(_SEND, {**values, "stay": "", "stage": "", "started": None})
             receiver.make_room(offer.workunit)
-        workunit = offer.workunit.on(version.platform)
+        workunit = parts.begin_attempt(db, result["id"], offer.workunit.on(version.platform))
         if _is_to_split(db, offer, search.wanted):
             workunit = splitting.marked(workunit)
         name, nonce = result["name"], result["nonce"]

@@ -22,6 +22,7 @@ from pymw_server.embedded.records import (
     hosts,
     last_requests,
     messages,
+    parts,
     processor_time,
     stays,
     undelivered,
@@ -52,8 +53,12 @@ _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its proc
 
 _RETURNS = f"""
 SELECT count(*) FROM workunit JOIN result ON result.workunit = workunit.id
-WHERE workunit.name = ? AND result.stay != '' AND result.role = '{Role.MOVED.value}'"""
-_CONNECTED = f"SELECT count(*), total(address = ?) FROM stay WHERE {stays.STAYING} AND heard > ?"
+WHERE workunit.name = ? AND result.stay != '' AND result.role = '{Role.MOVED.value}'
+    AND result.delivered_work IS NULL"""
+_OTHERS_CONNECTED = """
+SELECT count(*), total(address = ?) FROM stay
+WHERE address != '' AND ended IS NULL AND heard > ? AND name != ?"""
+_IS_REPORTED = "SELECT 1 FROM result WHERE id = ? AND received IS NOT NULL"
 _ACTIVE_TIME = "SELECT active_time FROM host WHERE id = ?"
 _IN_PROGRESS = f"state = {State.IN_PROGRESS:d}"
 _START = f"""
@@ -86,12 +91,15 @@ class Next:
     needed: float = 0.0
     disk: float | None = None
     held: Collection[str] = ()
+    delivered: int | None = None
+    received: int | None = None
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
         """Return it as a message, given its guest as one."""
         answer = wire.Answer(self.action, job)
         answer.allowance, answer.needed = self.allowance, self.needed
         answer.disk = self.disk
+        answer.delivered, answer.received = self.delivered, self.received
         return answer
 
 
@@ -134,7 +142,8 @@ class Exchange:
             return LEAVE
         carrier = worker.carrier
         if ask.state == wire.STARTED:
-            return self._note_start(db, worker, now)
+            self._note_start(db, worker, now)
+            return self._answer_own_task(db, carrier, ask, address, now)
         if ask.state == wire.BUSY:
             if ask.stderr:
                 undelivered.note_worker(db, carrier, ask.stderr, now)
@@ -253,23 +262,52 @@ class Exchange:
         held = HeldJob(guest.id, guest.name, guest.nonce, now, guest.workunit)
         return _admit(db, worker, files, memory, held, guest.workunit.memory_bound)
 
-    def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> Next:
+    def _note_start(self, db: sqlite3.Connection, worker: _Worker, now: float) -> None:
         carrier = worker.carrier
         if carrier.started is None and carrier.began is None:
             (active_time,) = db.execute(_ACTIVE_TIME, (carrier.host,)).fetchone()
             stays.change(db, carrier, started=now, active_time=active_time)
             db.execute(_START, (now, carrier.name))
             _clear_queue(db, worker, self._scheduler.all_versions(db), now)
-        return NOTHING
+
+    def _answer_own_task(
+        self, db: sqlite3.Connection, carrier: Carrier, ask: wire.Ask, address: str, now: float
+    ) -> Next:
+        """Answer the heartbeat of a carrier's own task."""
+        if carrier.began is not None:  # this ask is an old one
+            return NOTHING
+        own = stays.held(db, carrier)
+        if own is None or not own.is_needed:
+            return self._cancel_own_task(db, carrier, own, now)
+        is_connected = carrier.address and (carrier.heard or 0.0) > now - wire.SILENCE
+        if not is_connected and self._lack_of_connections(db, carrier, address, now):
+            return replace(_with_part(db, NOTHING, own, ask, now), delivered=None)
+        stays.change(db, carrier, heard=now, address=address)
+        return _with_part(db, NOTHING, own, ask, now)
+
+    def _cancel_own_task(
+        self, db: sqlite3.Connection, carrier: Carrier, own: HeldJob | None, now: float
+    ) -> Next:
+        """End a carrier's own result now, so that what its worker writes in place of a value is ignored."""
+        if own is None:
+            return CANCEL
+        guests.fail(db, carrier, guests.aborted(own, now - (carrier.started or now)), self._settings, now)
+        # That report does not count if the client has taken the result along to a new identity.
+        return CANCEL if db.execute(_IS_REPORTED, (own.id,)).fetchone() else NOTHING
+
+    def _lack_of_connections(self, db: sqlite3.Connection, carrier: Carrier, address: str, now: float) -> str:
+        """Return why a worker at this address may not keep a connection; "" if it may."""
+        values = (address, now - wire.SILENCE, carrier.name)
+        in_all, of_address = db.execute(_OTHERS_CONNECTED, values).fetchone()
+        if in_all >= MAX_STAYS:
+            return f"{MAX_STAYS} workers stay already"
+        if of_address >= self._settings.connections_per_address // 2:
+            return "the workers at its address have half of connections_per_address"
+        return ""
 
     def _may_begin(self, db: sqlite3.Connection, carrier: Carrier, now: float) -> bool:
         """Return False if a stay that has just begun must end at once, because there are too many."""
-        in_all, of_address = db.execute(_CONNECTED, (carrier.address, now - wire.SILENCE)).fetchone()
-        problem = ""
-        if in_all > MAX_STAYS:
-            problem = f"{MAX_STAYS} workers stay already"
-        elif of_address > self._settings.connections_per_address // 2:
-            problem = "the workers at its address have half of connections_per_address"
+        problem = self._lack_of_connections(db, carrier, carrier.address, now)
         db.execute(
             "UPDATE host SET stays = ?, stay_problem = ? WHERE id = ?", (not problem, problem, carrier.host)
         )
@@ -299,8 +337,8 @@ class Exchange:
             attendance.note_computing(db, carrier.host)
             _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
-            return NOTHING
-        return _carry_on(_memory(db, worker), carrier)
+            return _with_part(db, NOTHING, guest, ask, now)
+        return _with_part(db, _carry_on(_memory(db, worker), carrier), guest, ask, now)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
         return self._seconds_left(worker.carrier, ask, now) > 0 and not worker.request.no_new_tasks
@@ -334,6 +372,12 @@ class Exchange:
                 elapsed = max(elapsed, min(now - job.sent, elapsed + _MAX_TRANSFER))
             request = replace(worker.request, reports=[_report(job, ask, elapsed, digests)])
             reports.take(db, request, host, digests, now, self._settings)
+
+
+def _with_part(db: sqlite3.Connection, step: Next, job: HeldJob, ask: wire.Ask, now: float) -> Next:
+    """Take the finished calls in a job's heartbeat; return the step with the receipt."""
+    received = parts.take(db, job.id, job.workunit, ask.piece, now) if ask.piece else None
+    return replace(step, delivered=job.delivered, received=received)
 
 
 def _memory(db: sqlite3.Connection, worker: _Worker) -> VolunteerMemory:

@@ -38,7 +38,8 @@ _BYTES = "SELECT total(nbytes) FROM input_file WHERE name IN (SELECT value FROM 
 def may_carry(workunit: Workunit, fpops: float) -> bool:
     """Return whether a job is worth an invitation on a computer of this speed."""
     is_task = any(file.logical_name == names.BUNDLE for file in workunit.inputs)
-    return is_task and not workunit.gpu and _is_short(workunit, fpops)
+    # Parts need the invitation's heartbeat, however long their job is.
+    return is_task and not workunit.gpu and (workunit.in_parts or _is_short(workunit, fpops))
 
 
 def has_small_inputs(db: sqlite3.Connection, workunit: Workunit) -> bool:

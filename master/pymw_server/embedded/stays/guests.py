@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import replace
 
+from pymw.boinc.protocol.exit_statuses import ABORTED_BY_PROJECT
+
 from pymw_server.embedded.records import last_requests, stays
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling import reports
@@ -29,6 +31,11 @@ def fail(
     """Record the failure of the job that a carrier's worker holds, as if its client had reported it."""
     if (request := last_requests.find(db, carrier.host)) is not None:
         reports.take(db, replace(request, reports=[report]), carrier.host, {}, now, settings)
+
+
+def aborted(job: HeldJob, seconds: float) -> ReportedResult:
+    """Return the report that a client sends when it has stopped a job at the project's word."""
+    return ReportedResult(job.name, ABORTED_BY_PROJECT, _COMPUTE_ERROR, seconds, seconds, stderr="", files={})
 
 
 def too_long(job: HeldJob, seconds: float) -> ReportedResult:

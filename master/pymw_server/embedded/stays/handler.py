@@ -21,7 +21,7 @@ from starlette.routing import Route
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.news import News
-from pymw_server.embedded.http.uploads import Digest, UploadRefused
+from pymw_server.embedded.http.uploads import Digest, UploadHead, UploadRefused
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import last_requests, stays
@@ -135,6 +135,8 @@ class StayHandler:
             digests = await self._files.disk.run(
                 partial(outputs.store, self._files.uploads, job, ask.outputs)
             )
+        if ask.piece is not None and not await self._has_room(ask.piece):
+            ask.piece = None  # the heartbeat itself still counts
 
         def answer(db: sqlite3.Connection) -> Next:
             return self._exchange.answer(db, carrier, ask, digests, address, time.time())
@@ -143,6 +145,14 @@ class StayHandler:
         if any(digest.has_agreement for digest in digests.values()):
             self._validator.wake()
         return step
+
+    async def _has_room(self, piece: wire.Piece) -> bool:
+        head = UploadHead(piece.part, piece.size, "", piece.offset)
+        try:
+            await self._files.disk.run(partial(self._files.uploads.require_room, head))
+        except UploadRefused:
+            return False
+        return True
 
     def _expects_work(self, carrier: Carrier) -> bool:
         """Return whether a worker without a job should wait long: its computer has nothing better to do."""

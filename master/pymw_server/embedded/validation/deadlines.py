@@ -37,6 +37,7 @@ COUNT = f"""NOT (
     (exit_status IS {exit_codes.INIT_FAILURE} AND {_IS_REPLACED})
     OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
     OR (role = '{Role.MOVED.value}' AND outcome = {Outcome.DIDNT_NEED:d})
+    OR (delivered_work IS NOT NULL AND state = {State.OVER:d})
     OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}', '{Cause.INSTALLATION.value}'))"""
 # Whether it keeps its computer from getting the workunit now:
 BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"

@@ -46,7 +46,7 @@ SELECT name, target_nresults, min_quorum, max_total_results, error_mask, canonic
 FROM workunit WHERE id = ?"""
 _RESULTS = f"""
 SELECT id, state, outcome, validity, fault, digest, role, cause, problem != '' AS has_raised,
-    id IN (SELECT result FROM comparison) AS is_compared,
+    id IN (SELECT result FROM comparison) AS is_compared, delivered_work IS NOT NULL AS has_delivered,
     state = {State.IN_PROGRESS:d} AND {ACTIVE}
         AND (SELECT {IS_COMPUTING} FROM host WHERE host.id = result.host) AS is_running
 FROM result WHERE workunit = :workunit ORDER BY id"""
@@ -84,6 +84,7 @@ class ResultFacts:
         has_raised: Whether its output is an exception or a time-out, which for BOINC is a success.
         is_running: Whether a computer is computing it now.
         is_unstarted: Whether it failed because its computer's installation was damaged.
+        has_delivered: Whether it has brought new calls in parts. Then it uses up no attempt.
     """
 
     id: int
@@ -96,6 +97,7 @@ class ResultFacts:
     has_raised: bool = False
     is_running: bool = False
     is_unstarted: bool = False
+    has_delivered: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -196,7 +198,7 @@ def _ask_for_more(
         wanted = workunit.min_quorum - agreeing
     needed = max(0, wanted - pending)
     excused = min(UNFIT_EXCUSED, sum(each.fault == Fault.UNFIT or each.is_unstarted for each in results))
-    excused += sum(each.role is not Role.ATTEMPT for each in results)
+    excused += sum(each.role is not Role.ATTEMPT or each.has_delivered for each in results)
     allowed = workunit.max_total_results + excused - len(results)
     if needed > 0 and allowed <= 0:
         # Those under way, or late, may still complete it.
@@ -369,6 +371,7 @@ def _facts(row: sqlite3.Row) -> ResultFacts:
         bool(row["has_raised"]),
         bool(row["is_running"]),
         row["cause"] == Cause.INSTALLATION.value,
+        bool(row["has_delivered"]),
     )
 
 

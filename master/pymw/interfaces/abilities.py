@@ -124,6 +124,9 @@ class PacksCalls(Protocol):
     def better_jobs(self) -> Iterator[tuple[list[Job], list[Job]]]:
         """Yield waiting jobs whose numbers of calls have turned out wrong, and the jobs for their place."""
 
+    def report_delivered(self, jobs: Sequence[Job]) -> None:
+        """Report the ends of the calls that have come in the parts of these unfinished jobs."""
+
 
 class CombinesCalls:
     """Runs several calls of a map as one job, because starting a job costs time."""
@@ -164,6 +167,10 @@ class CombinesCalls:
     def known_processors(self) -> int:
         """Return how many jobs can run at once, so that a map's calls are spread over all; 0 if unknown."""
         return 0
+
+    def takes_parts(self, options: Options) -> bool:
+        """Return whether a job with several calls can deliver the finished ones while it runs."""
+        return False
 
     def compares_results(self) -> bool:
         """Return whether several workers may run the same task, and their results must agree.

@@ -7,13 +7,13 @@ import json
 import queue
 import threading
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pymw.boinc.protocol.backend import Backend, JobState
+from pymw.boinc.protocol.backend import Backend, JobState, batch_of
 from pymw.boinc.protocol.waiting_reasons import Reason, spread
 from pymw.errors import PyMWError
 from pymw.interfaces.boinc import backends
@@ -63,9 +63,9 @@ class AtProject:
 
 @dataclass(frozen=True)
 class _Left:
-    """What a run has left: the numbers of calls by job, the unix time since when, and a call's seconds."""
+    """What a run has left: its calls' positions by job, the unix time since when, and a call's seconds."""
 
-    calls: Counter[str]
+    calls: Mapping[str, list[int]]
     since: float
     seconds_each: float | None
 
@@ -98,8 +98,10 @@ def ask(folder: Path, last_change: float) -> AtProject | None:
     """Return what the project says; None if the run's interface has none. Raises RunError."""
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         row = connection.execute("SELECT value FROM settings WHERE name = 'interface'").fetchone()
-        # A handle may have the number of a call after the job's name.
-        calls = Counter(handle.partition(":")[0] for (handle,) in connection.execute(_HANDLES))
+        calls = defaultdict(list)
+        for (handle,) in connection.execute(_HANDLES):
+            job, _, position = handle.partition(":")  # only calls that share their job have a position
+            calls[job].append(int(position or 0))
         left = _Left(calls, last_change, connection.execute(_SECONDS_EACH).fetchone()[0])
     origin = json.loads(row[0]) if row else {}
     if origin.get("name") != "boinc":
@@ -122,10 +124,15 @@ def _answer(origin: dict[str, Any], left: _Left) -> AtProject:
 
 
 def _count(backend: Backend, left: _Left) -> AtProject:
+    delivered: dict[str, int] = {}
+    for batch in set(map(batch_of, left.calls)):
+        delivered.update(backend.delivered_calls(batch))
     states = backend.job_states(list(left.calls))
     calls = Counter[JobState]()
-    for job, number in left.calls.items():
-        calls[states.get(job, JobState.FAILED)] += number
+    for job, positions in left.calls.items():
+        done = sum(position < delivered.get(job, 0) for position in positions)
+        calls[JobState.DONE] += done
+        calls[states.get(job, JobState.FAILED)] += len(positions) - done
     counts = AtProject(
         done=calls[JobState.DONE],
         failed=calls[JobState.FAILED],

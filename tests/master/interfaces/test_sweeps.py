@@ -55,16 +55,18 @@ def arrays_of(calls):
 class Project:
     """Processors that take a group's jobs in order, under a fake clock. No job ends before its last call."""
 
-    def __init__(self, processors, cost, arrays=0):
+    def __init__(self, processors, cost, arrays=0, in_parts=True):
         self.arrays = arrays
         self.limits = Limits(seconds=600, processors=processors)
         self.cost = cost
         self.table = job_table.JobTable()
-        self.group = Group(None, Options(), Sizes())
+        self.group = Group(None, Options(), Sizes(), in_parts)
         self.queue = deque()
+        self.arrivals = {}  # the time of each call's value
 
     def submit(self, durations):
         self.durations = dict(zip(new_calls(len(durations), self.arrays), durations, strict=True))
+        self.calls = list(self.durations)
         self.table.wait(self.durations, self.group.lane)
         self.group.note_arrival()
 
@@ -97,6 +99,7 @@ class Project:
                 now = departure
             else:
                 now, _, job, seconds, in_calls = heapq.heappop(running)
+                self.arrivals.update(dict.fromkeys(job.calls.values(), now))
                 self.table.end(job, "it has ended")
                 self.group.sizes.note(len(job.calls), seconds, in_calls, 100, "1")
                 starts.append(0.0)
@@ -115,9 +118,20 @@ def in_pool(durations, processors):
 
 @pytest.mark.parametrize("leaves", [False, True], ids=["waiting", "left"])
 @pytest.mark.parametrize("sweep", SWEEPS)
-def test_a_sweep_takes_little_longer_than_in_a_pool(sweep, leaves):
+@pytest.mark.parametrize("in_parts", [False, True], ids=["whole", "in parts"])
+def test_a_sweep_takes_little_longer_than_in_a_pool(sweep, leaves, in_parts):
     durations = SWEEPS[sweep]
-    assert Project(8, cost=0.02).last_value(durations, leaves) < 1.3 * in_pool(durations, 8)
+    project = Project(8, cost=0.02, in_parts=in_parts)
+    assert project.last_value(durations, leaves) < 1.3 * in_pool(durations, 8)
+
+
+@pytest.mark.parametrize("cost", [0.02, 3.0])
+@pytest.mark.parametrize("may_stop", [False, True])
+def test_the_first_values_of_whole_jobs_wait_for_no_call_that_comes_much_later(may_stop, cost):
+    project = Project(4, cost, in_parts=False)
+    project.group.sizes.may_stop = may_stop
+    project.last_value([0.05] * 100 + [600.0] * 100)
+    assert max(project.arrivals[call] for call in project.calls[:50]) < 60
 
 
 @pytest.mark.soak

@@ -9,6 +9,7 @@ the arguments of a task are a small file. Results are untrusted, so they are nev
     submitter.py   submits jobs
     replacer.py    makes jobs again if they are lost or outdated (terms.py), or overdue (copies.py)
     reporter.py    reports between the project and the master; collected.py frees results' files
+    part_reader.py fetches the calls that jobs deliver while they run
 
 All of them, and the packer, share the one table of calls and jobs in interfaces/job_table.py.
 """

@@ -17,6 +17,7 @@ from pymw.errors import PyMWError
 from pymw.files import parcels
 from pymw.interfaces.abilities import Leftovers
 from pymw.interfaces.base import Task
+from pymw.interfaces.packing.job import PackedJob
 from pymw.tasks.ending import Ending
 
 _LARGE = 1 << 16  # bytes; smaller files take hardly more room than the job's log and records, which stay
@@ -40,6 +41,8 @@ class CollectedJobs:
         """Note that the result of a task's job has been read. Any thread may call it."""
         call = task.call or b""
         nbytes = len(end.data or b"") + len(call) + sum(parcel.size for parcel in parcels.of(call))
+        if isinstance(task, PackedJob):
+            nbytes += task.parts.nbytes
         if self._backend.is_embedded and (nbytes >= _LARGE or task.options.outputs):
             with self._lock:
                 self._names.add(name)

@@ -31,13 +31,13 @@ from pymw.errors import InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing
 from pymw.interfaces.abilities import LeftJob
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.boinc import backends, signing_key
+from pymw.interfaces.boinc import backends, part_reader, signing_key
 from pymw.interfaces.boinc.jobs import JobMaker
 from pymw.interfaces.boinc.replacer import Replacer
 from pymw.interfaces.boinc.reporter import Reporter
 from pymw.interfaces.boinc.submitter import Submitter
 from pymw.interfaces.held_tasks import HeldTasks
-from pymw.interfaces.job_table import Job
+from pymw.interfaces.job_table import Job, Stage
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts, patience
 from pymw.tasks import agreement as agreements
@@ -284,6 +284,10 @@ class BOINCInterface(Interface):
                 self._processors = self._backend.processors()
         return self._processors
 
+    def takes_parts(self, options: Options) -> bool:
+        """Return False where no heartbeat could bring them, and where only whole results can be compared."""
+        return self._backend.is_embedded and not (options.runtime or options.gpu or self.compares_results())
+
     def compares_results(self) -> bool:
         """Return whether several computers get a task."""
         return self._jobs.demand.target_nresults > 1
@@ -375,6 +379,8 @@ class BOINCInterface(Interface):
         # The thread that collects results has skipped the ends of these jobs.
         finished = self._backend.finished_jobs(sorted(existing))
         existing -= {each.name for each in finished if each.is_removed}  # a copy of the run has collected it
+        # Before they are confirmed: a job that is replaced must have given up its finished calls.
+        self._report_delivered([job for job in jobs if job.name in existing])
         missing = []
         for job in jobs:
             if job.name in existing:
@@ -496,9 +502,19 @@ class BOINCInterface(Interface):
 
     def _report_ended(self, jobs: Sequence[FinishedJob]) -> None:
         """Report the ends of jobs, unless the program is leaving: then they stay for a later one."""
+        part_reader.read_finished(self._backend, self._table, jobs)
         with self._reporting:
             if not self._closing.is_set():
                 self._reporter.report_ended(jobs)
+
+    def _report_delivered(self, jobs: Iterable[Job]) -> None:
+        """Do the same for the calls that these unfinished jobs have delivered."""
+        if self.packer is None or not self._backend.is_embedded:
+            return
+        with_parts = part_reader.read_unfinished(self._backend, jobs)
+        with self._reporting:
+            if not self._closing.is_set():
+                self.packer.report_delivered(with_parts)
 
     # The thread that collects results.
 
@@ -533,6 +549,7 @@ class BOINCInterface(Interface):
     def _follow_all_jobs(self) -> int:
         """Take the steps that look at every job; return the number of jobs."""
         self._reporter.report_started()
+        self._report_delivered(self._table.submitted(Stage.SENT, Stage.TAKEN).values())
         self._reporter.read_messages(self._batch, self._batches)
         names = list(self._table.submitted())
         self._replacer.replace_lost_and_outdated(self._delays.look(names))

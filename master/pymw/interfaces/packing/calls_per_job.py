@@ -43,6 +43,7 @@ _PATIENCE = 5.0  # a job may always run for this long before it gives calls back
 
 _PARTS = 2  # jobs for each processor that the waiting calls are divided into
 _FIRST_PARTS, _MAX_FIRST_CALLS = 100, 1000  # the same in all, at least, while run times are unknown
+_EARLY = 1 / 3  # the share of a map's calls that counts as its beginning
 _GROWTH = 16  # the maximum ratio of a job's calls to those of the largest finished one
 _SHORT = 60.0  # seconds; but jobs that seem shorter than this may grow faster
 _LEAST_SECONDS = 0.001  # that a job is taken to last
@@ -126,7 +127,7 @@ class Sizes:
         has_failed: Whether a job with several calls has failed.
         may_stop: Whether a job may return before making all of its calls.
         first_end: The time.monotonic() at which the first job has ended; infinite before.
-        timed_jobs: How many jobs have ended with a value.
+        timed_jobs, timed_calls: How many jobs have ended with a value, and their calls.
     """
 
     def __init__(self, may_stop: bool = False) -> None:
@@ -142,7 +143,7 @@ class Sizes:
         self._recurring_costs = deque([0.0] * _MEASURED, maxlen=_MEASURED)
         self._most = _MAX_CALLS
         self._fastest = math.inf  # the seconds of the shortest job
-        self._timed_calls = 0
+        self.timed_calls = 0
         self._slowest_call = 0.0  # seconds, as the average of a job's calls
 
     def next(self, limits: Limits, waiting: int, unfinished: int) -> int:
@@ -162,7 +163,7 @@ class Sizes:
 
     def least(self, limits: Limits, calls: int) -> int:
         """Return the fewest calls for the jobs of a new map: several if as many have all been tiny before."""
-        if self._timed_calls < calls:
+        if self.timed_calls < calls:
             return 1
         tiny_calls = int(_SHORTEST * self.cost / self._slowest_call)
         return max(1, min(tiny_calls, self.largest(limits)))
@@ -202,7 +203,7 @@ class Sizes:
         call_seconds = max(_LEAST_SECONDS, call_seconds)
         self.pace.note(calls, call_seconds, size)
         self.timed_jobs += 1
-        self._timed_calls += calls
+        self.timed_calls += calls
         self._slowest_call = max(self._slowest_call, call_seconds / calls)
         self._most = min(_MAX_CALLS, max(self._most, 2 * calls))
 
@@ -228,14 +229,18 @@ class Group:
         lane: Its calls and jobs in the table.
         made, last_call: The time.monotonic() at which its first and its latest call have arrived.
         speed: The computers' speed, relative to a typical one.
+        in_parts: Whether its jobs may deliver their finished calls while they run.
+        runs_whole: Whether they don't, perhaps only because the app version is too old.
     """
 
-    def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes) -> None:
+    def __init__(self, bundle: CodeBundle, options: Options, sizes: Sizes, in_parts: bool = False) -> None:
         """Start with what `sizes` has learned, perhaps from an earlier map of the function."""
         self.options = options
         self.lane = Lane()
         self.sizes = sizes
         self.speed = 1.0
+        self.in_parts = in_parts
+        self.runs_whole = not in_parts
         self.made = self.last_call = time.monotonic()
         self._has_begun = False
         self._has_new_calls = False  # since the last wave
@@ -311,7 +316,18 @@ class Group:
         taken = list(islice(unlimited, size * limits.processors))
         # The last calls go to all processors. But while calls keep arriving, that would make tiny jobs.
         jobs = math.ceil(len(taken) / size) if self._has_new_calls else min(len(taken), limits.processors)
+        if self.runs_whole and (early := self._early_calls(calls)) > jobs:
+            del taken[early:]
         return Wave(planned, deque(hand[:planned] for hand in deal(taken, jobs)))
+
+    def _early_calls(self, left: int) -> int:
+        """Return how many of the calls that are left belong to the beginning of the function's first map.
+
+        In a whole job, each value waits for the last call. So these are not dealt together with later calls,
+        which may be much longer. There is only one such border, because each costs a further wave.
+        """
+        before = self.sizes.timed_calls + self.lane.calls
+        return int(_EARLY * (before + left)) - before
 
     def size(self, limits: Limits, calls: int) -> int:
         """Return the best number of calls for a job, if this many are left for it and all later ones."""

@@ -8,8 +8,9 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
+from pymw_worker.formats.parts import VALUE
 from pymw_worker.pickling import values
 from pymw_worker.wrappers.calls import CRASHED
 
@@ -18,12 +19,27 @@ from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.calls_per_job import Group
+from pymw.interfaces.packing.parts import DeliveredCall, Parts, share_of_facts
 from pymw.programs.bundles.several_calls import SeveralCalls, pack_several
+from pymw.programs.own_modules import code_files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 _TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
 _DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
+
+
+class _Result(NamedTuple):
+    """The value of a job with several calls.
+
+    Attributes:
+        first: The position of the call whose value is the first; None if its worker has run the job whole.
+        failures: By position.
+    """
+
+    first: int | None
+    values: list[Any]
+    failures: dict[int, Any]
 
 
 class GroupJob(Future[Any]):
@@ -74,9 +90,11 @@ class PackedJob(GroupJob):
     Attributes:
         each: The seconds of a call on a typical computer; 0 if unknown.
         is_adopted: Whether an earlier program has made it.
+        packed_calls: How many calls its arguments have, also cancelled ones; 0 if it is adopted.
+        parts: What it has delivered before its end.
     """
 
-    __slots__ = ("_survives", "each", "is_adopted")
+    __slots__ = ("_survives", "each", "is_adopted", "packed_calls", "parts")
 
     def __init__(
         self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes], survives: bool = False
@@ -85,11 +103,14 @@ class PackedJob(GroupJob):
         super().__init__(group, tasks, arguments)
         self.each = group.sizes.pace.seconds * group.speed
         self.is_adopted = not arguments
+        self.packed_calls = len(arguments)
+        self.parts = Parts()
         self._survives = survives
 
     def _joined_arguments(self) -> bytes:
         calls = list(self._arguments)
-        pickled = pack_several(self.group.bundle(), calls, self.group.time_limit(len(calls)), self._survives)
+        seconds = self.group.time_limit(len(calls))
+        pickled = pack_several(self.group.bundle(), calls, seconds, self._survives, self.group.in_parts)
         return parcels.joined(pickled, calls)
 
     def seconds(self, estimated: float | None) -> float | None:
@@ -101,33 +122,50 @@ class PackedJob(GroupJob):
         match = _DIED_IN.search(end.message or "")
         return self.tasks.get(int(match[1]) - 1) if match else None
 
+    def delivered_endings(self, read: Callable[[bytes], Any], is_over: bool) -> list[tuple[Task, Ending]]:
+        """Return how the tasks have ended whose calls have come in parts since the last time.
+
+        Calls that the program has left to a later one count only when the job `is_over`, because they must
+        keep it in the project.
+        """
+        tasks = self.tasks.copy()
+        wanted = (position for position, task in tasks.items() if is_over or not task.done())
+        ends = []
+        for position, call in self.parts.take(wanted).items():
+            if (end := _ending_of_delivered(call, read)) is not None:
+                ends.append((tasks[position], end))
+        return self._with_output(ends)
+
+    def _with_output(self, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
+        ends[:1] = [(task, self.parts.with_output(end)) for task, end in ends[:1]]
+        return ends
+
     def endings(
         self, end: Ending, read: Callable[[bytes], Any], to_keep: bool
     ) -> list[tuple[Task, Ending]] | None:
         value, error = results.value_of(end, read)
-        if error is not None or not _is_result(value):
+        result = _result_in(value) if error is None else None
+        if result is None:
             return None
-        returned, failures = value[:2]
-        self.made_calls = len(returned)
+        self.group.runs_whole = result.first is None
+        self.made_calls = len(result.values)
         tracebacks = traces(end.traceback)
-        common = replace(
-            end, data=None, traceback="", stdout="", stderr="", facts=_shared(end, len(returned))
-        )
+        facts = share_of_facts(end.log, self.made_calls)
+        common = replace(end, data=None, traceback="", stdout="", stderr="", facts=facts)
         ends = []
-        for number, task in sorted(self.tasks.items()):
-            if number >= len(returned):
+        for number, returned in enumerate(result.values, result.first or 0):
+            if (task := self.tasks.get(number)) is None:
                 continue
-            if number in failures:
-                each = ending_of(common, failures[number], tracebacks.get(number, ""))
+            if number in result.failures:
+                each = ending_of(common, result.failures[number], tracebacks.get(number, ""))
             else:
-                each = replace(common, value=returned[number])
+                each = replace(common, value=returned)
                 if to_keep:
                     with suppress(Exception):  # then the run pickles it itself
-                        each.data = values.dumps(returned[number], restore=False)
+                        each.data = values.dumps(returned, restore=False)
             ends.append((task, each))
-        # It is unknown which call printed what.
-        ends[:1] = [(task, replace(each, stdout=end.stdout, stderr=end.stderr)) for task, each in ends[:1]]
-        return ends
+        self.parts.add_final_output(end)
+        return self._with_output(ends)
 
 
 def calls_of(job: Task) -> list[Task]:
@@ -164,11 +202,28 @@ def each_agrees(agree: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]
     return agree_all
 
 
-def _is_result(value: Any) -> bool:
-    """Return whether an untrusted value has the form of the results of calls.py, with some calls made."""
-    if type(value) is not tuple or list(map(type, value[:2])) != [list, dict] or not value[0]:
-        return False
-    return all(type(failure) is tuple and len(failure) == 3 for failure in value[1].values())
+def _result_in(value: Any) -> _Result | None:
+    """Return an untrusted value if it has a form of the results of calls.py, with some calls made."""
+    kinds = list(map(type, value[:3])) if type(value) is tuple else []
+    if kinds == [int, list, dict] and value[0] >= 0:
+        result = _Result(*value[:3])
+    elif kinds[:2] == [list, dict]:
+        result = _Result(None, *value[:2])
+    else:
+        return None
+    is_whole = all(type(failure) is tuple and len(failure) == 3 for failure in result.failures.values())
+    return result if result.values and is_whole else None
+
+
+def _ending_of_delivered(call: DeliveredCall, read: Callable[[bytes], Any]) -> Ending | None:
+    """Return how a call in a part has ended; None if its record is damaged."""
+    end = replace(call.common, data=call.record.pickle)
+    if call.record.kind == VALUE:
+        return end
+    match results.value_of(end, read):
+        case (kind, message, pickled, str(traceback)), None:
+            return ending_of(call.common, (kind, message, pickled), code_files.with_lines(traceback))
+    return None
 
 
 def ending_of(common: Ending, failure: Sequence[Any], traceback: str) -> Ending:
@@ -194,14 +249,3 @@ def traces(text: str) -> dict[int, str]:
     """Return the tracebacks in a job's log, by the number of the call."""
     _, *parts = _TRACEBACK.split(text)
     return {int(number[:9]) - 1: trace for number, trace in zip(parts[::2], parts[1::2], strict=True)}
-
-
-def _shared(end: Ending, calls: int) -> dict[str, str]:
-    """Return the facts of a job for one of its calls: with its share of the seconds."""
-    facts = dict(end.log)
-    for name in ("elapsed", "cpu", "call"):
-        try:
-            facts[name] = f"{float(facts[name]) / calls:.3f}"
-        except (KeyError, ValueError):
-            facts.pop(name, None)
-    return facts

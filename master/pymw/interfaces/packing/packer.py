@@ -5,6 +5,8 @@ a run separately. calls_per_job.py decides how many calls a job gets, and job_ta
 
 If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, not
 even after a crash, because only the program could send their remaining calls out again.
+
+On an embedded project, calls also end while their job runs (parts.py).
 """
 
 from __future__ import annotations
@@ -245,8 +247,25 @@ class Packer(Interface):
         for task, end in reports:
             if (job := self._table.job_of(task)) is not None:
                 self._table.end(job, "its interface has reported its end")
+            if isinstance(task, PackedJob):
+                ends += self._last_delivered(task)
             ends += self._endings(task, end) if isinstance(task, GroupJob) else [(task, end)]
         self.listener.ended(ends)
+
+    def report_delivered(self, jobs: Sequence[Job]) -> None:
+        """Report the ends of the calls that have come in the parts of these unfinished jobs."""
+        for job in jobs:
+            assert isinstance(job.task, PackedJob)
+            ends = job.task.delivered_endings(self.read, is_over=False)
+            for task, end in ends:
+                self._note_delivery(task, end)
+            with self._lock:
+                ends = [(task, end) for task, end in ends if self._table.place_of(task) is job]
+                for task, _ in ends:
+                    self._table.remove(task)
+                ends = self._without_crashes(job.task, ends)
+            if ends:
+                self.listener.ended(ends)
 
     def room_again(self) -> None:
         self.listener.room_again()
@@ -326,7 +345,7 @@ class Packer(Interface):
                 return group
         may_stop = not (self._outlives or self._interface.compares_results())
         sizes = self._sizes_of(task.bundle.unbound_digest, may_stop)
-        groups.append(Group(task.bundle, task.options, sizes))
+        groups.append(Group(task.bundle, task.options, sizes, self._interface.takes_parts(task.options)))
         if self._outlives:
             self._reserves[groups[-1]] = Reserve(self._table)
         return groups[-1]
@@ -498,6 +517,25 @@ class Packer(Interface):
             if not job.calls and self._table.job_of(job.task) is None:
                 self._interface.cancel(job.task)
 
+    def _note_delivery(self, task: Task, end: Ending) -> None:
+        """Without the lock: record which computer has made a call that has come in a part."""
+        worker = f"computer {end.facts['host']}"
+        if not task.running():
+            self.listener.started(task, worker)
+        task.worker = worker
+
+    def _last_delivered(self, job: PackedJob) -> list[tuple[Task, Ending]]:
+        """Without the lock: return the ends in the parts of a job that is over, which loses these calls."""
+        ends = job.delivered_endings(self.read, is_over=True)
+        if not ends:
+            return []
+        for task, end in ends:
+            self._note_delivery(task, end)
+        delivered = {task for task, _ in ends}
+        job.tasks = {position: task for position, task in job.tasks.items() if task not in delivered}
+        with self._lock:
+            return self._without_crashes(job, ends)
+
     def _endings(self, job: GroupJob, end: Ending) -> Iterable[tuple[Task, Ending]]:
         """Without the lock: return how a job's tasks ended, except those that go into other jobs."""
         group, tasks, size = job.group, calls_of(job), len(end.data or b"")
@@ -513,7 +551,7 @@ class Packer(Interface):
                     computed = {task for task, _ in ends}
                     self._table.wait_again([task for task in tasks if task not in computed], group.lane)
                 return self._without_crashes(job, ends)
-            if _concerns_all_calls(end):
+            if not tasks or _concerns_all_calls(end):
                 return [(task, replace(end)) for task in tasks]
             level = logging.INFO if group.sizes.has_failed else logging.WARNING
             log.log(

@@ -72,11 +72,16 @@ def making_one_or_several(single: CodeBundle) -> CodeBundle:
 
 
 def pack_several(
-    code: CodeBundle, of_calls: list[bytes], seconds: float | None, survives: bool = False
+    code: CodeBundle,
+    of_calls: list[bytes],
+    seconds: float | None,
+    survives: bool = False,
+    in_parts: bool = False,
 ) -> bytes:
     """Return the arguments of a job that makes these calls. The others are those of calls.Calls."""
     stops = False
-    pickled = code.pack((list(map(bytes, of_calls)), seconds, stops, survives), {calls.SEVERAL: True}).pickle
+    arguments = list(map(bytes, of_calls)), seconds, stops, survives, in_parts
+    pickled = code.pack(arguments, {calls.SEVERAL: True}).pickle
     return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
 
 

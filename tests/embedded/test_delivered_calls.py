@@ -1,0 +1,227 @@
+"""A project keeps the calls that simulated workers deliver in parts, and their program gets each one once."""
+
+import hashlib
+import pickle
+from contextlib import suppress
+
+import pymw
+import pytest
+from pymw.boinc.remote.account_key import VARIABLE
+from pymw.dispatching.printed_output import PrintedOutput
+from pymw.dispatching.screen import screen
+from pymw.interfaces.packing.calls_per_job import Group, Sizes
+from pymw.runs import at_project
+from pymw_worker import names
+from pymw_worker.formats import container, log, parts
+from pymw_worker.stay import messages
+
+from tests.embedded.fake_worker import FakeWorker
+from tests.embedded.server_core import given_in
+from tests.embedded.situations import change, tidy, why
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.moderate
+
+CALLS = 6
+SECONDS = 120
+
+
+def same(number):
+    return number
+
+
+class Worker(FakeWorker):
+    """Has a client's next job, which begins at the position `first_call`."""
+
+    def __init__(self, client):
+        (given,) = wait_for(lambda: given_in(client.ask()), "a job")
+        super().__init__(client, given.name, given.secret)
+        self.first_call = given.first_call
+
+    def send(self, first, end, data=b"part"):
+        for offset in range(0, len(data), messages.PIECE):
+            name, content = (
+                hashlib.md5(data + b"%d" % end).hexdigest(),
+                data[offset : offset + messages.PIECE],
+            )
+            piece = messages.Piece(name, first, end, len(data), offset, content)
+            answer = self.ask(messages.STARTED, piece=piece)
+        return answer.received
+
+    def deliver(self, first, *values, stdout=b""):
+        """A tuple is a failure."""
+        kinds = [parts.FAILURE if type(value) is tuple else parts.VALUE for value in values]
+        records = list(map(parts.Record, kinds, (pickle.dumps(value, 3) for value in values)))
+        part = parts.Part(first, records, log.Log(self.facts(), stdout, b"", ""))
+        assert self.send(first, first + len(values), part.pack())
+
+    def facts(self):
+        return {parts.SERIES: self.name, "stdout-cut": "0"}
+
+    def end(self, *value, stdout=b""):
+        result = container.pack("result", {"status": "value"}, {"value": pickle.dumps(value, 3)})
+        outputs = {names.RESULT: result, names.LOG: log.pack(self.facts(), stdout, b"")}
+        self.ask(messages.DONE, outputs=outputs, left=0)
+
+    def abort(self):
+        self.client.fail(self.name, 203)
+        self.client.ask(0)
+
+
+@pytest.fixture(params=["directory", "url"])
+def opened(request, project, http, monkeypatch):
+    """Opens a master whose map gets one job."""
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._STATUS_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.interface._POLL_SECONDS", 0.1)
+    monkeypatch.setattr("pymw.interfaces.boinc.BOINCInterface.known_processors", lambda _: 1)
+    monkeypatch.setattr(Sizes, "next", lambda *_: CALLS)
+    monkeypatch.setattr(
+        Group, "filling_seconds", lambda it: 0.01 * (not it._has_begun and len(it.lane.waiting) < CALLS)
+    )
+    monkeypatch.setenv(VARIABLE, project.owner_key())
+    place = project.folder if request.param == "directory" else str(http.base_url.join("/pymw/"))
+    return lambda **options: pymw.Master("boinc", place, portable=True, **options)
+
+
+def count(project, rows):
+    with project._reading() as db:
+        return db.execute(f"SELECT count(*) FROM {rows}").fetchone()[0]
+
+
+def test_values_exceptions_and_output_arrive_early_and_once(opened, project, new_client, capsys):
+    large = bytes(600_000)
+    with opened() as master:
+        master._dispatcher.printed = PrintedOutput()  # as on a terminal
+        values = master.map(same, range(CALLS), timeout=SECONDS, errors="return")
+        worker = Worker(new_client())
+        worker.deliver(0, large, ("KeyError", "'one'", None, "in line 7"), stdout=b"early\n")
+        assert next(values) == large and "one" in str(next(values))
+        worker.end(0, [large, None, 2, 3, 4, 5], {1: ("KeyError", "'one'", None)}, stdout=b"early\nlate\n")
+        assert list(values) == [2, 3, 4, 5]
+        assert count(project, "piece") == 0
+    screen.catch_up(SECONDS)
+    printed = capsys.readouterr().err
+    assert (printed.count("] early"), printed.count("] late")) == (1, 1)
+
+
+def test_a_run_gets_what_several_computers_have_delivered_while_it_was_away(opened, new_client, tmp_path):
+    run = tmp_path / "sweep"
+    with suppress(KeyboardInterrupt), opened(run=run) as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        first = Worker(new_client())
+        first.deliver(0, 0)
+        assert next(values) == 0
+        raise KeyboardInterrupt
+    first.deliver(1, 1, 2)
+    first.abort()
+    status = at_project.ask(run, 0.0)
+    assert (status.done, status.running + status.waiting) == (2, 3)
+    with suppress(KeyboardInterrupt), opened(run=run) as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        assert [next(values) for _ in range(3)] == [0, 1, 2]
+        raise KeyboardInterrupt
+    second = Worker(new_client())
+    second.deliver(3, 3)
+    second.abort()
+    third = Worker(new_client())
+    third.end(4, [4, 5], {})
+    assert (first.first_call, second.first_call, third.first_call) == (0, 3, 4)
+    with opened(run=run) as master:
+        assert list(master.map(same, range(CALLS), timeout=SECONDS)) == list(range(CALLS))
+
+
+def test_a_worker_that_ignores_the_range_gives_no_value_to_a_wrong_call(opened, new_client):
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        first = Worker(new_client())
+        first.deliver(0, 0, 1)
+        first.abort()
+        Worker(new_client()).end(list(range(CALLS)), {})
+        assert list(values) == list(range(CALLS))
+
+
+def test_the_calls_of_a_damaged_part_are_made_again(opened, new_client):
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        first = Worker(new_client())
+        first.deliver(0, 0)
+        assert first.send(1, 3, b"damaged")
+        first.abort()
+        Worker(new_client()).end(3, [3, 4, 5], {})
+        Worker(new_client()).end(0, [1, 2], {})
+        assert list(values) == list(range(CALLS))
+
+
+def test_a_job_that_fails_keeps_the_calls_that_it_has_delivered(opened, new_client):
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        worker = Worker(new_client())
+        worker.deliver(0, 0, 1, 2, 3, 4)
+        worker.client.fail(worker.name, 195)
+        worker.client.ask(0)
+        Worker(new_client()).end("by itself")
+        assert list(values) == [0, 1, 2, 3, 4, ("by itself",)]
+
+
+def test_a_job_that_makes_progress_never_runs_out_of_attempts_or_computers(project, new_client, submit):
+    submit(in_parts=True, calls=CALLS, max_total_results=1)
+    client = new_client()
+    for position in range(3):
+        worker = Worker(client)
+        assert worker.first_call == position and worker.send(position, position + 1)
+        worker.abort()
+    Worker(client).abort()
+    assert project.counts().failed == 1, "but an attempt without progress counts"
+
+
+def test_the_deadline_counts_from_the_last_delivery(project, new_client, submit):
+    submit(in_parts=True, calls=CALLS)
+    worker = Worker(new_client())
+    change(project, "UPDATE result SET deadline = 1")
+    worker.send(0, 1)
+    tidy(project)
+    assert count(project, "result") == 1
+
+
+def test_parts_that_make_no_sense_or_take_too_much_room_are_refused(project, new_client, submit):
+    submit("whole", calls=CALLS)
+    whole = Worker(new_client())
+    assert whole.first_call is None and whole.send(0, 1) is None
+    submit(in_parts=True, calls=CALLS, max_nbytes=1000)
+    worker = Worker(new_client())
+    assert worker.send(1, 2) is None and worker.send(0, CALLS) is None
+    worker.send(0, 1, bytes(20 * messages.PIECE))
+    assert project.delivered_calls("") == {} and count(project, "piece") < 20
+
+
+def test_a_cancel_reaches_an_own_task_whose_outputs_then_do_not_count(project, new_client, submit):
+    submit()
+    worker = Worker(new_client())
+    assert worker.ask(messages.STARTED).next == messages.NOTHING
+    project.cancel(["wu"])
+    submit("next")
+    assert worker.ask(messages.STARTED).next == messages.CANCEL
+    assert worker.finish().job.name == "next_0"
+    assert count(project, "result WHERE digest IS NOT NULL") == 0
+
+
+def test_own_tasks_leave_connections_to_the_clients_at_their_address(project, new_client, submit):
+    workers = []
+    for name in ("first", "second"):
+        submit(name)
+        workers.append(Worker(new_client()))
+    object.__setattr__(project.settings, "connections_per_address", 3)
+    assert workers[0].ask(messages.STARTED).delivered == 0
+    change(project, "UPDATE stay SET heard = heard + 600")
+    assert workers[1].ask(messages.STARTED).delivered is None
+
+
+@pytest.mark.parametrize("in_parts", [False, True])
+def test_only_a_job_that_is_cut_off_in_vain_gets_advice(project, running, new_client, submit, in_parts):
+    submit(in_parts=in_parts, calls=CALLS)
+    for position in range(2):
+        worker = Worker(new_client())
+        worker.send(position, position + 1)
+        worker.abort()
+        change(project, "UPDATE result SET worked = 7000, cause = 'left' WHERE name = ?", worker.name)
+    assert ("cut off" in why(project), "chunksize=1" in why(project)) == (not in_parts, not in_parts)

@@ -125,7 +125,9 @@ def add_to(commands: Any) -> None:
     cancel.add_argument("--batch", help="cancel all jobs of this batch (the jobs of one program)")
     _add_accounts(actions)
     text = "print a systemd unit that starts the server at boot"
-    _add_listening(_command(actions, "systemd", text, "systemd"))
+    unit = _command(actions, "systemd", text, "systemd")
+    _add_listening(unit)
+    named_mirror.add_option(unit.add_argument)
 
 
 def _add_key(actions: Any) -> None:

@@ -24,6 +24,7 @@ from pymw.system import files
 from pymw.terminal import in_a_line, visible
 from pymw_packager import client_programs, usual
 from pymw_packager.command import OK
+from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import BROWSER_PAGE
 
@@ -261,6 +262,8 @@ def systemd(options: argparse.Namespace) -> int:
     _check_tls(options)
     names = ("host", "port", "certificate", "key")
     given = {name: value for name in names if (value := getattr(options, name)) is not None}
+    if mirror := named_mirror.url():  # a service has none of the user's environment variables
+        given["debian-mirror"] = mirror
     words = [
         word
         for name, value in given.items()

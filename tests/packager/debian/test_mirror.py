@@ -153,6 +153,13 @@ def test_serve_refuses_what_is_not_a_mirror_at_its_start(name, capsys):
     assert "neither a directory nor a URL" in capsys.readouterr().err
 
 
+def test_a_unit_for_systemd_keeps_the_mirror(closed_url, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv(named_mirror.VARIABLE, closed_url)
+    with Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/") as project:
+        assert main(["project", "systemd", str(project.folder)]) == 0
+    assert re.search(f"ExecStart=.*--debian-mirror.*{closed_url}", capsys.readouterr().out)
+
+
 @pytest.fixture
 def set_up_apt(tmp_path, monkeypatch):
     """A function that gives apt one source and no indexes, as in a container."""

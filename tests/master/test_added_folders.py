@@ -60,3 +60,17 @@ def test_a_task_on_generic_has_them_and_returns_their_objects(
     write(tmp_path / "target", files)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "target"), prepend=os.pathsep)
     assert run_program(tmp_path, PROGRAM) == ("1.0", 2)
+
+
+def test_what_an_installed_package_has_vendored_is_installed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As after `pip install --target DIR ipykernel`, whose debugpy imports pydevd from its own folder."""
+    vendored = "debugpy/_vendored/pydevd"
+    (tmp_path / "debugpy-1.8.dist-info").mkdir()
+    (tmp_path / "debugpy-1.8.dist-info/RECORD").write_text(f"{vendored}/_pydevd_bundle/__init__.py,,\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert module_origin.is_installed(
+        "_pydevd_bundle", str(tmp_path / vendored / "_pydevd_bundle/__init__.py")
+    )
+    assert not module_origin.is_installed("model", str(tmp_path / vendored / "model.py"))

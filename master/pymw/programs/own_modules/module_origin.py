@@ -60,7 +60,25 @@ def is_installed(name: str, file: str) -> bool:
         return True
     if top_of(name) in sys.stdlib_module_names and file.startswith(_STANDARD_LIBRARY):
         return False  # Python's own, so there is no installer's list to read
-    return top_of(name) in _installed_in(folder).modules
+    return top_of(name) in _installed_in(folder).modules or _is_recorded(os.path.normpath(file))
+
+
+def _is_recorded(file: str) -> bool:
+    """Return whether an installer has listed a file, whatever name it was imported by.
+
+    debugpy, which ipykernel imports, and setuptools put their folders of vendored packages on sys.path.
+    """
+    for entry in sys.path:
+        try:
+            folder = os.path.abspath(str(entry))  # noqa: PTH100  pathlib is slow, and keeps ".."
+        except OSError:  # the current folder was removed
+            continue
+        if file.startswith(folder + os.sep):
+            name = file.removeprefix(folder + os.sep).replace(os.sep, "/")
+            installed = _installed_in(folder)
+            if name.partition("/")[0] in installed.modules and f"\n{name}," in installed.records:
+                return True
+    return False
 
 
 @lru_cache(maxsize=1024)
@@ -77,10 +95,17 @@ def _is_site_folder(folder: str) -> bool:
 
 
 class _Installed(NamedTuple):
-    """The top-level modules that installers have put into a folder, and whether any is compiled."""
+    """What installers have put into a folder.
+
+    Attributes:
+        modules: The top-level ones.
+        has_compiled: Whether any module is compiled.
+        records: Their lists of files, with a line feed before each path.
+    """
 
     modules: frozenset[str]
     has_compiled: bool
+    records: str
 
 
 @lru_cache(maxsize=256)
@@ -91,14 +116,14 @@ def _installed_in(folder: str) -> _Installed:
     except OSError:  # a zip file
         names = []
     modules = set()
-    has_compiled = False
+    records = ""
     for name in filter(_METADATA_FOLDER.fullmatch, names):
         if record := _text_of(Path(folder, name, "RECORD")):
             modules.update(record_file.top_level_modules(record))
-            has_compiled = has_compiled or _COMPILED_IN_RECORD.search(record) is not None
+            records += f"\n{record}"
         else:  # `setup.py install` and Linux distributions write no such list
             modules.update(_text_of(Path(folder, name, "top_level.txt")).split())
-    return _Installed(frozenset(modules), has_compiled)
+    return _Installed(frozenset(modules), _COMPILED_IN_RECORD.search(records) is not None, records)
 
 
 def _text_of(file: Path) -> str:

@@ -7,6 +7,7 @@ import sys
 import pytest
 from pymw.tasks.options import HERE
 from pymw_packager import downloader
+from pymw_packager.errors import IncompleteError
 from pymw_packager.layers import needs, reported
 from pymw_packager.layers.planner import Planner
 from pymw_packager.layers.public_index import PublicIndex
@@ -129,3 +130,37 @@ def test_an_edited_script_is_not_public(index, tmp_path, site, is_edited):
     if is_edited:
         script.write_text(script.read_text() + "PASSWORD = 'secret'\n")
     assert reported.Catalogue().not_public(["aligner"]) == (["aligner"] if is_edited else [])
+
+
+def install_patched(name, index, site):
+    modules = {f"{name}/{module}.py": module for module in "abcdefg"}
+    index.add(name, files=modules)
+    patches = {f"{name}/c.py": "patched", f"{name}/b.py": "patched"}
+    install(site, Index(site.parent / "patched").add(name, files=modules | patches))
+
+
+def test_tasks_get_the_index_s_setuptools_for_the_one_of_debian_s_venv(index, site, caplog):
+    install_patched("setuptools", index, site)
+    (site / "setuptools/d.py").write_text("patched after its RECORD was written")
+    assert files_for(plan(LINUX, imports=["setuptools"]), LINUX)["lib/setuptools/b.py"] == b"b"
+    assert "tasks get the index's build" in caplog.text
+
+
+def test_the_refusal_of_a_private_variant_names_the_first_file_that_differs(index, site):
+    install_patched("fitter", index, site)
+    reason = "fitter/b.py differs from the index's fitter 1.0"
+    with pytest.raises(IncompleteError, match=reason):
+        plan(LINUX)
+    catalogue = reported.Catalogue()
+    assert (catalogue.not_public(["fitter"]), catalogue.difference("fitter")) == (["fitter"], reason)
+
+
+def test_bytecode_below_pythonpycacheprefix_is_not_a_file_of_the_package(index, site, tmp_path):
+    install(site, index.add("fitter"))
+    bytecode = tmp_path / "prefix/site/fitter/__init__.cpython-311.pyc"
+    bytecode.parent.mkdir(parents=True)
+    bytecode.write_bytes(b"compiled")
+    with (site / "fitter-1.0.dist-info/RECORD").open("a") as record:
+        record.write(f"{os.path.relpath(bytecode, site)},,\n")  # as pip lists it
+    names = files_for(plan(LINUX), LINUX)
+    assert "lib/fitter/__init__.py" in names and not any(name.endswith(".pyc") for name in names)

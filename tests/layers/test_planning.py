@@ -160,7 +160,9 @@ def test_a_stranger_s_package_is_neither_sent_nor_built(index, own, site, tmp_pa
     index.add("fitter", tag=FOR_WINDOWS, files={"fitter/model.py": "theirs"})
     small_wheels.make_sdist(index.folder / "fitter", "fitter")
     index.list("fitter")
-    with pytest.raises(IncompleteError, match="not publicly available") as refusal:
+    with pytest.raises(
+        IncompleteError, match=r"fitter/\w+\.py differs from the index's fitter 1\.0"
+    ) as refusal:
         plan(LINUX, WINDOWS)
     made = plan(LINUX, WINDOWS, packages=suggested(refusal.value))
     assert list(made.platforms) == [LINUX.platform]

@@ -38,6 +38,9 @@ from pymw_packager.layers import store
 STRAY_FOLDERS = frozenset(["tests", "test", "docs", "doc", "examples", "__pycache__"])
 
 _COMPILED = re.compile(r"\.(so(\.\d+)*|pyd|dll|dylib)$")
+# Bytecode is in __pycache__, unless PYTHONPYCACHEPREFIX has named another folder during the installation.
+_CACHED_BYTECODE = re.compile(r"\.\w+-\d+(\.opt-\d)?\.pyc$")
+_SEEDS = ("pip", "setuptools", "wheel")
 _DISTRIBUTORS = ("conda", "debian", "dpkg", "rpm")  # as they sign the file INSTALLER
 # A file that was written this recently may be written again without getting another time.
 _SETTLED_NS = 2_000_000_000
@@ -154,6 +157,14 @@ class Distribution:
             return False
         has_local_tag = any(tag.platform.startswith("linux_") for tag in self.tags)
         return has_local_tag or self._installer in _DISTRIBUTORS or not self._record
+
+    @property
+    def is_seed(self) -> bool:
+        """Whether a new environment may have come with it.
+
+        Debian patches these wheels. That may leave their RECORD wrong, so that files look `edited`.
+        """
+        return self.name in _SEEDS and not self.origin
 
     @property
     def _installer(self) -> str:
@@ -386,7 +397,7 @@ def _outside_site_packages(site: str, entry: str, commands: set[str]) -> Iterato
     if not Path(path).exists():  # `pip install --target` moves it, and does not correct the RECORD
         path = f"{site}/{below_prefix}"
     folder, _, rest = below_prefix.partition("/")
-    if not _is_source(below_prefix) or folder.lower() == "include":
+    if not _is_source(below_prefix) or _CACHED_BYTECODE.search(entry) or folder.lower() == "include":
         return
     if folder not in ("bin", "Scripts"):
         yield wheel_files.DATA + below_prefix, path

@@ -55,6 +55,7 @@ class Releases:
     def __init__(self, address: str = "") -> None:
         self._address = address
         self._proofs: dict[str, Proof] = {}  # by the distribution's digest
+        self._differing: dict[str, str] = {}  # the first file that the public release lacks, by the same
 
     @cached_property
     def index(self) -> PublicIndex:
@@ -92,6 +93,18 @@ class Releases:
             self._proofs[distribution.digest] = proof
         return self._proofs[distribution.digest]
 
+    def difference(self, distribution: Distribution) -> str:
+        """Return which file has failed a distribution's `proof`, as a clause; "" if none was compared."""
+        if edited := distribution.edited:
+            return f"{edited[0]} has changed since it was installed"
+        if name := self._differing.get(distribution.digest):
+            return f"{name} differs from the index's {distribution.name} {distribution.version}"
+        return ""
+
+    def _note_differing(self, distribution: Distribution, names: Sequence[str]) -> None:
+        if names:
+            self._differing.setdefault(distribution.digest, min(names))
+
     def _compare(self, distribution: Distribution) -> Proof:
         files = self.index.release(distribution.name, distribution.version)
         wheels = [file for file in files if file.tags]
@@ -103,7 +116,8 @@ class Releases:
                     return Proof.SAME
                 # Tasks get the index's scripts if only the installer has changed them.
                 return Proof.NONE if distribution.has_edited_script else Proof.REBUILT
-        if distribution.is_rebuilt and wheels:
+            self._note_differing(distribution, _not_in_wheel(distribution, hashes))
+        if (distribution.is_rebuilt or distribution.is_seed) and wheels:
             return self._compare_rebuilt(distribution, wheels)
         if not same_tags and not distribution.has_edited_script:  # pip has built it here
             return self._compare_with_sources(distribution, files)
@@ -112,8 +126,11 @@ class Releases:
     def _compare_with_sources(self, distribution: Distribution, files: Sequence[IndexFile]) -> Proof:
         """Compare a distribution with the source archives among its release's files."""
         sources = [file for file in files if not file.tags]
-        if any(_is_built_from(distribution, self.index.hashes(file)) for file in sources):
-            return Proof.SAME
+        for file in sources:
+            hashes = self.index.hashes(file)
+            if _is_built_from(distribution, hashes):
+                return Proof.SAME
+            self._note_differing(distribution, _not_in_sources(distribution, hashes))
         return Proof.NONE
 
     def _compare_rebuilt(self, distribution: Distribution, wheels: Sequence[IndexFile]) -> Proof:
@@ -126,6 +143,7 @@ class Releases:
             and _has_all_scripts(distribution, hashes)
         ):
             return Proof.SAME
+        self._note_differing(distribution, _not_in_wheel(distribution, hashes))
         return Proof.REBUILT if _has_most_modules(distribution, hashes) else Proof.NONE
 
     def is_public_wheel(self, wheel: Path) -> bool:
@@ -238,12 +256,17 @@ def _best(files: Sequence[IndexFile], ranks: Mapping[Tag, int]) -> IndexFile | N
 
 def _has_all_files(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
     """Return whether a wheel has each installed file, with the same content."""
-    for name, file in distribution.files.items():
-        if name.startswith(wheel_files.SCRIPTS):  # see _has_all_scripts
-            continue
-        if hashes.get(name) != file.sha256:
-            return False
-    return bool(hashes) or not distribution.files
+    if not hashes:
+        return not distribution.files
+    return not _not_in_wheel(distribution, hashes)
+
+
+def _not_in_wheel(distribution: Distribution, hashes: Mapping[str, str]) -> list[str]:
+    """Return the installed files that a wheel lacks, or has with other content; none if it cannot be read."""
+    if not hashes:
+        return []
+    differing = [name for name, file in distribution.files.items() if hashes.get(name) != file.sha256]
+    return [name for name in differing if not name.startswith(wheel_files.SCRIPTS)]  # see _has_all_scripts
 
 
 def _has_all_scripts(distribution: Distribution, hashes: Mapping[str, str]) -> bool:
@@ -273,12 +296,24 @@ def _is_built_from(distribution: Distribution, sources: Mapping[str, str]) -> bo
     """Return whether an archive of sources has each installed file that a compiler has not made."""
     if any(tag.platform.startswith(("manylinux", "musllinux")) for tag in distribution.tags):
         return False  # pip does not build such wheels
-    plain = {
-        file.sha256
+    return bool(sources and _plain_files(distribution)) and not _not_in_sources(distribution, sources)
+
+
+def _not_in_sources(distribution: Distribution, sources: Mapping[str, str]) -> list[str]:
+    """Return the plain files that an archive of sources has under no name; none if it cannot be read."""
+    if not sources:
+        return []
+    hashes = set(sources.values())
+    return [name for name in _plain_files(distribution) if distribution.files[name].sha256 not in hashes]
+
+
+def _plain_files(distribution: Distribution) -> list[str]:
+    """Return the names of the files with content that neither a compiler nor an installer has written."""
+    return [
+        name
         for name, file in distribution.files.items()
         if file.size and not is_compiled(name) and not name.startswith(wheel_files.SCRIPTS)
-    }
-    return bool(plain) and plain <= set(sources.values())
+    ]
 
 
 def _has_same_modules(distribution: Distribution, wheel: Path) -> bool:

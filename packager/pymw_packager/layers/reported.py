@@ -26,6 +26,7 @@ class Catalogue:
     def __init__(self) -> None:
         self._installed = distributions.installed()
         self._is_public: dict[str, bool] = {}
+        self._differences: dict[str, str] = {}
 
     @cached_property
     def _of_conda(self) -> dict[str, records.Record]:
@@ -109,12 +110,17 @@ class Catalogue:
                     self._is_public[name] = self._prove(self._installed[name], releases)
         return [name for name in names if not self._is_public[name]]
 
+    def difference(self, package: str) -> str:
+        """Return which file has made `not_public` return a package, as a clause; "" if none has."""
+        return self._differences.get(package, "")
+
     def _prove(self, distribution: Distribution, releases: Releases) -> bool:
         if distribution.is_own_project or distribution.metadata.is_marked_private:
             return False
         if any(record.has(distribution) for record in self._of_conda.values()):
             return True
         if releases.proof(distribution) is Proof.NONE:  # first, so that PyPI does not learn private names
+            self._differences[distribution.name] = releases.difference(distribution)
             return False
         try:
             return releases.of_pypi.proof(distribution) is not Proof.NONE

@@ -189,8 +189,7 @@ class Sources:
                 raise
             return Proof.SAME  # nothing is published, so a laptop without a network can rehearse
         if proof is Proof.NONE and not is_allowed:
-            edited = distribution.edited
-            raise WithheldError(f"{edited[0]} has changed since it was installed" if edited else NOT_PUBLIC)
+            raise WithheldError(self._judge(distribution).difference(distribution) or NOT_PUBLIC)
         return proof
 
     def _as_installed(self, distribution: Distribution) -> Source:

@@ -124,6 +124,57 @@ def test_a_library_s_optional_import_matters_only_if_the_task_fails(master, inde
     assert ["PyMW adds it" in message for message in caplog.messages] == [True] * fails
 
 
+WITH_A_BUG = """
+try:
+    import speedup
+except ImportError:
+    speedup = None
+
+def add(number):
+    if number == "fast":
+        return speedup.VERSION
+    if isinstance(number, str):
+        raise KeyError(number, object())
+    return 1 / number
+"""
+
+
+@pytest.mark.parametrize(("first", "second"), [(0, 0), ("one", "another")])
+def test_a_package_that_does_not_help_is_neither_kept_nor_tried_again(
+    first, second, master, index, site, caplog
+):
+    install(site, index.add("frames", files={"frames/__init__.py": WITH_A_BUG}))
+    future = master.submit(add, first)
+    assert isinstance(future.exception(SOON), ZeroDivisionError | KeyError) and future.attempts == 2
+    assert "add has the same error with speedup, so PyMW no longer adds it" in caplog.messages
+    with pymw.Master("generic", environment=True, max_workers=1) as later:
+        for each in (master, later):
+            again = each.submit(add, second)
+            assert pasted(again.exception(SOON), caplog) == {"packages": ["speedup"]}
+            assert (again.attempts, again.log["packages"]) == (1, "frames==1.0")
+        assert later.submit(add, "fast").result(SOON) == "1.0", "another error still gets it"
+
+
+def test_a_bug_in_one_call_does_not_cost_the_other_calls_of_its_chunk_their_package(master, index, site):
+    install(site, index.add("frames", files={"frames/__init__.py": WITH_A_BUG}))
+    for arguments in ([0, 0, 0], [0, "fast", 0]):
+        values = list(master.map(add, arguments, chunksize=3, errors="return"))
+    assert values[1] == "1.0"
+
+
+def test_packages_that_only_help_together_are_all_kept(master, index, site):
+    source = (
+        "def add(number):\n    try:\n        import speedup, columns\n        return number\n"
+        "    except ImportError:\n        pass\n    raise ValueError('install the extras')\n"
+    )
+    install(site, index.add("frames", files={"frames/__init__.py": source}))
+    future = master.submit(add, 1)
+    assert (future.result(SOON), future.attempts) == (1, 3)
+    with pymw.Master("generic", environment=True, max_workers=1) as later:
+        again = later.submit(add, 2)
+        assert (again.result(SOON), again.attempts) == (2, 1)
+
+
 @pytest.mark.parametrize("name", ["wheel", *more("idna")])
 def test_a_healthy_task_is_not_advised_to_add_what_pip_or_pymw_has_brought(master, index, site, caplog, name):
     source = {"frames/__init__.py": late_imports.FRAMES.replace("speedup", name)}

@@ -5,6 +5,7 @@
     reports.py     reads the names that a task reports as missing; they come from a stranger
     causes.py      finds out what these names are on this computer
     additions.py   decides which packages a function gets, and remembers them
+    symptoms.py    tells whether the same error has returned after an addition
     local_objects.py   recognizes a need for another process of this computer, which no package mends
     notes.py       words what the user is told
     repairer.py    holds the task meanwhile, and lets the dispatcher try it again

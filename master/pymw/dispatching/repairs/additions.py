@@ -2,12 +2,16 @@
 
 An added package is in the task's option `packages`, but as `Reported`: unlike one that the user has
 named, it travels only while it is proved to be public.
+
+Libraries try many optional imports, so a task with a bug has usually lacked something, too. An addition is
+therefore on trial until a task's error has gone with it. If the error returns, it is taken back.
 """
 
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable
+import threading
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -31,6 +35,7 @@ MAX_BYTES = 500_000_000  # of all packages that are added to one function, as th
 NOT_PUBLIC = "it is not proved to be public on PyPI or conda-forge"
 TOO_LARGE = f"it adds at most {MAX_BYTES // 10**6} MB to a function"
 NO_EFFECT = "the project's computers would not get it that way"
+NO_HELP = "the same error has occurred with it"
 
 
 class Refusal(NamedTuple):
@@ -65,6 +70,12 @@ class Additions:
         script = getattr(sys.modules.get("__main__"), "__file__", None) or "."
         self._key = cache.digest(["additions", ascii([sys.prefix, _absolute(script), function])])
         self.sizes: dict[str, int] = store.recall(self._key) or {}
+        self._key_of_useless = cache.digest(["useless", self._key])
+        # The packages that have not helped, by `Symptom.kind`.
+        self._useless: dict[str, list[str]] = store.recall(self._key_of_useless) or {}
+        self._on_trial: set[str] = set()
+        self._guessed: set[str] = set()  # those on trial that no error has named; they are not saved yet
+        self._lock = threading.Lock()
         self._last: tuple[Options, dict[str, int], Options] | None = None
 
     def completed(self, options: Options) -> Options:
@@ -74,8 +85,54 @@ class Additions:
             last = self._last = options, sizes, _with(options, sizes)
         return last[2]
 
-    def add(self, packages: Iterable[str], task: Task, interface: Interface, catalogue: Catalogue) -> Verdict:
+    def on_trial(self, packages: Iterable[str]) -> dict[str, int]:
+        """Return the bytes of those of the packages that were added, but have not helped any task yet."""
+        with self._lock:
+            return {name: self.sizes[name] for name in self._on_trial.intersection(packages)}
+
+    def useless_for(self, kind: str) -> list[str]:
+        """Return the packages that were taken back, because a kind of error has returned with them."""
+        return [name for name in self._useless.get(kind, ()) if name not in self.sizes]
+
+    def confirm(self, sizes: Mapping[str, int]) -> None:
+        """Keep packages that have helped a task, even if they have not helped another one."""
+        with self._lock:
+            self.sizes = {**self.sizes, **sizes}
+            self._on_trial -= sizes.keys()
+            self._guessed -= sizes.keys()
+            self._save()
+
+    def take_back(self, packages: Collection[str], kind: str) -> list[str]:
+        """Drop packages with which a kind of error has returned, unless they have helped; return them."""
+        with self._lock:
+            dropped = self._on_trial.intersection(packages)
+            self.sizes = {name: size for name, size in self.sizes.items() if name not in dropped}
+            self._on_trial -= dropped
+            self._guessed -= dropped
+            self._useless[kind] = sorted({*self._useless.get(kind, ()), *packages})
+            self._save()
+        return sorted(dropped)
+
+    def _save(self) -> None:
+        """Call it with the lock held."""
+        saved = {name: size for name, size in self.sizes.items() if name not in self._guessed}
+        with suppress(StorageError):  # a later program finds out again
+            store.remember(self._key, saved)
+            store.remember(self._key_of_useless, self._useless)
+
+    def add(
+        self,
+        packages: Iterable[str],
+        named: Collection[str],
+        task: Task,
+        interface: Interface,
+        catalogue: Catalogue,
+    ) -> Verdict:
         """Add those of the packages that may be added, and make their layers.
+
+        Args:
+            named: Those that the task's error names. They are saved at once: a program with a run may be
+                stopped before the next attempt ends, and its next start must make the same jobs.
 
         Raises:
             NotReadyError, NetworkError: It cannot be decided now.
@@ -96,9 +153,11 @@ class Additions:
             reason = str(error).rstrip(".")
         if reason:
             return Verdict({}, verdict.refused | {name: Refusal(reason, (name,)) for name in verdict.added})
-        self.sizes = self.sizes | verdict.added
-        with suppress(StorageError):  # a later program finds out again
-            store.remember(self._key, self.sizes)
+        with self._lock:
+            self.sizes = self.sizes | verdict.added
+            self._on_trial.update(verdict.added)
+            self._guessed.update(verdict.added.keys() - named)
+            self._save()
         return verdict
 
     def _judge(
@@ -116,7 +175,9 @@ class Additions:
             if is_new and size > room:
                 verdict.refused[name] = Refusal(TOO_LARGE, (name,))
             elif private := _private(sizes, catalogue, is_sent):
-                verdict.refused[name] = Refusal(NOT_PUBLIC, tuple(dict.fromkeys([name, *private])))
+                difference = catalogue.difference(private[0])
+                reason = f"{NOT_PUBLIC} ({difference})" if difference else NOT_PUBLIC
+                verdict.refused[name] = Refusal(reason, tuple(dict.fromkeys([name, *private])))
             elif is_new:
                 verdict.added[name] = size
                 room -= size

@@ -79,6 +79,13 @@ def of_addition(task: Task, added: Mapping[str, int]) -> str:
     )
 
 
+def of_taking_back(task: Task, dropped: list[str]) -> str:
+    """Return the message that added packages have not helped."""
+    return (
+        f"{task.work.name} has the same error with {_listed(dropped)}, so PyMW no longer adds {_it(dropped)}"
+    )
+
+
 def of_memory(task: Task, added: Iterable[str]) -> str:
     """Return the message that a function gets the packages which an earlier program has added."""
     return f"pymw: {task.work.name} also gets {_listed(added)}, which it has lacked before"

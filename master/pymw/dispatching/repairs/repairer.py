@@ -15,14 +15,15 @@ import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import NamedTuple
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
 from pymw_packager.errors import NetworkError, PackagerError
 from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
+from pymw_worker.formats import outcome
 
-from pymw.dispatching.repairs import local_objects, notes, reports
-from pymw.dispatching.repairs.additions import Additions, Refusal, Verdict
+from pymw.dispatching.repairs import local_objects, notes, reports, symptoms
+from pymw.dispatching.repairs.additions import NO_HELP, Additions, Refusal, Verdict
 from pymw.dispatching.repairs.causes import Causes, ThisComputer
 from pymw.dispatching.repairs.reports import Lack
 from pymw.dispatching.repairs.started_programs import StartedPrograms
@@ -47,11 +48,25 @@ _MAX_SEEN = 10_000  # names in the reports of tasks that have succeeded: a volun
 
 
 class _Held(NamedTuple):
-    """A failed attempt, what it has lacked, and the monotonic time until which it waits for the index."""
+    """A failed attempt that a package may mend.
+
+    Attributes:
+        causes: What it has lacked.
+        named: The packages among these that its error names.
+        deadline: The monotonic time until which it waits for the index.
+    """
 
     end: Ending
     causes: Causes
+    named: list[str]
     deadline: float
+
+
+class _Trial(NamedTuple):
+    """How a task has failed before it got some packages, and the bytes of each."""
+
+    symptom: symptoms.Symptom
+    sizes: dict[str, int]
 
 
 class Repairer:
@@ -81,6 +96,7 @@ class Repairer:
         self._additions: dict[str, Additions] = {}  # by the function's name
         self._held: dict[Task, _Held] = {}
         self._outdated: WeakSet[Task] = WeakSet()  # whose present attempt began before the last addition
+        self._trials: WeakKeyDictionary[Task, _Trial] = WeakKeyDictionary()
         self._seen: set[tuple[str, Lack]] = set()
         self._thread: threading.Thread | None = None
 
@@ -100,7 +116,11 @@ class Repairer:
 
     def examined(self, ends: Iterable[Report]) -> Iterable[Report]:
         """Return the attempts that are not held, with their notes."""
-        return [(task, end) for task, end in ends if not self._takes(task, end)]
+        passed = [(task, end) for task, end in ends if not self._takes(task, end)]
+        if self._trials:
+            for task, end in passed:
+                self._judge_trial(task, end)
+        return passed
 
     def holds(self, task: Task) -> bool:
         """Return whether a task's attempt has ended, although the dispatcher has not been told yet."""
@@ -158,11 +178,28 @@ class Repairer:
             return False
         patience = _OUTAGE_SECONDS if proven.packages else _PATIENCE
         with self._lock:
-            self._held[task] = _Held(end, causes, time.monotonic() + patience)
+            self._held[task] = _Held(end, causes, proven.packages, time.monotonic() + patience)
             if self._thread is None:
                 self._thread = threading.Thread(target=self._work, name="pymw repairs", daemon=True)
                 self._thread.start()
         return True
+
+    def _judge_trial(self, task: Task, end: Ending) -> dict[str, int]:
+        """Keep or take back the packages that a task has tried. Return them if its next attempt decides."""
+        if task.done() or end.status not in outcome.STATUSES:  # a lost or late attempt shows nothing
+            return {}
+        with self._lock:
+            trial = self._trials.pop(task, None)
+            if trial is None:
+                return {}
+            additions = self._additions_of(task)
+        if symptoms.of(end).error != trial.symptom.error:
+            additions.confirm(trial.sizes)
+        elif end.is_repaired:  # a library may have one message for all that it lacks
+            return trial.sizes
+        elif dropped := additions.take_back(trial.sizes, trial.symptom.kind):
+            log.warning("%s", notes.of_taking_back(task, dropped))
+        return {}
 
     def _note_local_object(self, task: Task, end: Ending) -> bool:
         """Say if a task needs an object of the program's processes; return whether that has failed it."""
@@ -225,7 +262,7 @@ class Repairer:
                 task, held = next(iter(self._held.items()))
             try:
                 if not task.done():
-                    self._repair(task, held.end, held.causes)
+                    self._repair(task, held)
             except (NotReadyError, NetworkError) as error:
                 self._wait(str(error).rstrip("."))
                 continue
@@ -258,11 +295,16 @@ class Repairer:
             if self._held[task].end is end:  # its next attempt may have ended already
                 del self._held[task]
 
-    def _repair(self, task: Task, end: Ending, causes: Causes) -> None:
+    def _repair(self, task: Task, held: _Held) -> None:
         """Add the packages that an attempt has lacked; record the outcome in its ending."""
         with self._lock:
             additions = self._additions_of(task)
-        verdict = self._verdict(task, additions, causes.packages)
+        end, causes = held.end, held.causes
+        symptom = symptoms.of(end, names_package=bool(held.named))
+        useless = [name for name in additions.useless_for(symptom.kind) if name in causes.packages]
+        promising = [name for name in causes.packages if name not in useless]
+        verdict = self._verdict(task, additions, promising, held.named)
+        verdict.refused.update({name: Refusal(NO_HELP, (name,)) for name in useless})
         if verdict.added:
             log.warning("%s", notes.of_addition(task, verdict.added))
             self._update_unfinished(task.work.name, additions)
@@ -271,11 +313,15 @@ class Repairer:
         # Not only if it has named an added package: that may have come as the dependency of another.
         end.is_repaired = is_outdated and any(name not in verdict.refused for name in causes.packages)
         end.advice = notes.of_failure(task, end, causes, verdict.refused)
+        undecided = self._judge_trial(task, end) | additions.on_trial(causes.packages)
+        if end.is_repaired and undecided:
+            with self._lock:
+                self._trials[task] = _Trial(symptom, undecided)
 
-    def _verdict(self, task: Task, additions: Additions, packages: list[str]) -> Verdict:
+    def _verdict(self, task: Task, additions: Additions, packages: list[str], named: list[str]) -> Verdict:
         """Add packages. Raises NotReadyError or NetworkError if the project or the index does not answer."""
         try:
-            return additions.add(packages, task, self._interface, self._computer.catalogue)
+            return additions.add(packages, named, task, self._interface, self._computer.catalogue)
         except (NotReadyError, NetworkError):
             raise
         except (PyMWError, PackagerError) as error:

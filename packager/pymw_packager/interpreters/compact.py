@@ -2,10 +2,10 @@
 
 python -X no_debug_ranges -I -S compact.py FOLDER PREFIX SOURCES      (SOURCES: a file, one name in each line)
 
-Each module below FOLDER loses its comments and docstrings, but no line: tracebacks name the same lines as
-ever. Those named in SOURCES stay sources, indented by one space a level; the others are replaced by compiled
-files of the `unchecked-hash` kind (PEP 552), which hold no time and need no source. PREFIX stands for FOLDER
-in tracebacks.
+Each module below FOLDER loses its comments and the text of its docstrings, but no line: tracebacks name the
+same lines as ever. Those named in SOURCES stay sources, indented by one space a level; the others are
+replaced by compiled files of the `unchecked-hash` kind (PEP 552), which hold no time and need no source.
+PREFIX stands for FOLDER in tracebacks.
 """
 
 from __future__ import annotations  # for Python 3.8 and 3.9
@@ -33,7 +33,7 @@ MOST_UNITS = 8
 
 
 def bare(source: bytes) -> str:
-    """Return a module's text without docstrings.
+    """Return a module's text with empty docstrings.
 
     Raises:
         SyntaxError: the source is not valid.
@@ -46,16 +46,16 @@ def bare(source: bytes) -> str:
     while pending:
         node = pending.pop()
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)):
-            _remove_docstring(lines, node)
+            _empty_docstring(lines, node)
         for field in BLOCKS:
             pending += getattr(node, field, ())
     return b"\n".join(lines).decode()
 
 
-def _remove_docstring(
+def _empty_docstring(
     lines: list[bytes], node: ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef
 ) -> None:
-    """Empty the docstring's lines; what has no other statement gets a `pass`."""
+    """Leave an empty string, and not None: libraries write `path.__doc__ += Path.__doc__`."""
     if ast.get_docstring(node, clean=False) is None:
         return
     text = node.body[0]
@@ -63,8 +63,7 @@ def _remove_docstring(
     before, after = lines[first][: text.col_offset], lines[last][text.end_col_offset :]
     if before.strip() or after.split(b"#")[0].strip():
         return  # it shares its line with other statements
-    needed = b"pass" if len(node.body) == 1 and not isinstance(node, ast.Module) else b""
-    lines[first : last + 1] = [b""] * (last - first) + [(before + needed + after).rstrip()]
+    lines[first : last + 1] = [b""] * (last - first) + [(before + b'""' + after).rstrip()]
 
 
 def narrow(text: str) -> str:

@@ -17,8 +17,7 @@ def without_docstrings(source: bytes) -> str:
     tree = ast.parse(source)
     for node in ast.walk(tree):
         if isinstance(node, DOCUMENTED) and ast.get_docstring(node, clean=False) is not None:
-            needed = len(node.body) == 1 and not isinstance(node, ast.Module)
-            node.body[:1] = [ast.Pass()] if needed else []
+            node.body[0] = ast.Expr(ast.Constant(""))
     return ast.dump(tree)
 
 
@@ -46,11 +45,11 @@ def test_modules_of_the_library_keep_their_meaning_and_their_lines() -> None:
     ("source", "text"),
     [
         (b"# -*- coding: latin-1 -*-\nx = '\xe9'  # \xe9\n", "\nx = 'é'\n"),
-        (b"'''One\n\nthing.''' # and\nx = 1\n", "\n\n\nx = 1\n"),
-        (b"def f():\n    '''What\n    it does.'''\n", "def f():\n\n    pass\n"),
+        (b"'''One\n\nthing.''' # and\nx = 1\n", '\n\n""\nx = 1\n'),
+        (b"def f():\n    '''What\n    it does.'''\n", 'def f():\n\n    ""\n'),
         (b"class A: 'What'\n", "class A: 'What'\n"),
         (b"def f():\n    'What'; return 1\n", "def f():\n    'What'; return 1\n"),
-        ("def f():\n    'Größe'\n    return '#'\n".encode(), "def f():\n\n    return '#'\n"),
+        ("def f():\n    'Größe'\n    return '#'\n".encode(), "def f():\n    \"\"\n    return '#'\n"),
         (b"x = '''a # b   \n# c'''\n", "x = '''a # b   \n# c'''\n"),
         (b"x = 1  # one\n\x0c\ny = 2  # two\n", "x = 1\n\x0c\ny = 2\n"),
         (b"if x:\r\n    y = 1 # z\r\n", "if x:\n    y = 1\n"),

@@ -64,6 +64,12 @@ def test_it_uses_its_own_libraries_where_the_system_has_others(x86_64_runtime: R
     assert {path for path in mapped if not path.startswith(str(x86_64_runtime.folder))} == set()
 
 
+def test_libraries_can_extend_the_standard_library_s_docstrings(x86_64_runtime: Runtime) -> None:
+    """sciris does so when it is imported. pdb joins its own, if they are strings."""
+    code = "import pdb, pathlib, json; 'More' + pathlib.Path.__doc__ + json.__doc__ + json.loads.__doc__"
+    subprocess.run([x86_64_runtime.folder / "python", "-E", "-c", code], check=True, timeout=60)
+
+
 def test_a_processor_without_sse4_gets_the_systems_c_library(x86_64_runtime: Runtime) -> None:
     old = ["qemu-x86_64", "-cpu", "qemu64"]  # the default of many virtual machines
     require(shutil.which(old[0]), "QEMU (apt-get install qemu-user)")

@@ -10,7 +10,7 @@ from pymw_packager.errors import UsageError
 from pymw_packager.user_path import user_path
 
 VARIABLE = "PYMW_DEBIAN_MIRROR"
-ADVICE = f"name a mirror {downloads.FOR_DEBIAN} (see https://www.debian.org/mirror/list)"
+ADVICE = f"name a mirror {downloads.FOR_DEBIAN} (Debian's web site lists them)"
 
 
 def add_option(add: Callable[..., argparse.Action]) -> None:

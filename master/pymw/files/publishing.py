@@ -51,7 +51,8 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     _warn_of_partial_formats(code, options, warnings)
     if not reasons:
         return code
-    warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
+    if options.needs_own_folder or not options.shared_disk:  # otherwise the task reads the originals
+        warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
     members = {member: box.read(member) for member in box.members if member not in reasons}
     large = tuple(file for file in code.large if bundle.FILES + file.name not in reasons)
     facts = {fact: text for fact, text in box.facts.items() if fact != bundle.LARGE}

@@ -14,6 +14,9 @@ from pymw_worker.formats import shared_disk as wishes
 from pymw_worker.system import durable, paths
 
 _KEY = os.environ.get(names.UNCONFINED_VARIABLE)  # taken now: a task may change its variables
+# A task with its own files has the paths in its program's directory redirected there (files/redirection.py),
+# and a run is usually in that directory. This prefix leads to the real one; join scripts need Linux anyway.
+_ROOT = "/proc/self/root"
 
 
 def read(arguments_path):
@@ -41,7 +44,7 @@ def begin_job(wish):
     if lack:
         raise Unloadable(paths.to_text(lack), Unloadable.UNSHARED)
     if wish.checkpoints:
-        checkpoint.use_shared_disk(CallCheckpoints(wish.checkpoints, wish.calls))
+        checkpoint.use_shared_disk(CallCheckpoints(_ROOT + wish.checkpoints, wish.calls))
 
 
 def _lack(wish):
@@ -52,7 +55,7 @@ def _lack(wish):
     if not os.access(wish.directory, os.X_OK):
         return "it does not see the program's directory %s" % wish.directory
     # The program has made that one, so it also tells the shared disk from a local one with the same paths.
-    if wish.checkpoints and not _is_private(wish.checkpoints):
+    if wish.checkpoints and not _is_private(_ROOT + wish.checkpoints):
         return "it cannot write to %s, so it has another disk or user than the program" % wish.checkpoints
     return ""
 

@@ -23,10 +23,10 @@ _MAX_NAMES = 20
 def of_failure(task: Task, end: Ending, causes: Causes, refused: Mapping[str, Refusal]) -> str:
     """Return the note for a task's exception; "" if this computer has nothing that the task has lacked."""
     note = "\n".join(_lines(task, causes, refused))
-    return note + shared_disk.advice(end.facts) if note and not _is_from_shell(task) else note
+    return note and note + _other_way(task, end)
 
 
-def of_success(task: Task, modules: list[str], packages: list[str], programs: list[str]) -> str:
+def of_success(task: Task, end: Ending, modules: list[str], packages: list[str], programs: list[str]) -> str:
     """Return the note for a task that has done without some modules, packages or programs."""
     options = [_modules_option(task, modules)] if modules else []
     options += [_packages_option(task, packages)] if packages else []
@@ -35,6 +35,7 @@ def of_success(task: Task, modules: list[str], packages: list[str], programs: li
     return (
         f"{task.work.name} has succeeded without {_listed(names)}, which it looked for and "
         f"which this computer has. If that changes its speed or its result, set {', '.join(options)}"
+        f"{_other_way(task, end)}"
     )
 
 
@@ -138,6 +139,10 @@ def _files_option(task: Task, programs: list[str]) -> str:
         return f"files={[True, *pairs]!r}"
     has_short_names = all(name == Path(path).name for name, path in listed)
     return f"files={paths if has_short_names else pairs!r}"
+
+
+def _other_way(task: Task, end: Ending) -> str:
+    return "" if _is_from_shell(task) else shared_disk.advice(end.facts)
 
 
 def _is_from_shell(task: Task) -> bool:

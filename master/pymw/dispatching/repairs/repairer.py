@@ -249,7 +249,7 @@ class Repairer:
             packages = []
         if causes.modules or packages or causes.programs:
             with doubts.Collecting(task.work.doubts):  # a process reports each lack only once
-                self._doubts.warn(notes.of_success(task, causes.modules, packages, causes.programs))
+                self._doubts.warn(notes.of_success(task, end, causes.modules, packages, causes.programs))
 
     # The thread.
 

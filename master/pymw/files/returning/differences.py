@@ -113,7 +113,10 @@ class Differences:
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
                 self._explain(task, end, error, report, lacking)
             else:
-                self._tell_lacking(task, lacking, "has looked in vain for", "which this computer has")
+                other_way = "" if _is_from_shell(task) else shared_disk.advice(end.facts, task.options.place)
+                self._tell_lacking(
+                    task, lacking, "has looked in vain for", "which this computer has", other_way
+                )
                 self._tell_unwritten(task, report)
         if report.missed:
             self._missed[task.work] = report.missed
@@ -175,7 +178,9 @@ class Differences:
         before = f"{task.work.name} could not write "
         self._naming.warn((task.work.name, file_watch.UNWRITTEN), before, possible, after)
 
-    def _tell_lacking(self, task: Task, paths: list[Path], verb: str, clause: str) -> None:
+    def _tell_lacking(
+        self, task: Task, paths: list[Path], verb: str, clause: str, other_way: str = ""
+    ) -> None:
         topic = task.work.name, verb
         by_name = {_shown(path): path for path in paths}
         names = self._naming.new(topic, by_name)
@@ -186,7 +191,7 @@ class Differences:
         after = f", {clause}"
         if harmless:
             advice = file_hints.advice_for_inputs(harmless, task.options, _is_from_shell(task), named)
-            after += f". {advice}"
+            after += f". {advice}{other_way}"
         self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
 
     def _tell_outside(self, task: Task, end: Ending, report: FileReport) -> None:

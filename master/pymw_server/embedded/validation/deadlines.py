@@ -18,7 +18,7 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
-from pymw_server.embedded.records import app_versions, bans, hosts
+from pymw_server.embedded.records import app_versions, bans, hosts, shared_disks
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.settings import Settings
@@ -173,6 +173,8 @@ def is_tried_by_all(
     job = _job(db, workunit)
     if job.gpu and not any(cards.fitting_hosts(db, job, now - recent)):
         return False
+    if job.shared_disk and not shared_disks.takers(db, workunit, now - recent):
+        return False
     return not any(possible_takers(db, settings.one_result_per_account, workunit, now, recent))
 
 
@@ -182,11 +184,12 @@ def possible_takers(
     """Yield the ids of the computers that have asked in the last `recent` seconds, and could get a workunit.
 
     They have not had it. They have an app version in which it has not failed for good, more memory than it
-    has lacked, and a graphics card if it needs one. A banned computer cannot get it. With
+    has lacked, and any graphics card or shared disk that it needs. A banned computer cannot get it. With
     `one_result_per_account`, neither can one whose account has had it.
     """
     job = _job(db, workunit)
     with_card = set(cards.fitting_hosts(db, job, now - recent)) if job.gpu else None
+    with_disk = shared_disks.takers(db, workunit, now - recent) if job.shared_disk else None
     versions = app_versions.all_versions(db)
     failing = causes.failing_versions(db, workunit)
     values = {
@@ -196,7 +199,7 @@ def possible_takers(
         "per_account": one_result_per_account,
     }
     for host in db.execute(_NOT_TRIED, values):
-        if with_card is not None and host["id"] not in with_card:
+        if any(able is not None and host["id"] not in able for able in (with_card, with_disk)):
             continue
         chosen = app_versions.choose(versions, host["platforms"].split())
         version = app_versions.for_workunit(chosen, job)

@@ -93,10 +93,14 @@ class _Pool(Executor):
             self._callers[name] = self._functions.get(named, self._options)
         return self._callers[name].function
 
-    def begin_call(self, parallel: Any) -> ParallelCall | None:
-        """Follow a call of Parallel if its tasks can outlive the program."""
-        if self._dispatcher.marks is None:
-            return None
+    @property
+    def can_detach(self) -> bool:
+        """Whether its tasks can continue after the program has ended."""
+        return self._dispatcher.can_detach
+
+    def begin_call(self, parallel: Any) -> ParallelCall:
+        """Follow a call of Parallel whose tasks can outlive the program."""
+        assert self._dispatcher.marks is not None
         call = ParallelCall(parallel, self._dispatcher.marks)
         self.add_source(call)
         return call
@@ -124,7 +128,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)
         self._executor: _Pool | None = None
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
-        self._call: ParallelCall | None = None
+        # In a run, by joblib's identifiers. Calls that return generators share this backend while they run.
+        self._calls: dict[object, ParallelCall] = {}
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Return how many calls run at once."""
@@ -162,20 +167,25 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._executor = _executor(number if self._has_workers else None, threads, {**self._options, **first})
         return number
 
-    def start_call(self) -> None:
-        """Begin a Parallel call."""
-        assert self._executor is not None
-        self._call = self._executor.begin_call(self.parallel)
+    def _call_of(self, executor: _Pool, callback: Any) -> ParallelCall:
+        """Return the Parallel call that a batch belongs to, which only its callback shows."""
+        identifier = getattr(callback, "parallel_call_id", None)
+        if identifier not in self._calls:
+            self._calls[identifier] = executor.begin_call(getattr(callback, "parallel", self.parallel))
+        return self._calls[identifier]
 
     def stop_call(self) -> None:
-        """End a Parallel call."""
-        if self._call is not None:
-            self._call.end()
+        """End a Parallel call. joblib does not say which."""
+        for identifier, call in list(self._calls.items()):
+            if call.is_over:
+                call.end()
+                self._calls.pop(identifier, None)
 
     def compute_batch_size(self) -> int:
         """Return the number of calls for the next task."""
         # Saved values arrive at once, so the next start would form other batches, and compute them again.
-        return 1 if self._call is not None else int(super().compute_batch_size())
+        is_saved = self._executor is not None and self._executor.can_detach
+        return 1 if is_saved else int(super().compute_batch_size())
 
     def submit(
         self, func: Callable[[], Any], callback: Callable[[Any], object] | None = None
@@ -183,10 +193,12 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         """Run a batch of calls."""
         assert self._executor is not None
         self.block.is_used = True
+        call = self._call_of(self._executor, callback) if self._executor.can_detach else None
         futures = self._executor.submit_batch(func)
-        self._futures.update(futures)
-        if self._call is not None:
-            self._call.note(futures)
+        if call is None:
+            self._futures.update(futures)
+        else:
+            call.note(futures)
         future = futures[0] if len(futures) == 1 else _joined(futures)
         if callback is not None:
             future.add_done_callback(callback)
@@ -207,12 +219,10 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
         """Stop the running tasks: their values are no longer needed."""
-        futures = list(self._futures)  # and not those of other calls on the same executor
-        if self._call is not None:
-            self._call.abort()
-            self._futures.clear()
-            return
-        for future in futures:
+        for call in list(self._calls.values()):
+            if call.is_aborting:
+                call.abort()
+        for future in list(self._futures):  # and not those of other calls on the same executor
             future.stop()
 
 

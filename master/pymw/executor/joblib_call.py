@@ -29,6 +29,16 @@ class ParallelCall:
         if parallel.return_generator:  # a variable may keep it long after an exception has ended its loop
             self._series.note_reading()
 
+    @property
+    def is_aborting(self) -> bool:
+        """Whether joblib gives this call up, and `abort` has not been called yet."""
+        return getattr(self._parallel, "_aborting", True) and not self._is_aborted
+
+    @property
+    def is_over(self) -> bool:
+        """Whether joblib waits for none of its tasks any more."""
+        return self._is_aborted or not getattr(self._parallel, "_running", False)
+
     def note(self, tasks: list[Future[Any]]) -> None:
         """Record the tasks of a batch."""
         self._series.note(len(self._batches), tasks)

@@ -1,0 +1,238 @@
+"""What becomes of a run's calls when the program leaves a loop: runs.md's table, for each kind of map."""
+
+import logging
+from contextlib import suppress
+from functools import partial
+
+import joblib
+import pymw
+import pytest
+from pymw.executor import joblib_backend
+
+from tests.master.runs.lockstep import PROMISE, REUSES, WITHDRAWN, Lockstep, draw
+from tests.master.runs.memory_project import RAISING
+
+pytestmark = [pytest.mark.moderate, pytest.mark.filterwarnings("ignore:.*You could benefit from adjusting")]
+
+CALLS, OTHERS = range(20), range(50, 53)
+LAST_RAISES = range(RAISING - 5, RAISING + 1)
+KINDS = ["Master", "Executor", "Pool", "joblib"]
+
+
+@pytest.fixture
+def world(tmp_path):
+    made = Lockstep(tmp_path)
+    yield made
+    made.end()
+
+
+@pytest.fixture(params=KINDS)
+def mapping(request, world):
+    """A function that begins a map, and returns the iterator of its values."""
+    if request.param == "joblib":
+        world.patch.setattr(joblib_backend, "_last", [])
+        with joblib.parallel_config("pymw", **world.options):
+            yield partial(by_joblib, world)
+    elif request.param == "Pool":
+        with pymw.Pool(interface="boinc", **world.options) as pool:
+            yield partial(pool.imap, draw)
+    else:
+        yield partial(getattr(pymw, request.param)(interface="boinc", **world.options).map, draw)
+
+
+def by_joblib(world, calls):
+    class Parallel(joblib.Parallel):
+        def _wait_retrieval(self):  # or it would sleep until another thread brings the value
+            while self._jobs and not self._aborting and self._jobs[0].get_status(None) == "Pending":
+                world.block()
+            return super()._wait_retrieval()
+
+    return Parallel(return_as="generator")(joblib.delayed(draw)(x) for x in calls)
+
+
+def leave(world, values, error=None, samples=None):
+    """Read five values after the promise, and leave the loop by an exception or by `break`."""
+    samples = [] if samples is None else samples
+
+    def promised():
+        iterator = values()
+        world.settle()
+        assert world.said(PROMISE)
+        return iterator
+
+    def loop():
+        for number, value in enumerate(promised(), 1):
+            samples.append(value)
+            if number == 5:
+                if error:
+                    raise error
+                break
+
+    world.at_prompt(loop)
+    return samples
+
+
+def throw(error):
+    raise error
+
+
+def test_rounds_whose_last_call_raises_draw_new_samples(world, mapping):
+    samples = []
+    for _ in range(3):
+        with pytest.raises(Exception, match="no sample"):
+            samples.extend(mapping(LAST_RAISES))
+    assert len(set(samples)) == len(samples) == 15
+
+
+@pytest.mark.parametrize("unrelated", [NameError, KeyboardInterrupt])
+def test_an_unrelated_exception_after_a_break_repeats_no_sample(world, mapping, unrelated):
+    samples = leave(world, partial(mapping, CALLS))
+    world.at_prompt(partial(throw, unrelated))
+    leave(world, partial(mapping, CALLS), samples=samples)
+    assert len(set(samples)) == 10 and not world.said(REUSES)
+
+
+@pytest.mark.parametrize(
+    ("mapping", "is_in_variable"),
+    [*((kind, False) for kind in KINDS), *((kind, True) for kind in KINDS[:3])],
+    indirect=["mapping"],
+)
+@pytest.mark.parametrize(("error", "reused"), [(NameError, 0), (KeyboardInterrupt, 5)])
+def test_a_repeated_map_reuses_read_values_only_after_ctrl_c(world, mapping, error, reused, is_in_variable):
+    variable = mapping(CALLS) if is_in_variable else None
+    samples = leave(world, lambda: variable or mapping(CALLS), error)
+    assert len(set(mapping(CALLS)) & set(samples)) == reused
+    assert world.said(REUSES) == bool(reused)
+    assert len(world.project.computed) == len(CALLS) + 5 - reused and not world.project.open_calls()
+
+
+def test_the_first_values_of_a_repeated_map_do_not_wait_for_the_calls_that_it_takes_over(world, mapping):
+    leave(world, partial(mapping, CALLS))
+    leave(world, partial(mapping, CALLS))
+    assert world.project.open_calls() == list(CALLS[5:]) and not world.said(WITHDRAWN)
+
+
+@pytest.mark.parametrize("error", [NameError, KeyboardInterrupt])
+def test_after_an_exception_promised_calls_stay_behind_another_map(world, mapping, error):
+    leave(world, partial(mapping, CALLS), error)
+    assert len(list(mapping(OTHERS))) == len(OTHERS)
+    world.exit()
+    assert world.project.open_calls() == list(CALLS[5:]) and not world.said(WITHDRAWN)
+
+
+@pytest.mark.parametrize("mapping", ["Master", "Executor", "joblib"], indirect=True)
+def test_after_a_break_another_map_cancels_promised_calls_and_says_so_at_once(world, mapping):
+    leave(world, partial(mapping, CALLS))
+    others = mapping(OTHERS)
+    assert world.said(f"{WITHDRAWN} 15 tasks")
+    list(others)
+    assert not world.project.open_calls()
+
+
+@pytest.mark.parametrize("mapping", KINDS[:3], indirect=True)
+def test_a_map_from_before_the_break_goes_first_too(world, mapping):
+    iterators = [mapping(CALLS)]
+    world.settle()
+    others = mapping(OTHERS)
+    leave(world, iterators.pop)
+    list(others)
+    assert world.project.open_calls() == list(CALLS[5:])
+
+
+@pytest.mark.parametrize("mapping", ["joblib"], indirect=True)
+def test_dropping_an_interrupted_generator_of_joblib_harms_neither_its_calls_nor_the_next(world, mapping):
+    first = mapping(CALLS)
+    leave(world, lambda: first, KeyboardInterrupt)
+    second = mapping(OTHERS)
+    first.close()
+    assert len(list(second)) == len(list(mapping(OTHERS))) == len(OTHERS)
+    assert world.project.open_calls() == list(CALLS[5:])
+
+
+@pytest.fixture
+def master(world):
+    return pymw.Master("boinc", **world.options)
+
+
+def test_the_last_call_of_a_left_map_does_not_wait_for_the_others(world, master):
+    leave(world, partial(master.map, draw, CALLS))
+    master.submit(draw, CALLS[-1]).result()
+    assert world.project.open_calls() == list(CALLS[5:-1])
+
+
+def test_cancelling_promised_futures_is_said_once_and_soon(world, master):
+    futures = [master.submit(draw, x) for x in OTHERS]
+    world.settle()
+    for future in futures:
+        future.cancel()
+    world.dispatch()
+    assert world.said(WITHDRAWN) == world.said(f"{WITHDRAWN} 3 tasks") == 1
+
+
+@pytest.mark.parametrize("source", ["the map", "a future in the body"])
+def test_our_own_exception_is_known_although_the_program_catches_it(world, master, source):
+    iterators = [master.map(draw, CALLS, timeout=0)]
+    world.settle()
+    world.project.finish_next()
+    world.tick()
+    with master, suppress(pymw.errors.NotFinished):
+        for _ in iterators.pop():
+            if source != "the map":
+                future = master.options(priority=1).submit(draw, 50)
+                future.result(0)
+    assert world.project.open_calls() == list(CALLS[1:])
+
+
+@pytest.mark.parametrize("mapping", KINDS[:3], indirect=True)
+def test_a_typo_between_two_equal_maps_does_not_join_them(world, mapping):
+    first = mapping(CALLS)
+    world.at_prompt(partial(next, first))
+    world.at_prompt(partial(throw, NameError))
+    assert not set(mapping(CALLS)) & set(first)
+
+
+@pytest.mark.parametrize("mapping", KINDS[:3], indirect=True)
+@pytest.mark.parametrize("between", [CALLS, OTHERS])
+def test_an_interrupted_loop_continues_and_says_if_it_shares_values(world, mapping, between):
+    first = mapping(CALLS)
+    leave(world, lambda: first, NameError)
+    second, rest = set(mapping(between)), set(first)
+    assert len(rest) == 15 and world.said(REUSES) == bool(second & rest) == (between is CALLS)
+    assert not set(mapping(CALLS)) & (second | rest)
+
+
+@pytest.mark.parametrize("error", [KeyboardInterrupt, TimeoutError])
+def test_a_pool_s_map_that_has_returned_nothing_is_taken_over_whole(world, error):
+    with pymw.Pool(interface="boinc", **world.options) as pool:
+        world.interruption = error
+        with pytest.raises(error):
+            pool.map(draw, CALLS)
+        world.settle()
+        world.project.finish_next(3)
+        world.tick()
+        assert set(pool.map(draw, CALLS)) == set(world.project.computed) and not world.said(REUSES)
+
+
+def test_reuse_is_said_although_logging_is_muted(world, master, capsys, caplog):
+    leave(world, partial(master.map, draw, CALLS), KeyboardInterrupt)
+    caplog.set_level(logging.ERROR, "pymw")
+    master.map(draw, CALLS)
+    assert REUSES in capsys.readouterr().err
+
+
+def test_a_start_reads_each_result_once_although_its_calls_arrive_little_by_little(world, master):
+    master.map(draw, range(200, 500))
+    world.tick()
+    world.project.finish_next()
+    world.settle()
+    master.detach()
+    assert max(len(job.calls) for job in world.project.open_jobs()) > 20
+    world.project.finish_next(None)
+
+    def calls():
+        for x in range(200, 500):
+            yield x
+            world.turn()
+
+    assert len(set(pymw.Master("boinc", **world.options).map(draw, calls()))) == 300
+    assert len(world.project.fetched) == len(set(world.project.fetched))

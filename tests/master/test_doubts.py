@@ -195,6 +195,9 @@ def test_read_failures_and_the_functions_own_are_not_reported(run):
                 pool.map(lock, range(6))
             with suppress(pymw.ValueLost):
                 list(pool.imap(lock, range(6)))
+        import joblib
+        with joblib.parallel_config("pymw"), suppress(pymw.ValueLost):
+            joblib.Parallel(2)(joblib.delayed(lock)(number) for number in range(8))
     """
     assert run(program) == ""
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.runs import run_status
 from pymw_worker.formats import missing_list
 
 from tests.master.in_place_tasks import SOON, task_of
@@ -191,3 +192,13 @@ class TestOnVolunteers:
         """
         _, *doubts = run(program, served.home.folder).stderr.split("has set the environment variable ")
         assert [doubt.partition(",")[0] for doubt in doubts] == ["SIM_GRID", "SIM_MODE", "SIM_UNIT", "TZ"]
+
+    def test_a_run_saves_a_doubt_for_all_calls_that_share_a_job(self, served):
+        Path("a.csv").write_text("1")
+        program = """
+            import glob
+            with pymw.Master("boinc", project=sys.argv[1], run="./saved") as master:
+                assert not any(master.map(lambda _: glob.glob("*.csv"), range(40)))
+        """
+        assert run(program, served.home.folder).stderr.count("looked in vain for a.csv") == 1
+        assert [doubt["count"] for doubt in run_status.status(Path("saved"))["doubts"]] == [40]

@@ -42,7 +42,7 @@ from pymw.programs.large_data import blob_files
 from pymw.programs.large_data.blob_files import BlobFile
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
-from pymw.system import files
+from pymw.system import doubts, files
 from pymw.tasks import agreement as agreements
 from pymw.tasks import task_keys
 from pymw.tasks.agreement import Agreement, Function
@@ -208,7 +208,7 @@ def agreeing(comparison: Comparison, agree: Function, limit: int, read: Reader) 
             if error is None and files == digest_of_files(file) and agree(other, value):
                 return name
         except Exception:
-            log.exception("the function that compares results failed: these count as different")
+            doubts.log_exception("the function that compares results failed: these count as different")
     return ""
 
 
@@ -300,10 +300,11 @@ class JobMaker:
     ) -> Job:
         """Return the job of a task, and stage its code bundle if it is new. Raises PyMWError."""
         agreement = task.options.agreement or self.agreement
-        plan = self.environments.plan(bundle, task.options)
-        key = bundle.unbound_digest, plan.fact
-        if key not in self._staged:
-            self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
+        with doubts.Collecting(task.work.doubts):
+            plan = self.environments.plan(bundle, task.options)
+            key = bundle.unbound_digest, plan.fact
+            if key not in self._staged:
+                self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
         self.announcer.announce_additions()
         packed, staged, data = self._staged[key]
         publishing.refuse_own_keys(call, f"the arguments of {bundle.shown_name}")

@@ -29,7 +29,7 @@ _ACT_WITHOUT_IMPORT = {"locale", "warnings"}
 # These variables only choose threads, devices, places or messages. For PATH, see started_programs.py.
 _WITHOUT_EFFECT = re.compile(
     r"PATH|TMP|TEMP|TMPDIR|DISPLAY|MPLBACKEND|PYTHON(PATH|WARNINGS|UNBUFFERED|DONTWRITEBYTECODE|HASHSEED)"
-    r"|(PYMW|XDG|CUDA|KMP|QT|PIP)_\w*|\w*_(THREADS|PARALLELISM|LOG_LEVEL|VERBOSITY|PROXY|proxy)"
+    r"|(PYMW|XDG|CUDA|KMP|QT|PIP|UV|CONDA|SSL)_\w*|\w*_(THREADS|PARALLELISM|LOG_LEVEL|VERBOSITY|PROXY|proxy)"
 )
 
 

@@ -11,7 +11,7 @@ from pymw_worker.formats import container, log, parts
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer
 
-from tests.stay.bench import COUNT, RETURN, ScriptedProject, http_reply, log_in, value_in
+from tests.stay.bench import COUNT, RETURN, SECRET, ScriptedProject, http_reply, log_in, value_in
 
 pytestmark = pytest.mark.moderate
 
@@ -172,6 +172,30 @@ def test_a_cancelled_own_task_stops_and_its_job_stays(carriers, project):
     carrier.hear("own_0", messages.DONE)
     project.to_beats = messages.NOTHING
     assert carrier.call(RETURN, 7) == (7,)
+
+
+def test_a_suspended_own_task_asks_for_no_guest_when_it_is_cancelled(carriers, project):
+    def await_beats():
+        beats = len(project.signs)
+        carrier.attend(lambda: len(project.signs) > beats + 3 or project.asks, "heartbeats")
+
+    carrier = carriers(COUNT).begin()
+    carrier.client.send("<suspend/>")
+    await_beats()
+    project.to_beats = messages.CANCEL
+    await_beats()
+    assert project.asks == []
+
+
+@given(*[st.integers(-1, 3)] * 4, st.binary(max_size=3))
+def test_a_piece_is_read_only_if_its_numbers_fit(first, end, size, offset, data):
+    ask = messages.Ask(SECRET, "job", messages.RUNNING)
+    ask.piece = messages.Piece("0" * 32, first, end, size, offset, data)
+    if 0 <= first < end and 0 <= offset < size == offset + len(data):
+        assert vars(messages.read_ask(ask.pack()).piece) == vars(ask.piece)
+    else:
+        with pytest.raises(FormatError):
+            messages.read_ask(ask.pack())
 
 
 @given(

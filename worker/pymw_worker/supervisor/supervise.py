@@ -439,7 +439,8 @@ class Supervisor(object):
                 return ENDED
             if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
                 return LATE
-            if self._stay is not None and not self._stay().attend_own_task(self.journal):
+            is_needed = self._stay is None or self._stay().attend_own_task(self.journal)
+            if not is_needed and not self._suspended:  # its first guest would stand still
                 return CANCELLED
             if self._suspended:
                 self._messages.tell_suspended()

@@ -120,8 +120,9 @@ def report_all() -> None:
 
 def _failure_of(error: BaseException | None) -> _Failure | None:
     # The program's own subclass may be a dataclass, which has no hash.
-    is_ours = isinstance(error, PyMWError) and type(error).__hash__ is PyMWError.__hash__
-    return _by_error.get(error) if is_ours else None  # type: ignore[arg-type]
+    if isinstance(error, PyMWError) and type(error).__hash__ is PyMWError.__hash__:
+        return _by_error.get(error)
+    return None
 
 
 def _is_news(failure: _Failure) -> bool:

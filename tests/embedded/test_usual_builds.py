@@ -1,6 +1,5 @@
 """`pymw project serve` builds app versions for a project that has none, and starts with faulty ones."""
 
-import re
 import shutil
 import sys
 from collections.abc import Iterator
@@ -47,26 +46,6 @@ tools.pip.run = find_no_wheel
 app_version._runtime = lambda *_: tools.folder("py-rattler")
 usual.main()
 """
-
-
-def test_an_address_that_may_not_lead_to_the_server_is_pointed_out(
-    project: Project, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("pymw_server.embedded.http.serve.serve", lambda *_: None)
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
-    monkeypatch.setattr(project_serve, "own_address", lambda: "192.0.2.7")
-    settings = Layout(project.folder).settings
-    created = settings.read_text(encoding="utf-8")
-
-    def advice(url: str, *options: str) -> list[str]:
-        settings.write_text(created.replace(project.settings.url, url), encoding="utf-8")
-        assert main(["project", "serve", str(project.folder), "--browser", "--no-build", *options]) == 0
-        return re.findall('does not lead here, set url = "(.*)"', capsys.readouterr().out)
-
-    assert advice("http://127.0.0.1:8080/pymw/") == []
-    assert advice("https://lab.example.org/pymw/", "--port", "8080") == [], "a proxy serves it"
-    assert advice("http://127.0.0.1:8080/pymw/", "--port", "8081") == ["http://192.0.2.7:8081/pymw/"]
-    assert advice("http://203.0.113.9:8080/pymw/") == ["http://192.0.2.7:8080/pymw/"]
 
 
 def test_serving_a_missing_folder_says_how_to_create_it(

@@ -31,6 +31,7 @@ from pymw_packager.names import BROWSER_PAGE
 from pymw_server.cli.project_commands import own_address
 from pymw_server.embedded import on_demand, own_client, systemd_unit
 from pymw_server.embedded.administration import Administration
+from pymw_server.embedded.http import own_url
 from pymw_server.embedded.http import serve as server
 from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
@@ -100,8 +101,6 @@ def serve(options: argparse.Namespace) -> int:
                 raise ProjectError("the app version for browsers could not be built: the log says why")
         _add_versions(project, layout)
         _warn_at_start(project, options)
-    if options.browser or options.compute:
-        _check_address(settings.url, listening.port, layout)
     with _building(layout, key, options) as awaited, _advice_on_port(layout, listening, options):
         server.serve(layout, listening, options.browsers, awaited, _ready(layout, settings.url, options))
     return OK
@@ -174,6 +173,7 @@ def _building(
 def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[None]:
     """Say how to use a server that has begun to listen; with --compute, run its client during the block."""
     print(f"ready: {url} is served until you press Ctrl-C", flush=True)
+    _check_url(url, layout, options)
     if options.browser:
         _invite(url)
     else:
@@ -230,11 +230,23 @@ def _invite(url: str) -> None:
     print('programs need pymw.Master(..., runtime="wasi")', flush=True)
 
 
-def _check_address(url: str, port: int, layout: Layout) -> None:
-    """Warn if a URL may not lead here, as after the laptop has joined another network."""
-    if url.startswith("http:") and (port != server.default_port(url) or not server.default_host(url, port)):
-        own = f"http://{own_address()}:{port}{urlsplit(url).path}"
-        print(f'if {url} does not lead here, set url = "{own}" in {layout.settings} and restart', flush=True)
+def _check_url(url: str, layout: Layout, options: argparse.Namespace) -> None:
+    """Warn soon if the project's URL does not lead here."""
+    listening, parts = _listening(url, options), urlsplit(url)
+    has_its_port = listening.port == server.default_port(url)
+    if has_its_port and listening.host == parts.hostname:
+        return
+    if options.host and not has_its_port:  # it is set up for a proxy, which may start later
+        return
+
+    def remedy() -> str:
+        own = f"{parts.scheme}://{own_address()}:{listening.port}{parts.path}"
+        return (
+            f"If computers cannot reach it either, start the server on {parts.hostname}. Or set "
+            f'url = "{own}" in {layout.settings}, restart, and run `join-script` or attach them again'
+        )
+
+    own_url.check_in_background(url, remedy)
 
 
 def _serve_files(options: argparse.Namespace) -> int:

@@ -15,12 +15,12 @@ pytestmark = pytest.mark.slow
 NOTHING = pytest.approx(0, abs=1e-6)
 
 
-def job(end, start=-30, killed=None, **more):
+def job(end, start=-30, killed=None, **fields):
     """A batch job. Its client has run no benchmark, and claims a quarter of its speed."""
     last = (end, Mode.LEFT) if killed is None else (killed, Mode.OFF)
     changes = [(-100, Mode.OFF), (start, Mode.COMPUTING), last]
     identity = private_client.identity(secrets.token_hex())
-    fields = {"allocation_end": end, "idle_limit": 300, **more}
+    fields = {"allocation_end": end, "idle_limit": 300, **fields}
     return Model(benchmark=0.25, changes=changes, node=identity, identity=identity, **fields)
 
 
@@ -33,6 +33,13 @@ def declared(seconds):
 def test_calls_wait_for_a_computer_that_has_time(tmp_path, other, outages):
     run = Simulation(tmp_path, [job(60), other], outages).run([100] * 2, **declared(100))
     assert run.waste == NOTHING and run.seconds < 240
+
+
+@pytest.mark.parametrize("in_parts", [True, False])
+def test_a_job_of_several_calls_needs_the_time_of_all_unless_it_delivers_in_parts(tmp_path, in_parts):
+    needs = [declared(200), {"calls": 10, "in_parts": in_parts, **declared(100)}]
+    run = Simulation(tmp_path, [job(HOUR), job(70, start=15)]).run([200, 20], needs=needs)
+    assert (run.ends[1] < 70) == in_parts
 
 
 def test_a_short_job_takes_the_short_calls_behind_long_ones(tmp_path):

@@ -203,18 +203,20 @@ class Predictor:
         return max(_UNKNOWN_SECONDS, 2 * computer.longest_run.get(function, 0.0))
 
     def call_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
-        """Return how much of an allocation a job's next call needs.
+        """Return how much of an allocation a job's next call needs, or all calls if it runs whole.
 
         That is the most that was declared, learned, or computed before a cut-off; 0 if nothing is known.
 
         Args:
             row: Has the job's `workunit`, `job`, its `delivered` calls and its other `calls`.
         """
-        lengths = [self.seconds(computer, function, self.pace(function).operations)]
-        operations = jobs.read(row["job"]).rsc_fpops_est
-        if operations != UNKNOWN_FPOPS:  # a script's client has run no benchmark, and claims to be slow
-            lengths.append(operations / TYPICAL_FPOPS / (row["delivered"] + row["calls"]))
-        if row["calls"] == 1 or row["delivered"]:
+        workunit = jobs.read(row["job"])
+        calls = 1 if workunit.in_parts else row["calls"]
+        lengths = [calls * self.seconds(computer, function, self.pace(function).operations)]
+        if workunit.rsc_fpops_est != UNKNOWN_FPOPS:
+            declared = workunit.rsc_fpops_est / TYPICAL_FPOPS  # a script's client has run no benchmark
+            lengths.append(declared * calls / (row["delivered"] + row["calls"]))
+        if row["calls"] == calls or row["delivered"]:
             (cut_off,) = self._db.execute(_LONGEST_CUT_OFF, (row["workunit"],)).fetchone()
             lengths.append(cut_off or 0.0)
         return max(lengths)

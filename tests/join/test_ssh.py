@@ -51,7 +51,7 @@ def test_a_computer_leaves_with_its_connection(
             first = master.submit(abs, -3)
             wait_on(computer, first.done, "the first value", lab)
             assert first.result() == 3
-            ssh.wait_to_say("pymw: warning: ")
+            ssh.wait_to_say("pymw: warning: Tasks can")
             assert "files" in ssh.said()
             endless = master.submit(time.sleep, 1000)
             wait_on(computer, lambda: record_of(lab, number)["holds"], "a task", lab)

@@ -378,7 +378,7 @@ say_goodbye() {
         :*) ;;
         *:0) say "left the project." ;;
         *:2) fail "left with undelivered results, because the project does not answer. Their calls will run again." ;;
-        *) say "left the project, but could not tell it so. It gives any calls from here to others when it notices." ;;
+        *) say "left the project, but could not tell it so. Any calls with undelivered values will run again." ;;
     esac
 }
 

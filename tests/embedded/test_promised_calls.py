@@ -481,6 +481,18 @@ def test_an_interrupted_loop_can_be_continued_after_other_calls_and_after_some_o
     assert set(night.computed.values()) == {1}
 
 
+def test_the_project_sends_the_calls_of_a_left_loop_last(night):
+    interrupt_a_loop(night, MASTER, "master.map(square, CALLS[0])")
+    before = {job.name for job in night.open_jobs() if job.calls != [5]}
+    night.order("last = master.submit(square, 5)")
+    wait_for(lambda: not before & {job.name for job in night.open_jobs()}, "new jobs", SOON, night.tell)
+    night.finish()
+    assert night.computed[5] and night.open_calls() == [2, 3, 4]
+    night.leave("SIGKILL")
+    night.finish_all()
+    assert night.computed == dict.fromkeys(range(6), 1)
+
+
 @pytest.mark.parametrize("way", ["url", "directory"])
 def test_status_says_when_the_project_deletes_the_values(night, way, capsys):
     place = {"project": str(night.project.folder)} if way == "directory" else {}

@@ -12,7 +12,7 @@ from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import Outcome, Validity
 from pymw.tasks.counts import FunctionCounts
 from pymw_server.embedded.http.uploads import Digest
-from pymw_server.embedded.records import database, functions, submission, undelivered, waiting
+from pymw_server.embedded.records import database, functions, shared_disks, submission, undelivered, waiting
 from pymw_server.embedded.rpc import job_format
 from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.scheduling.scheduler import Scheduler
@@ -306,6 +306,19 @@ def test_a_task_with_the_network_is_run_again_only_after_a_long_stall(site):
     assert not idle.tasks
     site.wait(60)
     assert list(idle.tasks) == ["wu_1"]
+
+
+def test_a_superseded_attempt_on_a_shared_disk_stops_as_soon_as_its_computer_is_back(site):
+    late, idle = site.join(), site.join()
+    late.platforms = idle.platforms = ("p", shared_disks.PLATFORM)
+    site.submit("wu", network=True, shared_disk="home")
+    site.wait(300)
+    late.is_silent = True
+    site.wait(500)
+    assert not idle.tasks
+    site.wait(200)
+    assert list(idle.tasks) == ["wu_1"]
+    assert late.ask().names("result_abort") == ["wu_0"]
 
 
 @pytest.mark.parametrize("network", [None, False, True])

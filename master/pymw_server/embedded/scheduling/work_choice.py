@@ -475,7 +475,9 @@ class ResultQueue:
         result, takeover = candidate
         if takeover is not None:
             causes.note_if_postponed(db, result["id"])
-            result = transitions.make_substitute(db, result["id"], takeover.is_move, now)
+            # Two attempts on a shared disk would write the same files, and the new one has the checkpoints.
+            is_move = takeover.is_move or bool(offer.workunit.shared_disk)
+            result = transitions.make_substitute(db, result["id"], is_move, now)
             search.wanted.speculation.note_taken(takeover)
         host, version, receiver = search.wanted.host, offer.version, search.wanted.receiver
         self._allocations.note_taken(host.id)

@@ -49,6 +49,23 @@ def test_a_module_has_its_own_path_and_the_text_that_was_sent(tmp_path: Path, mo
     del sys.modules[module.stem]
 
 
+def test_a_command_changes_the_programs_own_file(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("table").write_text("a")
+    with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
+        master.submit(pymw.command(["gzip", "{}"]), Path("table")).result()
+    assert list(Path().iterdir()) == [Path("table.gz")]
+
+
+@pytest.mark.only_if(sys.platform == "linux", reason="only Linux tells a process's first variables")
+def test_a_variable_that_a_batch_job_would_lack_is_named(monkeypatch, caplog) -> None:
+    monkeypatch.setenv("EARLY", "1")
+    with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
+        monkeypatch.setenv("LATE", "2")
+        assert master.submit(lambda: os.environ["EARLY"] + os.environ["LATE"]).result() == "12"
+    assert "has set the environment variable EARLY" in caplog.text and "LATE" not in caplog.text
+
+
 def test_a_run_saves_the_place_for_pymw_retry() -> None:
     options = Options(shared_disk=shared_disk.of_program("/checkpoints"))
     assert Options.from_kept(json.loads(json.dumps(options.to_keep()))) == options

@@ -13,6 +13,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from pathlib import Path
 from typing import Any
 
 from pymw_worker.task_process.library_settings import table
@@ -66,7 +67,7 @@ class PackedSettings:
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
         _warn_of_whole_process(workers, snapshot)
-        if not workers.sees_program:
+        if not workers.is_local:
             _warn_of_environment(workers, snapshot)
 
     def _pickle_by_module(self) -> list[tuple[str, bytes]]:
@@ -229,11 +230,27 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
     if names.isdisjoint(("environ", "getenv")):
         return
     for name in sorted(names.intersection(os.environ)):
-        if not _SET_BY_WORKER.fullmatch(name):
+        if _SET_BY_WORKER.fullmatch(name):
+            continue
+        if not workers.shares_disk:
             workers.warn_of_volunteers(
                 f"the function may read the environment variable {name}, which volunteers do not get: read "
                 "it in the program, and pass on its value"
             )
+        elif _is_set_by_program(name) and name not in workers.changed_variables(os.environ):
+            workers.warn_of_volunteers(
+                f"the program has set the environment variable {name}, but calls with shared_disk=True have "
+                "the batch job's: export it before sbatch, or set it after creating the master"
+            )
+
+
+def _is_set_by_program(name: str) -> bool:
+    """Return whether a variable differs from what this process was started with, as far as Linux says."""
+    try:
+        at_start = Path("/proc/self/environ").read_bytes().split(b"\0")
+    except OSError:
+        return False
+    return os.fsencode(f"{name}={os.environ.get(name)}") not in at_start
 
 
 def _warn_of_whole_process(workers: Workers, snapshot: Snapshot) -> None:

@@ -63,7 +63,7 @@ SHOWN_ELSEWHERE = {
     "environment": "layers",
     "keep_process": "stay",
     "platforms": "remote",
-    "shared_disk": "master",
+    "shared_disk": "join",
 }
 
 

@@ -7,6 +7,8 @@ the real ones.
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pymw
 import pytest
 from pymw.interfaces.base import Interface
@@ -42,6 +44,11 @@ class TestStockServer(OnProject):
         return BOINCInterface(self.server.home.folder)
 
     @pytest.mark.sample
+    def test_a_shared_disk_is_refused(self, master: pymw.Master, tmp_path: Path, monkeypatch) -> None:
+        monkeypatch.chdir(tmp_path)
+        with pytest.raises(pymw.InterfaceError, match="needs an embedded project"):
+            master.options(shared_disk=True).submit(same, 0).result(SOON)
+
     @shows("priority")
     def test_a_priority_is_ignored_with_one_warning(
         self, master: pymw.Master, caplog: pytest.LogCaptureFixture

@@ -1,0 +1,110 @@
+"""Which computers get the calls with shared_disk=True, and who removes their checkpoints."""
+
+import re
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.errors import InterfaceError
+from pymw.runs import again
+from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database, shared_disks
+from pymw_server.embedded.validation import deadlines
+
+from tests.embedded import command
+from tests.embedded.fake_volunteer import PLATFORM
+from tests.support.waiting import wait_for
+
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("running")]
+
+SHARING = (PLATFORM, shared_disks.PLATFORM)
+UNSEEN = "2026-01-01 10:00:00 (1): it does not see /home/ada\npymw unloadable: unshared\n"
+
+
+def tidy(project: Project, later: float) -> None:
+    with closing(database.connect(Layout(project.folder).database)) as db, db:
+        deadlines.tidy(db, project.settings, 1e9, time.time() + later)
+
+
+def test_only_a_computer_with_the_permission_gets_such_a_job(project: Project, submit, new_client) -> None:
+    submit("study_1", shared_disk="home")
+    assert not new_client().ask().tasks()
+    assert "join-script --shared-disk" in project.reasons(["study_1"])["study_1"].text
+    submit("study_2")
+    assert len(new_client(platforms=SHARING, ncpus=4).ask().tasks()) == 2
+
+
+def test_a_computer_without_the_disk_gets_no_more_and_fails_nothing(
+    project: Project, submit, new_client
+) -> None:
+    submit("study_1", shared_disk="home", max_total_results=1)
+    for _ in range(3):
+        desk = new_client(platforms=SHARING, ncpus=4)
+        (task,) = desk.ask().tasks()
+        desk.fail(task.name, 206, UNSEEN)
+        assert not desk.ask().tasks()
+    tidy(project, later=30 * 86_400)
+    submit("study_2", shared_disk="home")
+    submit("study_3", shared_disk="scratch")
+    assert [task.name for task in desk.ask().tasks()] == ["study_3_0"]
+    reason = project.reasons(["study_2"])["study_2"]
+    assert reason.is_fixable and reason.text.endswith("it does not see /home/ada")
+    assert len(new_client(platforms=SHARING, ncpus=4).ask().tasks()) == 2
+
+
+def test_a_call_that_cannot_be_loaded_does_not_wait_for_volunteers(
+    project: Project, submit, new_client
+) -> None:
+    submit("study_1", shared_disk="home")
+    new_client().ask()
+    node = new_client(platforms=SHARING)
+    node.fail(node.ask().tasks()[0].name, 206)
+    node.ask()
+    tidy(project, later=0)
+    assert project.newest()
+
+
+def test_a_quorum_is_refused(project: Project, tmp_path: Path) -> None:
+    interface = pymw.BOINCInterface(project.folder)
+    interface.set_boinc_args(min_quorum=2)
+    with (
+        pymw.Master(interface, run=tmp_path / "run", shared_disk=True) as master,
+        pytest.raises(InterfaceError, match="with a quorum"),
+    ):
+        master.submit(abs, 1).result(60)
+
+
+def test_an_unsigned_project_gets_no_such_script(project: Project) -> None:
+    assert "needs signed tasks" in command.run("join-script", project.folder, "--shared-disk", status=2)
+
+
+def test_checkpoints_last_until_their_call_is_cancelled(project: Project, new_client, tmp_path: Path) -> None:
+    run = tmp_path / "run"
+
+    def start() -> tuple[pymw.Master, list[pymw.Future], list[Path]]:
+        master = pymw.Master("boinc", project=project.folder, run=run, shared_disk=True, max_error_results=0)
+        futures = [master.submit(abs, 1) for _ in range(3)]
+        wait_for(lambda: master.status()["interface"]["jobs"] == 3, "the jobs")
+        return master, futures, [run / "checkpoints" / future.checkpoints for future in futures]
+
+    master, (failed, _, cancelled), folders = start()
+    for folder in folders:
+        assert re.fullmatch("[0-9a-f]{32}", folder.name)
+        folder.mkdir()
+    node = new_client(platforms=SHARING)
+    node.fail(wait_for(lambda: node.ask().tasks(), "a job")[0].name, 195)
+    node.ask(0)
+    assert failed.exception(60) and cancelled.cancel()
+    assert [folder.exists() for folder in folders] == [True, True, False]
+    folders[2].mkdir()  # its attempt has not noticed yet
+    master.detach()
+    assert [folder.exists() for folder in folders] == [True, True, False]
+
+    master, _, later = start()
+    master.detach()
+    assert later[:2] == folders[:2] and later[2] != folders[2]
+    again.withdraw(run, {})
+    assert not list((run / "checkpoints").iterdir())

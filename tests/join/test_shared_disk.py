@@ -1,0 +1,169 @@
+"""With Debian's Slurm, calls with shared_disk=True use the cluster's data and software."""
+
+from collections.abc import Iterator
+
+import pytest
+from pymw_worker.posix import landlock
+
+from tests.embedded.conftest import Lab
+from tests.join import login_node
+from tests.join.computers import SOON, Computer
+from tests.join.login_node import start, value_of
+from tests.support.packages import Packages
+from tests.support.waiting import wait_for
+from tests.worker.restricted import WITHOUT_LANDLOCK
+
+pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON]
+
+# The package `forces` has a compiled part and a table, and no index has it.
+SET_UP = """
+mkdir -p study/forces /scratch/study /scratch/gromacs
+for n in 0 1 2 3 4 5 6 7 8 9; do echo $n > /scratch/study/$n.gro; done
+printf '#!/bin/sh\\necho $(($(cat $1) * 2))\\n' > /scratch/gromacs/gmx && chmod +x /scratch/gromacs/gmx
+cp /usr/lib/python3*/lib-dynload/_queue.*.so study/forces/
+echo 100 > study/offset.txt
+echo 1000 > study/table.txt
+cat > study/forces/__init__.py <<EOF
+import os
+from forces import _queue
+def table():
+    return int(open(os.path.dirname(__file__) + "/../table.txt").read())
+EOF
+"""
+STUDY = """
+import glob, json, os, subprocess, sys
+import forces, lab
+
+def simulate(path):
+    energy = int(subprocess.check_output(["gmx", path])) + int(open("offset.txt").read()) + forces.table()
+    with open(path + ".out", "w") as file:
+        print(energy, file=file)
+    return energy
+
+def surroundings():
+    names = "FORCE_FIELD", "HOME", "LC_ALL", "OMP_NUM_THREADS", "CUDA_VISIBLE_DEVICES"
+    return [sys.executable, os.getcwd(), *map(os.environ.get, names)]
+
+def look():
+    reading = subprocess.run(["cat", "/ada/task.pem"], capture_output=True)
+    return os.environ.get("FORCE_FIELD"), reading.returncode
+
+with lab.master(run=sys.argv[1], shared_disk=True) as master:
+    energies = list(master.map(simulate, sorted(glob.glob("/scratch/study/*.gro"))))
+    others = master.submit(surroundings), master.options(shared_disk=False).submit(look)
+    lacking = master.options(shared_disk=False).submit(subprocess.run, ["gmx"])
+    print("value", json.dumps([energies, *(each.result() for each in others), lacking.exception().__notes__]))
+"""
+MODULE_LOAD = "export PATH=/scratch/gromacs:$PATH FORCE_FIELD='amber\n99 ü' LC_ALL=C.UTF-8 OMP_NUM_THREADS=64"
+OLD_KERNEL = f"{WITHOUT_LANDLOCK}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"
+FAILING = """
+import json, lab
+from pymw_worker import checkpoint
+
+def fail_once(number):
+    if checkpoint.load() is None:
+        checkpoint.save(number)
+        raise ValueError
+    return checkpoint.load()
+
+with lab.master(run="failing", shared_disk=True) as master:
+    values = list(master.map(fail_once, range(20), errors="return"))
+    with_own_folder = master.options(files=[True, "offset.txt"])
+    values += with_own_folder.map(fail_once, [20], errors="return")
+print("value", json.dumps(list(map(repr, values))))
+"""
+SLEEPER = """
+import lab, subprocess
+
+with lab.master(shared_disk=True) as master:
+    master.submit(subprocess.run, "sleep 987 & sleep 987", shell=True, start_new_session=True).result()
+"""
+ELSEWHERE = """
+import lab, os
+
+with lab.master(shared_disk=True) as master:
+    future = master.submit(abs, -3)
+    os.rename("/ada/local", "/ada/hidden")
+    print("submitted", flush=True)
+    print("value", future.result())
+"""
+
+
+@pytest.fixture(scope="module")
+def lab(packages: Packages, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    with login_node.signed_lab(tmp_path_factory.mktemp("shared"), packages) as served:
+        yield served
+
+
+@pytest.fixture(scope="module")
+def join_script(lab: Lab) -> bytes:
+    return login_node.shared_script(lab)
+
+
+@pytest.fixture(scope="module")
+def node(lab: Lab, join_script: bytes) -> Iterator[Computer]:
+    with login_node.cluster_of(lab, join_script) as computer:
+        computer.run(SET_UP)
+        computer.put("study/study.py", STUDY.encode())
+        computer.put("old_kernel.py", OLD_KERNEL.encode())
+        yield computer
+
+
+@pytest.fixture(autouse=True)
+def without_jobs(node: Computer) -> Iterator[None]:
+    yield
+    node.run("scancel --me")
+    wait_for(lambda: not node.run("squeue --noheader"), "the jobs' end", SOON, node.processes)
+
+
+@pytest.mark.parametrize("kernel", ["new", "old"])
+def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> None:
+    node.run("rm -f /scratch/study/*.out")
+    script = "join.sh" if kernel == "new" else "--wrap 'exec python3 old_kernel.py'"
+    program = start(
+        node, f"{MODULE_LOAD} && umask 027 && sbatch -c 2 {script} && cd study && python study.py {kernel}"
+    )
+    energies, surroundings, (variable, refusal), notes = value_of(program)
+
+    assert energies == [1100 + 2 * number for number in range(10)]
+    assert node.run("stat -c %a /scratch/study/*.out").split() == ["640"] * 10
+    assert surroundings == ["/ada/venv/bin/python", "/ada/study", "amber\n99 ü", "/ada", "C.UTF-8", "1", ""]
+    assert variable is None and bool(refusal) == (kernel == "new" and landlock.version() > 0)
+    assert "set shared_disk=True" in "".join(notes)
+    assert "Warning" not in program.said()
+
+
+def test_each_call_continues_from_its_own_checkpoint_after_a_failure(node: Computer) -> None:
+    node.put("study/failing.py", FAILING.encode())
+    first = start(node, "sbatch join.sh && cd study && python failing.py")
+    assert value_of(first) == ["ValueError()"] * 21
+    checkpoints = node.root / "ada/study/pymw_runs/failing/checkpoints"
+    assert len(list(checkpoints.glob("*/*"))) == 21
+    assert value_of(start(node, "cd study && python failing.py")) == list(map(repr, range(21)))
+    assert not list(checkpoints.iterdir())
+
+
+def test_a_node_without_the_directory_leaves_the_call_to_another(node: Computer) -> None:
+    node.put("elsewhere.py", ELSEWHERE.encode())
+    program = start(node, "mkdir local && cd local && python ../elsewhere.py")
+    program.wait_to_say("submitted")
+    start(node, "sbatch join.sh").wait()
+    program.wait_to_say(
+        "node1 gets no calls with shared_disk=True: it does not see the program's directory /ada/local"
+    )
+    start(node, "mv hidden local && sbatch join.sh").wait()
+    assert value_of(program) == 3
+    assert not list((node.root / "ada/local").iterdir())
+
+
+def test_a_call_ends_with_the_script(node: Computer) -> None:
+    def sleepers() -> int:
+        return list(node.processes().values()).count("sleep 987 ")
+
+    node.put("sleeper.py", SLEEPER.encode())
+    program = start(node, "exec python sleeper.py")
+    # Slurm would end the processes itself, and outside of a batch job they would stall beside other tests.
+    script = start(node, "echo $$ > script.pid && PBS_JOBID=1 exec sh join.sh")
+    wait_for(lambda: sleepers() == 2, "the call", SOON, program.said)
+    node.run("kill $(cat script.pid)")
+    assert script.wait() == 0 and not sleepers()

@@ -83,14 +83,16 @@ class _Pool(Executor):
     def _caller_of(self, batch: Any) -> Callable[..., Any]:
         """Return what calls a batch, under the name of its first function, by which messages know it."""
         call: Callable[..., Any] = type(batch).__call__
-        if self._run is not None:  # the keys of stored tasks have this function and its name
-            return call
         function, *_ = batch.items[0]
         name = shown_name(getattr(function, "function", function))  # scikit-learn wraps its functions
         if name not in self._callers:
-            named = partial(call)
-            vars(named)["__name__"] = name
-            self._callers[name] = self._functions.get(named, self._options)
+            if self._run is None:  # otherwise the keys of stored tasks have joblib's function and its name
+                call = partial(call)
+                vars(call)["__name__"] = name
+            caller = self._callers[name] = self._functions.get(call, self._options)
+            # joblib counts the time in a project's queue as a call's own, and so never forms larger batches.
+            # But tasks that share jobs keep the folders of the first one, and these outlast a Parallel call.
+            caller.shares_jobs = not (self._options.files or self._options.outputs)
         return self._callers[name].function
 
     @property

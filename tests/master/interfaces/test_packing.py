@@ -15,8 +15,10 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import joblib
 import pymw
 import pytest
+from pymw.executor import joblib_backend
 from pymw.interfaces import job_table
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.packing.calls_per_job import Group, Limits, Sizes, fitting
@@ -328,6 +330,17 @@ def test_a_computer_that_returns_nothing_for_a_while_does_not_get_every_call_as_
         return group.lane.jobs
 
     assert [jobs_after(seconds) for seconds in (30, 90, 150, 300)] == [10, 30, 90, 150]
+
+
+@pytest.mark.parametrize("has_run", [False, True])
+def test_joblib_s_short_calls_share_jobs(has_run: bool, tmp_path: Path) -> None:
+    interface = FakeVolunteer(seconds=0.001)
+    with joblib.parallel_config("pymw", interface=interface, run=tmp_path / "run" if has_run else None):
+        results = joblib.Parallel(return_as="generator")(joblib.delayed(abs)(-each) for each in range(100))
+        with joblib_backend._last.pop() as executor:
+            interface.finish(executor)
+            assert list(results) == list(range(100))
+    assert interface.jobs < 50
 
 
 def test_few_calls_are_shared_out() -> None:

@@ -2,14 +2,16 @@
 
 import asyncio
 import logging
+import math
 import os
 import signal
 import subprocess
 import sys
 import threading
+import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +21,9 @@ from pymw_packager import app_version, task_keys
 from pymw_packager.app_version import Recipe
 from pymw_packager.client_process import ClientProcess, answers, dies_with_us, free_port
 from pymw_packager.progress import Progress
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database, stays
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.support.waiting import wait_for
@@ -101,6 +105,20 @@ class Volunteers(Pool):
             self.clients.append(client)
         with Project.open(self.lab) as project:
             wait_for(lambda: project.counts().hosts == self.computers, "the clients", 120)
+
+    def staying(self, began_by: float = math.inf) -> set[str]:
+        """Return the names of the jobs that stay, and have begun to do so by this unix time."""
+        with closing(database.connect(Layout(self.lab).database)) as db:
+            return {each.name for each in stays.where(db, f"{stays.STAYING} AND began <= ?", began_by)}
+
+    def make_ready(self) -> None:
+        """Keep the project busy until a worker stays on each processor."""
+        width = self.computers * self.processors
+        end = time.monotonic() + 300
+        with pymw.Master("boinc", project=self.lab, progress=False) as master:
+            while len(self.staying()) < width:
+                assert time.monotonic() < end, "the workers do not stay"
+                list(master.map(time.sleep, [1.0] * 3 * width, chunksize=1))
 
     def connect(self) -> None:
         run = self.lab.with_name("run") if self.has_run else None

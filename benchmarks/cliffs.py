@@ -1,0 +1,204 @@
+"""Looks for ordinary inputs that are much slower on volunteers than on Dask, by varying one thing at a time.
+
+python -m benchmarks.cliffs [PATTERN ...] [--list]
+
+A *cell* is one sweep, such as "map:argument=2000000" or "joblib+run". Patterns such as "*argument*" select
+cells. Both pools have two computers with four processors each, and the calls sleep. The clock starts when all
+processors are ready, and ends with the last value. All cells together take about ten minutes.
+"""
+
+import argparse
+import os
+import random
+import tempfile
+import time
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from fnmatch import fnmatch
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import distributed
+import joblib
+import pymw
+
+from benchmarks.pools import Cluster, Volunteers
+from benchmarks.real_programs import processor_seconds
+
+COMPUTERS, PROCESSORS = 2, 4
+WIDTH = COMPUTERS * PROCESSORS
+WORST = 5  # cells that are repeated at the end
+
+
+class TwoVolunteers(Volunteers):
+    """PyMW's computers."""
+
+    computers, processors = COMPUTERS, PROCESSORS
+
+
+class TwoWorkers(Cluster):
+    """Dask's computers."""
+
+    computers, processors = COMPUTERS, PROCESSORS
+
+
+class Cell(NamedTuple):
+    """One sweep.
+
+    Attributes:
+        way: How the program makes its calls: "map", "submit", "Pool" or "joblib".
+        seconds, argument, value: The length of each call, and the bytes that it gets and returns.
+    """
+
+    way: str = "map"
+    has_run: bool = False
+    calls: int = 160
+    seconds: float = 0.1
+    argument: int = 20
+    value: int = 20
+
+    @property
+    def name(self) -> str:
+        """Its way, and what differs from the usual sweep."""
+        sizes = ("calls", "seconds", "argument", "value")
+        varied = [size for size in sizes if getattr(self, size) != self._field_defaults[size]]
+        details = "".join(f":{size}={getattr(self, size)}" for size in varied)
+        return self.way + "+run" * self.has_run + details
+
+
+def cells() -> Iterator[Cell]:
+    """Yield all cells. The largest sizes have fewer calls, and the largest numbers have shorter ones."""
+    for way in ("map", "submit", "Pool", "joblib"):
+        for has_run in (False, True):
+            yield Cell(way, has_run)
+        yield Cell(way, calls=1600, seconds=0.001)
+    for seconds in (0.001, 0.01, 1.0):
+        yield Cell(seconds=seconds)
+    yield Cell(calls=16)
+    yield Cell(calls=16_000, seconds=0.001)
+    for size in (20_000, 200_000, 2_000_000):
+        yield Cell(argument=size)
+        yield Cell(value=size)
+    yield Cell(calls=16, value=20_000_000)
+    yield Cell(calls=16, argument=20_000_000)
+
+
+Call = tuple[float, int, bytes]  # its seconds, the bytes of its value, and its data
+Sweep = Callable[[list[Call]], list[bytes]]
+
+
+def work(call: Call) -> bytes:
+    """Sleep, and return bytes that depend on the call's data, and cannot be compressed."""
+    seconds, size, data = call
+    time.sleep(seconds)
+    return random.Random(data[:8]).randbytes(size)
+
+
+def _by_submit(submit: Callable[..., Any], calls: list[Call]) -> list[bytes]:
+    futures = [submit(work, call) for call in calls]
+    return [future.result() for future in futures]
+
+
+def _by_joblib(calls: list[Call]) -> list[bytes]:
+    return list(joblib.Parallel(n_jobs=-1)(joblib.delayed(work)(call) for call in calls))
+
+
+@contextmanager
+def on_volunteers(cell: Cell, pool: TwoVolunteers) -> Iterator[Sweep]:
+    """Yield what makes a cell's calls with PyMW."""
+    options: dict[str, Any] = {"interface": "boinc", "project": pool.lab, "progress": False}
+    if cell.has_run:
+        options["run"] = pool.lab.with_name(cell.name)
+    if cell.way == "joblib":
+        with joblib.parallel_config("pymw", **options):
+            yield _by_joblib
+    elif cell.way == "Pool":
+        with pymw.Pool(**options) as processes:
+            yield partial(processes.map, work)
+    else:
+        with pymw.Master(**options) as master:
+            if cell.way == "submit":
+                yield partial(_by_submit, master.submit)
+            else:
+                yield lambda calls: list(master.map(work, calls))
+
+
+@contextmanager
+def on_dask(cell: Cell, pool: TwoWorkers) -> Iterator[Sweep]:
+    """Yield what makes a cell's calls with Dask, which has neither runs nor a Pool."""
+    with distributed.Client(f"tcp://127.0.0.1:{pool.port}") as client:
+        if cell.way == "joblib":
+            with joblib.parallel_config("dask"):
+                yield _by_joblib
+        elif cell.way == "submit":
+            yield partial(_by_submit, partial(client.submit, pure=False))
+        else:
+            yield lambda calls: client.gather(client.map(work, calls, pure=False))
+
+
+def timed(cell: Cell, sweep: Sweep) -> float:
+    """Return the seconds of a cell, and check its values. No call is like an earlier one."""
+    calls = [(cell.seconds, cell.value, os.urandom(cell.argument)) for _ in range(cell.calls)]
+    began = time.monotonic()
+    values = sweep(calls)
+    seconds = time.monotonic() - began
+    assert values == [work((0.0, size, data)) for _, size, data in calls]
+    return seconds
+
+
+def costs(pool: TwoVolunteers) -> dict[str, float]:
+    """Return the processor seconds of each part so far. The program's include making the data."""
+    return {
+        "program": time.process_time(),
+        "server": processor_seconds(pool.server.pid),
+        "volunteers": sum(processor_seconds(client.pid) for client in pool.clients),
+    }
+
+
+def measure(cell: Cell, volunteers: TwoVolunteers, cluster: TwoWorkers) -> tuple[float, str]:
+    """Return how many times as long as Dask PyMW takes for a cell, and a line that says so."""
+    first_calls = Cell(calls=WIDTH)  # they bring the packages, which Dask's workers have already
+    with on_dask(cell, cluster) as sweep:
+        timed(first_calls, sweep)
+        theirs = timed(cell, sweep)
+    volunteers.make_ready()
+    with on_volunteers(cell, volunteers) as sweep:
+        timed(first_calls, sweep)
+        before = costs(volunteers)
+        ours = timed(cell, sweep)
+        spent = ", ".join(f"{part} {total - before[part]:.1f}" for part, total in costs(volunteers).items())
+    ratio = ours / theirs
+    times = f"PyMW {ours:5.1f} s, Dask {theirs:5.1f} s: {ratio:4.1f} times"
+    return ratio, f"{cell.name:32} {times}; processor seconds: {spent}"
+
+
+def main() -> None:
+    """Print a line for each cell, and then the worst ones."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("patterns", nargs="*", metavar="PATTERN", default=["*"], help="default: all cells")
+    parser.add_argument("--list", action="store_true", help="only print the names of the cells")
+    options = parser.parse_args()
+    chosen = [cell for cell in cells() if any(fnmatch(cell.name, each) for each in options.patterns)]
+    if not chosen:
+        parser.error("no cell has such a name: see --list")
+    if options.list:
+        print("\n".join(cell.name for cell in chosen))
+        return
+    warnings.filterwarnings("ignore", "Sending large graph")  # Dask's advice against large arguments
+    measured = []
+    with tempfile.TemporaryDirectory(prefix="pymw-cliffs-") as folder, ExitStack() as running:
+        volunteers = TwoVolunteers(Path(folder), running, False, 0)
+        cluster = TwoWorkers(Path(folder), running, False, 0)
+        for cell in chosen:
+            ratio, line = measure(cell, volunteers, cluster)
+            print(line, flush=True)
+            measured.append((ratio, line))
+    print("\nThe worst cells:")
+    for _, line in sorted(measured, reverse=True)[:WORST]:
+        print(line)
+
+
+if __name__ == "__main__":
+    main()

@@ -17,7 +17,7 @@ TEMPLATE = "var/lib/pymw-wine-prefix"
 # Runs the chroot's program of the same name. Unlike with Chroot.run, what that starts outlives it.
 _FORWARDER = """#!/bin/bash
 root={root}
-for name in ${{!WINE*}} HOME TMPDIR; do variables+=("$name=${{!name#"$root"}}"); done
+for name in ${{!WINE*}} ${{!TMPDIR*}} HOME; do variables+=("$name=${{!name#"$root"}}"); done
 mounting='for name in dev proc sys; do mount --rbind /$name "$0/$name" || exit; done; exec "$@"'
 exec {as_root} unshare --mount sh -c "$mounting" "$root" \\
     unshare --root="$root" --wd="${{PWD#"$root"}}" --setuid=$UID --setgid="$(id -g)" \\

@@ -15,8 +15,8 @@ _MENUS = "winemenubuilder.exe"
 # These take most of the time of a start. And on a busy machine, the service that runs Wine's drivers can
 # crash while it starts, which Wine reports on the program's stderr.
 _SERVICES = "services.exe,explorer.exe"
-# They would open windows, or limit the new prefix to 32 bits.
-_UNWANTED_VARIABLES = ("DISPLAY", "WAYLAND_DISPLAY", "WINEARCH")
+# They would open windows, or limit the new prefix to 32 bits. Debian 13's Wine aborts if TMPDIR is set.
+_UNWANTED_VARIABLES = ("DISPLAY", "WAYLAND_DISPLAY", "WINEARCH", "TMPDIR")
 
 
 def program() -> str | None:
@@ -38,8 +38,8 @@ def windows(wine: str) -> Iterator[Runner]:
     with work_folder() as folder:
         environment = {name: value for name, value in os.environ.items() if name not in _UNWANTED_VARIABLES}
         environment |= variables(str(folder / "prefix"))
-        # Wine links the user's folders into the prefix, and Debian's leaves its socket's folder in TMPDIR.
-        environment |= dict.fromkeys(("HOME", "TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"), str(folder))
+        # Wine links the user's folders into the prefix, and writes caches.
+        environment |= dict.fromkeys(("HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"), str(folder))
         runner = Runner(NAME, [wine], environment)
         try:
             created = runner.run(["cmd", "/c", "exit"], folder)  # the first program fills the prefix

@@ -37,7 +37,7 @@ If you pipe the output, the first key in it is the owner's. Don't give that one 
     "serve": """\
 Runs the project's server until Ctrl-C or SIGTERM. It builds the app versions (the files that clients download
 to run tasks) in the background: for this computer's platform at once, and for another when the first computer
-needs it. After an upgrade of PyMW, it builds them again. It adds none once you have built one yourself.""",
+needs it. After an upgrade of PyMW, it builds them again. Your own build replaces only its platform.""",
     "join-script": """\
 Writes a shell script that lends a computer to the project: run it with `ssh COMPUTER sh < join.sh`, or as a
 batch job with `sbatch join.sh`. The computer needs Linux on x86-64 or 64-bit ARM, but no root, Python, BOINC

@@ -83,6 +83,8 @@ def _common_folder(build: Build) -> Path:
 
 
 def _deploying(build: Build) -> list[str]:
+    if os.path.lexists(build.output.parent / "bin" / "update_versions"):
+        return [f"To deploy {build.pronoun} on this stock server, run pymw_setup."]
     project = _project_for(build)
     is_for_browsers = all(version.recipe.platform.name == BROWSER for version in build.versions)
     serve = _command("pymw", "project", "serve", project.path, *(["--browser"] if is_for_browsers else []))

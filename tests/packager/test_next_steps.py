@@ -108,13 +108,20 @@ def test_from_a_bare_build_to_a_trial_in_wine(chroot, chroot_folder):
 
 @pytest.mark.soak
 @pytest.mark.only_if(SOAKING, reason="unpacks another Wine")
-def test_a_wine_for_only_64_bits_names_what_is_missing(packages):
+@pytest.mark.parametrize(
+    ("suite", "with_32_bits"),
+    [
+        ("bookworm", "It needs a Wine that runs 32-bit programs"),
+        ("trixie", "windows_intelx86: works in Wine"),
+    ],
+)
+def test_a_64_bit_wine_runs_what_it_can(suite, with_32_bits, packages):
     for platform in ("windows_intelx86", "windows_x86_64"):
         shutil.copytree(packages.get(platform), f"apps/pymw/{VERSION}/{platform}")
-    system = roots.wine("bookworm", "amd64")
+    system = roots.wine(suite, "amd64")
     with system.folder() as folder:
         printed = shell("pymw-package --try apps", **as_installed(system, folder))
-    assert "It needs a Wine that runs 32-bit programs" in printed
+    assert with_32_bits in printed
     assert "windows_x86_64: works in Wine" in printed
 
 
@@ -156,6 +163,12 @@ def test_a_build_into_a_project_without_its_key_is_corrected(build):
 def test_a_new_project_does_not_take_the_name_of_another_folder(build):
     Path("lab").mkdir()
     assert "pymw project create lab2 " in build()
+
+
+def test_a_stock_server_is_left_to_pymw_setup(build):
+    Path("bin").mkdir()
+    Path("bin", "update_versions").touch()
+    assert build().endswith("run pymw_setup.\n")
 
 
 def test_a_platform_without_a_python_says_how_to_get_one():

@@ -49,6 +49,9 @@ NODES = ["", "node1", "node1", "node2", ""]
 SCRIPT = st.sampled_from([host for host in range(HOSTS) if NODES[host]])
 DATA = {f"data_{number}": 20 * MB for number in range(6)}
 VALUE = st.sampled_from("aab")
+# Of each part: the calls of its attempt before it, its own calls, and the offsets of the pieces that arrive.
+PART = st.tuples(st.integers(0, 2), st.integers(1, 4), st.sampled_from([[0, 1], [0, 0, 1], [0], [1]]))
+PARTS = st.lists(PART, min_size=1, max_size=3)
 
 
 @dataclass
@@ -100,8 +103,8 @@ class History(RuleBasedStateMachine):
             self.server.close()
             shutil.rmtree(self.folder)
 
-    @initialize(hosts=st.lists(HOST, min_size=1, max_size=3))
-    def begin_with_guests(self, hosts: list[int]) -> None:
+    @initialize(hosts=st.lists(HOST, min_size=1, max_size=3), sent=PARTS)
+    def begin_with_guests(self, hosts: list[int], sent: list) -> None:
         """Few random histories would come as far."""
         for host in hosts:
             self.submit(quorum=1, more=0, errors=1, total=4)
@@ -110,6 +113,9 @@ class History(RuleBasedStateMachine):
             for job in self.workers():
                 if job.host == host and job.held == job.own:
                     self.deliver(job, "a", lose=False)
+        for job in self.with_parts()[:1]:
+            for part in sent:
+                self.send_part(job, *part)
 
     # Programs.
 
@@ -323,15 +329,14 @@ class History(RuleBasedStateMachine):
         return [job for job in holding if job.held.first_call is not None]
 
     @precondition(lambda self: self.with_parts())
-    @rule(
-        data=st.data(),
-        skipped=st.sampled_from([0, 0, 1, 2]),
-        calls=st.integers(1, 4),
-        pieces=st.sampled_from([[0, 1], [0, 0, 1], [0], [1]]),
-    )
-    def deliver_part(self, data: st.DataObject, skipped: int, calls: int, pieces: list[int]) -> None:
-        """A part's two bytes name its calls. Pieces, and earlier parts, may be lost or repeated."""
+    @rule(data=st.data(), sent=PARTS)
+    def deliver_parts(self, data: st.DataObject, sent: list) -> None:
         job = data.draw(st.sampled_from(self.with_parts()))
+        for part in sent:
+            self.send_part(job, *part)
+
+    def send_part(self, job: Job, skipped: int, calls: int, pieces: list[int]) -> None:
+        """A part's two bytes name its calls. Pieces, and earlier parts, may be lost or repeated."""
         first = job.held.first_call + skipped
         content = bytes([first, first + calls])
         for offset in pieces:

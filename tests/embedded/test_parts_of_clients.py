@@ -55,7 +55,7 @@ def test_a_run_keeps_the_calls_of_a_computer_that_is_killed_while_its_program_is
         return pymw.Master("boinc", lab.project.folder, run=lab.folder / "sweep", portable=True)
 
     def delivered() -> int:
-        return total(lab, "delivered")
+        return total(lab, "delivered", "TRUE")
 
     first = lab.add_client(2)
     with pytest.raises(KeyboardInterrupt), opened() as master:
@@ -72,7 +72,7 @@ def test_a_run_keeps_the_calls_of_a_computer_that_is_killed_while_its_program_is
             os.kill(pid, signal.SIGKILL)
     wait_for(lambda: not processes_in(first.folder), "the computer to be gone")
     shutil.rmtree(first.folder / "slots")
-    finished = delivered() + total(lab, "calls", "canonical IS NOT NULL")
+    finished = total(lab, "delivered") + total(lab, "calls", "canonical IS NOT NULL")
 
     second = lab.add_client(2)
     wait_for(lambda: not total(lab, "calls"), "all jobs to end", SECONDS, lab.tell)

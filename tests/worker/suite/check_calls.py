@@ -7,7 +7,7 @@ import unittest
 import pymw_worker
 import running
 from pymw_worker import names, text
-from pymw_worker.formats import bundle, outcome
+from pymw_worker.formats import bundle, outcome, parts
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
 
@@ -98,6 +98,24 @@ class Calls(running.TaskCase):
         open(self.path(names.SPLIT), "w").close()
         self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], 600.0)[0], [1])
         self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], None)[0], [1, 2, 3])
+
+    def test_a_job_begins_where_its_journal_says_and_adds_its_calls_to_it(self):
+        source = (
+            "from pymw_worker.system import durable\n"
+            "def one(x):\n"
+            "    return x or durable.read_plain('../pymw_journal')\n"
+            "task = pymw_calls.Calls(one)\n"
+        )
+        durable.write_in_place(self.path(names.JOURNAL), text.to_bytes("1\n"))
+        call = ([(9,), (10,), ([2],), (0,)], None, False, False, True), {}
+        running.finish(self.start_bundle(bundle_of(source), pickle.dumps(call, 2)))
+        first, values, failures = pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes)
+        self.assertEqual((first, values[:2], failures), (1, [10, [2]], {}))
+        journal = text.BytesIO(values[2])
+        journal.readline()
+        for value in values[:2]:
+            self.assertEqual(pickle.loads(parts.read_record(journal, 100).pickle), value)
+        self.assertFalse(os.path.exists(self.path(names.JOURNAL)))
 
     def test_what_a_function_keeps_and_changes_is_returned_as_it_was(self):
         source = "seen = []\ndef one(x):\n    seen.append(x)\n    return seen\n"

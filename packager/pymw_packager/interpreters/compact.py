@@ -24,6 +24,9 @@ UNCHECKED = (1).to_bytes(4, "little")
 # Python never checks it; a true hash would be eight bytes that cannot be compressed.
 NO_HASH = bytes(8)
 
+# The wasi runtime's docstrings are None: its library includes numpy.ma, whose import fails with empty ones.
+IS_WASI = sys.platform == "wasi"
+
 # The fields of a syntax tree's nodes that lead to further statements. Expressions have no docstrings.
 BLOCKS = ("body", "handlers", "orelse", "finalbody", "cases")
 
@@ -63,7 +66,10 @@ def _empty_docstring(
     before, after = lines[first][: text.col_offset], lines[last][text.end_col_offset :]
     if before.strip() or after.split(b"#")[0].strip():
         return  # it shares its line with other statements
-    lines[first : last + 1] = [b""] * (last - first) + [(before + b'""' + after).rstrip()]
+    stand_in = b'""'
+    if IS_WASI:
+        stand_in = b"pass" if len(node.body) == 1 and not isinstance(node, ast.Module) else b""
+    lines[first : last + 1] = [b""] * (last - first) + [(before + stand_in + after).rstrip()]
 
 
 def narrow(text: str) -> str:

@@ -59,6 +59,11 @@ def test_comments_and_docstrings_go_and_nothing_else(source: bytes, text: str) -
     assert compact.narrow(compact.bare(source)) == text.replace("\n    ", "\n ")
 
 
+def test_the_wasi_runtime_has_no_docstrings_at_all(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(compact, "IS_WASI", True)
+    assert compact.bare(b"'One'\ndef f():\n    'What'\n") == "\ndef f():\n    pass\n"
+
+
 def test_indentation_shrinks_except_in_strings() -> None:
     source = "if x:\n    y = f(\n        '''a\n    b''',  2)\n\n    if y and \\\n       z:\n      z = 1\n"
     assert compact.narrow(source) == "if x:\n y = f(\n'''a\n    b''',  2)\n\n if y and \\\nz:\n  z = 1\n"

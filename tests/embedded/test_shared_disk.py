@@ -21,7 +21,7 @@ from tests.support.waiting import wait_for
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("running")]
 
 SHARING = (PLATFORM, shared_disks.PLATFORM)
-UNSEEN = "2026-01-01 10:00:00 (1): it does not see /home/ada\npymw unloadable: unshared\n"
+UNSEEN = "2026-01-01 10:00:00 (1): it does not see /ada/study\npymw unloadable: unshared\n"
 
 
 def tidy(project: Project, later: float) -> None:
@@ -51,7 +51,7 @@ def test_a_computer_without_the_disk_gets_no_more_and_fails_nothing(
     submit("study_3", shared_disk="scratch")
     assert [task.name for task in desk.ask().tasks()] == ["study_3_0"]
     reason = project.reasons(["study_2"])["study_2"]
-    assert reason.is_fixable and reason.text.endswith("it does not see /home/ada")
+    assert reason.is_fixable and reason.text.endswith("it does not see /ada/study")
     assert len(new_client(platforms=SHARING, ncpus=4).ask().tasks()) == 2
 
 

@@ -92,14 +92,14 @@ class LeftCalls:
     def new_priorities(self, tasks: Iterable[Task]) -> dict[Task, Options]:
         """Return the options that postpone marked tasks, and that bring back those that are wanted again."""
         self.is_unordered = False
-        made: dict[tuple[int, float], Options] = {}  # all calls of a map have the same
+        changed_options: dict[tuple[int, float], Options] = {}  # all calls of a map have the same
         changes = {}
         for task in tasks:
             priority = LOWEST_PRIORITY if self.marks.is_marked(task) else task.record.priority
             if task.options.priority == priority:
                 continue
             key = id(task.options), priority
-            if key not in made:
-                made[key] = task.options.changed(priority=priority)
-            changes[task] = made[key]
+            if key not in changed_options:
+                changed_options[key] = task.options.changed(priority=priority)
+            changes[task] = changed_options[key]
         return changes

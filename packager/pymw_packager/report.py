@@ -12,6 +12,7 @@ from pymw_packager import task_keys
 from pymw_packager.app_version import AppVersion
 from pymw_packager.check import Verdict
 from pymw_packager.names import WASI, version_num, version_text
+from pymw_packager.plurals import counted
 from pymw_packager.wasi import runtime
 
 # By the newest Python that the system runs, as CPython's release notes have it.
@@ -149,7 +150,7 @@ def platform_facts(platform: Platform) -> dict[str, Any]:
 
 def print_verdict(verdict: Verdict, console: Console) -> None:
     """Print an app version's files and whether they are good."""
-    state = f"{len(verdict.faults)} fault(s)" if verdict.faults else "good"
+    state = counted(len(verdict.faults), "fault") if verdict.faults else "good"
     _line(console, f"{verdict.folder}: {state}")
     table = _table("bytes", "file and SHA-256")
     for file in verdict.files:

@@ -53,7 +53,7 @@ def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: 
     variables = "TMPDIR='/ada/my scratch' TOKEN=private http_proxy=http://127.0.0.1:1 CUDA_VISIBLE_DEVICES=3"
     variables += " CUDA_DEVICE_ORDER=PCI_BUS_ID"
     script = computer.start(f"{variables} exec sh -s -- --processors 1 --memory 2G < join.sh")
-    script.wait_to_say("with 1 processor(s) and 2048 MB, in /ada/my scratch/pymw-")
+    script.wait_to_say("with 1 processor and 2048 MB, in /ada/my scratch/pymw-")
     folder, number = folder_in(script.said(), computer), number_in(script.said())
     assert folder.stat().st_mode & 0o777 == 0o700
     assert (folder / "coproc_info.xml").exists(), "the client could not start itself to look for GPUs"

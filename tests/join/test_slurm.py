@@ -90,7 +90,7 @@ def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Compu
         cluster.run(f"scancel {cancelled.id}")
         wait_on(cluster, lambda: computes(killed), "the first values", lab)
         kill_all_of(killed, cluster)
-        assert "with 1 processor(s) and 1875 MB" in killed.said()
+        assert "with 1 processor and 1875 MB" in killed.said()
         record = record_of(lab, limited.computer)
         assert (
             record["allocation_end"] is not None and record_of(lab, killed.computer)["allocation_end"] is None

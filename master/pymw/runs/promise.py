@@ -16,6 +16,7 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import NamedTuple
 
+from pymw_packager.plurals import counted, noun
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.errors import RunError
@@ -134,7 +135,7 @@ def _promise(folder: Path, unfinished: int, dependence: Dependence, may_get_more
 
 def taken_back(folder: Path, cancelled: int) -> str:
     """Return the correction for a program that has cancelled promised tasks: its user may rely on them."""
-    tasks = "1 task" if cancelled == 1 else f"{cancelled:,} tasks"
+    tasks = counted(cancelled, "task")
     return visible(
         f"the program has withdrawn {tasks} of the run {folder} from the project, by leaving a map early or "
         "by cancelling: if you still need their values, start it again"
@@ -143,12 +144,14 @@ def taken_back(folder: Path, cancelled: int) -> str:
 
 def farewell(folder: Path, left: int, dependence: Dependence) -> str:
     """Return the last message of a program that leaves `left` tasks in the project; it may be empty."""
-    waiting = "1 call waits" if dependence.calls == 1 else f"{dependence.calls:,} calls wait"
+    waiting = counted(dependence.calls, "call waits", "calls wait")
     if not left:
         return f"{waiting} for the next start of the run {folder}" if dependence.calls else ""
+    verb = noun(left, "continues", "continue")
+    choice = noun(left, "its value, or withdraw it", "their values, or withdraw them")
     message = (
-        f"{left} tasks of the run {folder} continue without this program: start it again for their values, "
-        f"or withdraw them with `pymw cancel {typed(folder)}`"
+        f"{left} {noun(left, 'task')} of the run {folder} {verb} without this program: start it again for "
+        f"{choice} with `pymw cancel {typed(folder)}`"
     )
     if dependence.calls:
         message += f". The project does not have the rest: {waiting} for the next start"
@@ -160,6 +163,6 @@ def farewell(folder: Path, left: int, dependence: Dependence) -> str:
 def outdated(folder: Path, function: str, calls: int) -> str:
     """Return the warning that the project has calls of an earlier version of a function."""
     return visible(
-        f"the project still has {calls:,} calls of an earlier version of {function}: if you no longer need "
-        f"them, stop this program, and withdraw them with `pymw cancel {typed(folder)}`"
+        f"the project still has {counted(calls, 'call')} of an earlier version of {function}: if you no "
+        f"longer need that work, stop this program, and withdraw it with `pymw cancel {typed(folder)}`"
     )

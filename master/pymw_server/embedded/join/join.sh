@@ -435,8 +435,10 @@ follow_project() {
 
 follow_computer() {
     earlier=$computer computer=$(field computer) idle=$(field idle)
+    lent="$processors processors"
+    [ "$processors" != 1 ] || lent="1 processor"
     [ -n "$earlier" ] || say "$(uname -n) has joined $url as computer $computer," \
-        "with $processors processor(s) and $megabytes MB, in $dir."
+        "with $lent and $megabytes MB, in $dir."
     say_once "$(field note)"
     say_once "$(field warning | sed 's/^/warning: /')"
     is_number "$idle" || idle=0

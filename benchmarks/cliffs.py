@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 import distributed
 import joblib
+import psutil
 import pymw
 
 from benchmarks.pools import Cluster, Volunteers
@@ -150,11 +151,12 @@ def timed(cell: Cell, sweep: Sweep) -> float:
 
 def costs(pool: TwoVolunteers) -> dict[str, float]:
     """Return the processor seconds of each part so far. The program's include making the data."""
-    return {
-        "program": time.process_time(),
-        "server": processor_seconds(pool.server.pid),
-        "volunteers": sum(processor_seconds(client.pid) for client in pool.clients),
-    }
+    program = time.process_time()
+    server = processor_seconds(pool.server.pid)
+    # A client's own tree would lose the time of workers that end without being waited for.
+    machine = psutil.cpu_times()
+    others = machine.user + machine.nice + machine.system - program - server
+    return {"program": program, "server": server, "volunteers and others": others}
 
 
 def measure(cell: Cell, volunteers: TwoVolunteers, cluster: TwoWorkers) -> tuple[float, str]:

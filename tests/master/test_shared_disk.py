@@ -3,6 +3,8 @@
 import importlib
 import json
 import os
+import py_compile
+import subprocess
 import sys
 from pathlib import Path
 
@@ -47,6 +49,20 @@ def test_a_module_has_its_own_path_and_the_text_that_was_sent(tmp_path: Path, mo
         module.write_text("def where(")
         assert list(paths) == [str(module)] * 2
     del sys.modules[module.stem]
+
+
+def test_a_directory_without_init_and_a_compiled_module_stay_in_place(tmp_path: Path) -> None:
+    (tmp_path / "src").mkdir()
+    (tmp_path / "src/model.py").write_text("import fast\ndef where():\n    return __file__, fast.__file__\n")
+    (tmp_path / "empty").touch()
+    py_compile.compile(str(tmp_path / "empty"), str(tmp_path / "fast.pyc"))
+    program = """
+import pymw
+from src.model import where
+with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
+    assert master.submit(where).result() == where()
+"""
+    subprocess.run([sys.executable, "-c", program], cwd=tmp_path, timeout=240, check=True)
 
 
 def test_a_command_changes_the_programs_own_file(tmp_path: Path, monkeypatch) -> None:

@@ -74,6 +74,9 @@ def enter(wish, code):
     sys.path[2:] = wish.path  # after the worker's archive and that folder
     find_modules_in_place(wish, code)
     if wish.is_in_place:
+        # The folder's copies come last. A compiled module, or a package without __init__.py, would lack the
+        # libraries and data that are beside the original.
+        sys.path.append(sys.path.pop(1))
         os.chdir(wish.directory)
         os.environ["PWD"] = wish.directory
 

@@ -4,6 +4,7 @@ import json
 import os
 import pickle
 import random
+import signal
 import sys
 from pathlib import Path
 
@@ -30,6 +31,11 @@ def task(path):
     except OSError:
         return None
     return os.environ["FIELD"]
+"""
+IN_BASH = """
+import subprocess
+def task(_):
+    return subprocess.run(["bash", "-c", "module; kill -INT $$; echo ignored"], capture_output=True).stdout
 """
 
 
@@ -64,6 +70,20 @@ def test_a_task_leaves_the_sandbox_if_both_sides_agree(job: Job, tmp_path: Path)
     sign_files(job)
     assert job.run(*TRUST, *TASK) == 0, job.stderr()
     assert job.value() == "amber" and job.log().facts["sandbox"] == "none (shared_disk)"
+
+
+@pytest.mark.usefixtures("job")
+def test_its_programs_have_the_jobs_shell_functions_and_obey_signals(jobs: Jobs, tmp_path: Path) -> None:
+    (tmp_path / "job_variables").write_text(b"BASH_FUNC_module%%=() { echo loaded; }\0".hex(" "))
+    job = jobs(IN_BASH, "")
+    add_wish(job, tmp_path)
+    sign_files(job)
+    handler = signal.signal(signal.SIGINT, signal.SIG_IGN)  # as the script's `&` does
+    try:
+        assert job.run(*TRUST, *TASK) == 0, job.stderr()
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    assert job.value() == b"loaded\n"
 
 
 @pytest.mark.only_if(landlock.version() > 0, reason="this kernel has no Landlock")

@@ -24,6 +24,9 @@ _VISIBLE_GPUS = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DE
 # The script ends all processes that have "HOME=" and its directory among their variables.
 _SCRIPT_HOME = "PYMW_SCRIPT_HOME"
 _PLACE = "PYMW_PLACE"  # a kept process serves only jobs with the same variables
+# Debian's sh drops variables with unusual names, such as the exported function `module`. With these options,
+# bash passes them on, and runs none of the user's files.
+_BASH = ["/bin/bash", "--norc", "-p"]
 
 
 class Permission(object):
@@ -101,7 +104,8 @@ class SharedTask(object):
         if self._permission is None:
             return [self._wish.python]
         # With a shell, a Python that is missing fails like one that lacks a library: with a line on stderr.
-        return ["/bin/sh", "-c", 'umask %s && exec "$@"' % self._permission.umask, "sh", self._wish.python]
+        shell = _BASH if os.path.exists(_BASH[0]) else ["/bin/sh"]
+        return shell + ["-c", 'umask %s && exec "$@"' % self._permission.umask, "sh", self._wish.python]
 
     def settle(self, files, status, stderr):
         """Write the outcome of a Python that has not started; return the status, as PythonProcess does."""

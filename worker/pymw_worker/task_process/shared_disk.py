@@ -71,6 +71,11 @@ def _is_private(folder):
 
 def enter(wish, code):
     """Make this process like its program's, after a Bundle has been unpacked into the task's folder."""
+    if _KEY:  # the script starts its client with `&`, after which all descendants ignore these signals
+        import signal
+
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        signal.signal(signal.SIGQUIT, signal.SIG_DFL)
     sys.path[2:] = wish.path  # after the worker's archive and that folder
     find_modules_in_place(wish, code)
     if wish.is_in_place:

@@ -11,6 +11,7 @@ import time
 from collections import deque
 from collections.abc import Sequence
 from concurrent.futures import BrokenExecutor, Executor
+from itertools import islice
 from typing import Any
 
 from pymw_packager.temporary_folder import TemporaryFolder
@@ -36,6 +37,8 @@ _PAUSE = 1.0  # seconds between looks at a cluster, whose workers come and go
 # Tasks for each worker that an adaptive cluster gets in advance. Dask adds a worker for every five seconds of
 # work that it sees, and a map's tasks take a twentieth of a second or more: so the cluster at least doubles.
 _BACKLOG = 200
+# The cluster keeps each waiting task in memory, with a copy of the code if a new worker has lacked that.
+_BACKLOG_BYTES = 1 << 28
 _WARNING_DELAY = 10.0  # seconds without a worker until a warning
 _NO_WORKERS = "the cluster has no workers: see what its batch system says about their jobs"
 
@@ -75,8 +78,8 @@ class ExecutorInterface(Interface):
         self._lock = threading.Lock()
         self._calls: dict[Attempt, EngineFuture | None] = {}  # None until the executor has it
         self._sent: dict[str, int] = {}  # how often each large code bundle was sent, by digest
-        self._held: deque[Attempt] = deque()  # with a time limit, until the executor has nothing that waits
-        self._unstarted: list[Attempt] = []  # with a time limit, in a cluster that has no workers
+        self._held: deque[Attempt] = deque()  # those that must not wait in the executor; see `_must_hold`
+        self._unstarted: dict[Attempt, None] = {}  # those that wait in the executor, the oldest first
         self._lives: dict[Attempt, TaskFeedback | Files] = {}  # progress and reports of running tasks
         self._number = 0  # of the last task
         self._folder: TemporaryFolder | None = None
@@ -116,9 +119,7 @@ class ExecutorInterface(Interface):
             self._workers = workers
             self.wanted_backlog = backlog
             self.width = self.chunk_width = workers or 1
-            unstarted, self._unstarted = self._unstarted, []
-        for attempt in unstarted:
-            self._note_start(attempt)
+        self._note_starts()
         self._submit_held()
         self.listener.room_again()
 
@@ -136,13 +137,16 @@ class ExecutorInterface(Interface):
             return 0 if self._closed else max(0, wanted - self._busy - len(self._held))
 
     def start(self, tasks: list[Task]) -> None:
-        """Submit tasks. One with a time limit waits here until a worker is free."""
+        """Submit tasks, or hold them until the executor has fewer."""
         attempts = [task.attempt for task in tasks]
         with self._lock:
             self._calls.update(dict.fromkeys(attempts))
-            self._held.extend(filter(_has_limit, attempts))
         for attempt in attempts:
-            if not _has_limit(attempt):
+            with self._lock:
+                is_held = _has_limit(attempt) or self._must_hold(attempt)
+                if is_held:
+                    self._held.append(attempt)
+            if not is_held:
                 self._submit(attempt)
         self._submit_held()
 
@@ -196,10 +200,18 @@ class ExecutorInterface(Interface):
             workers = self.width if self._workers else 0
             return {"num_total_workers": workers, "num_active_workers": min(workers, self._busy)}
 
+    def _must_hold(self, attempt: Attempt) -> bool:
+        """Return whether the executor has too many calls to get this one. The caller has the lock."""
+        if _has_limit(attempt):  # its time would pass in the executor's queue
+            return self._busy >= self.width
+        if self.in_process or self._busy < 2 * self.width:
+            return False
+        return self._busy * _bytes_of(attempt.task) > _BACKLOG_BYTES
+
     def _submit_held(self) -> None:
         while True:
             with self._lock:
-                if not self._held or self._busy >= self.width or self._closed:
+                if not self._held or self._must_hold(self._held[0]) or self._closed:
                     return
                 attempt = self._held.popleft()
             self._submit(attempt)
@@ -221,21 +233,27 @@ class ExecutorInterface(Interface):
             wanted = attempt in self._calls
             if wanted:
                 self._calls[attempt] = future
+            if wanted and not self.in_process:
+                self._unstarted[attempt] = None
         if not wanted:
             future.cancel()
-        elif not self.in_process:
-            self._note_start(attempt)
+        self._note_starts()
         future.add_done_callback(lambda done: self._done(attempt, done))
 
-    def _note_start(self, attempt: Attempt) -> None:
-        """Report the start of an attempt that the executor has. A time limit begins only with a worker."""
+    def _note_starts(self) -> None:
+        """Report the oldest attempts as started, two for each worker: executors do not say what runs.
+
+        An Executor can still cancel the others. A time limit begins only with a worker.
+        """
         with self._lock:
-            if attempt not in self._calls:
-                return
-            if _has_limit(attempt) and not self._workers:
-                self._unstarted.append(attempt)
-                return
-        self.listener.started(attempt.task)
+            running = self._busy - len(self._unstarted)
+            startable = (each for each in self._unstarted if self._workers or not _has_limit(each))
+            attempts = list(islice(startable, max(0, 2 * self.width - running)))
+            for attempt in attempts:
+                del self._unstarted[attempt]
+            tasks = [attempt.task for attempt in attempts if attempt in self._calls]
+        for task in tasks:
+            self.listener.started(task)
 
     def _call(self, attempt: Attempt, whole: bool) -> EngineFuture:
         task = attempt.task
@@ -300,6 +318,7 @@ class ExecutorInterface(Interface):
         """Report an attempt that the executor has finished. Called in any thread."""
         with self._lock:
             self._busy -= 1
+            self._unstarted.pop(attempt, None)
         if not future.cancelled() and isinstance(future.exception(), Missing):
             self._submit(attempt, whole=True)
             return
@@ -311,6 +330,7 @@ class ExecutorInterface(Interface):
             result = future.result()
             end = pool_call.ending_of(result[1], result[0]) if type(result) is tuple else result
         self._report(attempt, end)
+        self._note_starts()
         self._submit_held()
 
     def _lose(self, end: Ending) -> None:
@@ -336,6 +356,12 @@ class ExecutorInterface(Interface):
 
 def _has_limit(attempt: Attempt) -> bool:
     return attempt.task.options.timeout is not None
+
+
+def _bytes_of(task: Task) -> int:
+    """Return the size of a task's code and arguments. A cancelled task has no arguments."""
+    assert task.bundle is not None
+    return len(task.bundle.local) + len(task.call or b"")
 
 
 def _has_files(task: Task) -> bool:

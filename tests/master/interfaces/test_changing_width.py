@@ -1,5 +1,6 @@
 """The number of workers may change at any time: programs use the workers that come, and survive losses."""
 
+import os
 import queue
 import subprocess
 import sys
@@ -141,6 +142,51 @@ def test_priorities_count_again_when_an_adaptive_cluster_has_all_its_workers():
             assert master._interface.room() > CALLS
             cluster.scale(2)
             wait_for(lambda: master._interface.room() == 4, "two tasks for each worker")
+
+
+class Unanswered(Executor):
+    """An adaptive cluster whose first worker has not come yet. Its calls would run in other processes."""
+
+    def __init__(self):
+        self._client, self.nthreads, self.futures = self, dict, []
+        adapt(self, WIDE)
+
+    def submit(self, function, *args):
+        self.futures.append(Future())
+        return self.futures[-1]
+
+
+def test_calls_that_wait_in_an_adaptive_cluster_do_not_count_as_running():
+    cluster = Unanswered()
+    with pymw.Master(cluster) as master:
+        futures = [master.submit(abs, number) for number in range(CALLS)]
+        try:
+            wait_for(lambda: len(cluster.futures) == CALLS, "all tasks")
+            assert [future for future in futures if future.running()] == futures[:2]
+            futures[0].cancel()
+            wait_for(futures[2].running, "the next task")
+            assert not futures[3].running()
+        finally:
+            for future in futures:
+                future.cancel()
+
+
+def test_an_adaptive_cluster_gets_fewer_calls_of_a_function_with_large_data():
+    cluster, table = Unanswered(), os.urandom(30_000_000)
+
+    def look_up(number):
+        return table[number]
+
+    with pymw.Master(cluster) as master:
+        futures = [master.submit(look_up, number) for number in range(20)]
+        try:
+            wait_for(lambda: len(cluster.futures) + len(master._interface._held) == 20, "all tasks")
+            assert len(cluster.futures) == 9
+            futures[0].cancel()
+            wait_for(lambda: len(cluster.futures) == 10, "the next task")
+        finally:
+            for future in futures:
+                future.cancel()
 
 
 def test_a_map_uses_new_workers_of_a_user_s_interface_while_the_program_is_elsewhere():

@@ -12,6 +12,7 @@ from pymw_packager import command, next_steps, progress, recipes, report, side_b
 from pymw_packager.app_version import AppVersion
 from pymw_packager.check import Verdict, app_versions, check
 from pymw_packager.command import FAILED, FAULTY, OK
+from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError, UsageError
 from pymw_packager.names import APP, FIRST_VERSION, normal_version, version_num
 from pymw_packager.recipes import Recipe
@@ -64,7 +65,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     options = _parser().parse_args(arguments)
     options.command_line = sys.argv[1:] if arguments is None else arguments
-    return command.run(_PROGRAM, lambda: _run(options), (PackagerError, PlatformError))
+    with named_mirror.exported(options):
+        return command.run(_PROGRAM, lambda: _run(options), (PackagerError, PlatformError))
 
 
 def _parser() -> argparse.ArgumentParser:

@@ -49,10 +49,12 @@ def run(program: str, work: Callable[[], int], expected: tuple[type[Exception], 
         expected: exceptions whose message is a sentence for the user.
     """
     handlers = {signal.SIGTERM: signal.signal(signal.SIGTERM, _terminated)}
-    if os.name != "nt" and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN:  # as nohup sets it
-        handlers[signal.SIGHUP] = signal.signal(signal.SIGHUP, _terminated)
     if os.name == "nt":
         _write_utf_8()
+    else:
+        handlers[signal.SIGHUP] = signal.getsignal(signal.SIGHUP)  # a server sets its own in any case
+        if handlers[signal.SIGHUP] != signal.SIG_IGN:  # as nohup sets it
+            signal.signal(signal.SIGHUP, _terminated)
     hook, sys.unraisablehook = sys.unraisablehook, _interrupt_again
     try:
         status = work()

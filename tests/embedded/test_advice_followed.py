@@ -6,7 +6,6 @@ import pymw
 import pytest
 from pymw.cli import main as commands
 from pymw_packager import usual
-from pymw_server.cli import project_serve
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
@@ -41,7 +40,6 @@ def serve_browsers(monkeypatch, capsys):
         return capsys.readouterr().err
 
     monkeypatch.setattr(usual, "build_for_browsers", build)
-    monkeypatch.setattr(project_serve, "_start_log", lambda path: None)  # it would change pytest's log
     return run
 
 

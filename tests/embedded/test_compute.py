@@ -200,7 +200,6 @@ def test_on_windows_boinccmd_is_told_the_password(stand_ins: Path, tmp_path: Pat
 
 
 def test_on_a_mac_the_server_says_that_it_cannot_compute(project: Project, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     for module in (project_serve, project_serve.client_programs):
         monkeypatch.setattr(module, "sys", SimpleNamespace(platform="darwin"))
     assert main(["project", "serve", str(project.folder), "--compute"]) == 2
@@ -225,7 +224,6 @@ def serve(project: Project, monkeypatch: pytest.MonkeyPatch):
         assert main(["project", "serve", str(project.folder), "--no-build", *options]) == 0
         return started
 
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     monkeypatch.setattr(project_serve.client_programs, "require", lambda: None)
     monkeypatch.setattr(own_client, "computing", computing)
     monkeypatch.setattr("pymw_server.embedded.http.serve.serve", ready)
@@ -245,7 +243,6 @@ def test_computing_without_any_app_version_is_pointed_out(serve, caplog) -> None
 
 
 def test_a_taken_port_is_changed_in_the_url_that_clients_use(tmp_path: Path, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     with socket.create_server(("127.0.0.1", 0)) as other:
         url = f"http://127.0.0.1:{other.getsockname()[1]}/pymw/"
         with Project.create(tmp_path / "lab", name="Lab", url=url) as project:
@@ -276,7 +273,6 @@ def test_the_doctor_asks_for_boinc_only_where_it_cannot_be_fetched(tmp_path: Pat
 
 
 def test_without_boinc_and_apt_the_server_says_where_to_get_it(project: Project, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     monkeypatch.setenv("PATH", str(project.folder))
     assert main(["project", "serve", str(project.folder), "--compute"]) == 2
     assert "boinc.berkeley.edu/download.php" in capsys.readouterr().err
@@ -293,7 +289,6 @@ def test_without_boinc_and_apt_the_server_says_where_to_get_it(project: Project,
     ],
 )
 def test_wrong_options_are_refused(words: list[str], complaint: str, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     try:
         status = main(["project", "serve", *words])
     except SystemExit as error:

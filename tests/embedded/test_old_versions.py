@@ -12,7 +12,6 @@ from pymw_packager import app_version, cli, launcher_config, native_programs, ta
 from pymw_packager.app_version import Recipe
 from pymw_packager.outdated import is_outdated
 from pymw_packager.progress import Progress
-from pymw_server.cli import project_serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
@@ -27,7 +26,6 @@ LINUX, WINDOWS = "x86_64-pc-linux-gnu", "windows_x86_64"
 @pytest.fixture
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     """A project that signs. Its `serve` builds without a Python, and ends when the builds have."""
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     monkeypatch.setattr(usual, "COMMAND", (*usual.COMMAND, "--interpreter", "none"))
     monkeypatch.setattr(usual, "BUILDS", {LINUX: usual.BUILDS[LINUX]})
     builders = []

@@ -8,7 +8,6 @@ import pytest
 from pymw.cli.main import main
 from pymw.tasks import task_keys
 from pymw_packager import cli, payload, usual
-from pymw_server.cli import project_serve
 from pymw_server.embedded.project import Project
 
 from tests.support.packages import LEVEL, earlier_release
@@ -26,7 +25,6 @@ def ordered(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(payload, "LEVEL", LEVEL)
     monkeypatch.setattr("pymw_server.embedded.http.serve.serve", lambda *_: None)
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     Project.create(tmp_path / "lab", name="Lab", url="http://127.0.0.1:8080/pymw/").close()
     task_keys.create(tmp_path / "other.pem")
 

@@ -10,7 +10,6 @@ import pytest
 from pymw.cli.main import main
 from pymw_packager import usual
 from pymw_packager.client_process import free_port
-from pymw_server.cli import project_serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 
@@ -51,7 +50,6 @@ usual.main()
 def test_serving_a_missing_folder_says_how_to_create_it(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     assert main(["project", "serve", str(tmp_path / "lab")]) == 2
     assert "pymw project create" in capsys.readouterr().err
 
@@ -126,7 +124,6 @@ def test_an_app_version_that_is_damaged_later_is_repaired_or_reported_at_the_sta
     project: Project, packages: Packages, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("pymw_server.embedded.http.serve.serve", lambda *_: None)
-    monkeypatch.setattr(project_serve, "_start_log", lambda _: None)
     built = packages.get(LINUX, "none")
     folder = shutil.copytree(built, Layout(project.folder).apps / "pymw" / built.parent.name / built.name)
     assert project.add_version(folder)

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from importlib import import_module
 
 from pymw_packager import command
+from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError
 
 from pymw.errors import PyMWError
@@ -64,7 +65,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     words = sys.argv[1:] if arguments is None else arguments
     options = _parser(words[0] if words else "").parse_args(words)
-    return command.run("pymw", lambda: int(options.command(options)), (PyMWError, PackagerError))
+    with named_mirror.exported(options):
+        return command.run("pymw", lambda: int(options.command(options)), (PyMWError, PackagerError))
 
 
 def _parser(first_word: str) -> argparse.ArgumentParser:

@@ -78,7 +78,11 @@ class RepetitionFilter(logging.Filter):
 
 def serve(options: argparse.Namespace) -> int:
     """Serve a project until a signal arrives."""
-    _start_log(options.log)
+    with _logging(options.log):
+        return _serve(options)
+
+
+def _serve(options: argparse.Namespace) -> int:
     _check_tls(options)
     _check_combination(options)
     if not os.path.lexists(options.folder):
@@ -262,10 +266,10 @@ def _serve_files(options: argparse.Namespace) -> int:
 
 def redirect(options: argparse.Namespace) -> int:
     """Redirect clients to the project's new URL until a signal arrives."""
-    _start_log(None)
     _check_tls(options)
     old, new = normal_url(options.old), normal_url(options.new)
-    server.redirect(old, new, _listening(old, options))
+    with _logging(None):
+        server.redirect(old, new, _listening(old, options))
     return OK
 
 
@@ -287,8 +291,9 @@ def systemd(options: argparse.Namespace) -> int:
     return OK
 
 
-def _start_log(path: Path | None) -> None:
-    """Log to the terminal, or to one file per day."""
+@contextmanager
+def _logging(path: Path | None) -> Iterator[None]:
+    """Log to the terminal, or to one file per day, during the block."""
     handler: logging.Handler = logging.StreamHandler(sys.stderr)
     if path is not None:
         with files.error_context(path, "written"):
@@ -297,8 +302,17 @@ def _start_log(path: Path | None) -> None:
             )
     handler.setFormatter(OneLineFormatter("%(asctime)s %(levelname)s %(message)s"))
     handler.addFilter(RepetitionFilter())
+    uvicorn = logging.getLogger("uvicorn.error")
+    levels = {logger: logger.level for logger in (logging.root, uvicorn)}
     logging.basicConfig(level=logging.INFO, handlers=[handler])
-    logging.getLogger("uvicorn.error").setLevel(logging.WARNING)  # it reports each step of its start and end
+    uvicorn.setLevel(logging.WARNING)  # it reports each step of its start and end
+    try:
+        yield
+    finally:
+        logging.root.removeHandler(handler)
+        handler.close()
+        for logger, level in levels.items():
+            logger.setLevel(level)
 
 
 def _check_tls(options: argparse.Namespace) -> None:

@@ -3,7 +3,8 @@
 import argparse
 import os
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from pymw_packager import downloads
 from pymw_packager.errors import UsageError
@@ -18,7 +19,7 @@ def add_option(add: Callable[..., argparse.Action]) -> None:
     add(
         "--debian-mirror",
         metavar="URL",
-        type=_export,
+        type=_option_value,
         help="download Debian's packages from this mirror, which needs no apt (default: the variable "
         f"{VARIABLE}, or else apt's sources)",
     )
@@ -30,13 +31,29 @@ def url() -> str | None:
     return _as_url(text) if text else None
 
 
-def _export(text: str) -> str:
-    """Put the option's value into the variable, because builds run in other processes."""
+@contextmanager
+def exported(options: argparse.Namespace) -> Iterator[None]:
+    """Put the option's value into the variable during a command, because builds run in other processes."""
+    named = getattr(options, "debian_mirror", None)
+    if named is None:
+        yield
+        return
+    before = os.environ.get(VARIABLE)
+    os.environ[VARIABLE] = named
     try:
-        os.environ[VARIABLE] = _as_url(text.strip())
+        yield
+    finally:
+        if before is None:
+            del os.environ[VARIABLE]
+        else:
+            os.environ[VARIABLE] = before
+
+
+def _option_value(text: str) -> str:
+    try:
+        return _as_url(text.strip())
     except UsageError as error:
         raise argparse.ArgumentTypeError(str(error).rstrip(".")) from error
-    return text
 
 
 def _as_url(text: str) -> str:

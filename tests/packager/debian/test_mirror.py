@@ -32,7 +32,7 @@ def mirror(tmp_path, monkeypatch):
     (tmp_path / "trixie.asc").write_text(str(small.key.extract_certificate()))
     monkeypatch.setattr(releases, "KEYS", tmp_path)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setenv(named_mirror.VARIABLE, "")  # so that it is restored after the option has set it
+    monkeypatch.delenv(named_mirror.VARIABLE, raising=False)
 
     class Handler(http.server.SimpleHTTPRequestHandler):
         def do_GET(self):
@@ -88,6 +88,7 @@ def test_both_commands_refuse_a_changed_file(changed, mirror, tmp_path, monkeypa
     assert cli.main(["--platform", "i686-pc-linux-gnu", "--python-version", "3.13", *options]) == 2
     assert f"{changed} is refused" in capsys.readouterr().err
     assert not list(tmp_path.rglob("version.xml")) and not list(cache.root().rglob("*.deb"))
+    assert named_mirror.VARIABLE not in os.environ  # the option has ended with its command
 
 
 def test_it_takes_only_a_recent_file_of_the_release_with_the_pinned_key(mirror):

@@ -175,12 +175,9 @@ def serve(
     """
     settings = settings_file.read(layout.settings)
     with only_server(layout), _all_bound(listening) as listeners:
-        # A request switches threads about ten times, and each switch could wait the default 5 ms.
-        sys.setswitchinterval(_SWITCH_SECONDS)
         server = make(layout, settings, listening, browsers, awaited)
-        _collect_less_garbage()
         log.info("serving %s at %s port %d", settings.url, *listeners[0].getsockname()[:2])
-        with server.beside:
+        with _quick_switches(), _fewer_collections(), server.beside:
             if beside is not None:
                 server.beside.enter_context(beside)
             server.run(listeners)
@@ -191,9 +188,9 @@ def serve_files(layout: Layout, listening: Listening) -> None:
     settings = settings_file.read(layout.settings)
     with _all_bound(listening) as listeners:
         server = _server(FileServer(layout, settings).asgi(), settings, listening)
-        _collect_less_garbage()
         log.info("serving the files of %s at %s port %d", settings.url, *listeners[0].getsockname()[:2])
-        server.run(listeners)
+        with _fewer_collections():
+            server.run(listeners)
 
 
 def redirect(old: str, new: str, listening: Listening) -> None:
@@ -260,10 +257,28 @@ def _allow_connections() -> None:
             resource.setrlimit(resource.RLIMIT_NOFILE, (most, hard))
 
 
-def _collect_less_garbage() -> None:
+@contextlib.contextmanager
+def _quick_switches() -> Iterator[None]:
+    """Switch threads sooner: a request does that about ten times, and each could wait the default 5 ms."""
+    before = sys.getswitchinterval()
+    sys.setswitchinterval(_SWITCH_SECONDS)
+    try:
+        yield
+    finally:
+        sys.setswitchinterval(before)
+
+
+@contextlib.contextmanager
+def _fewer_collections() -> Iterator[None]:
     """Collect garbage less often, and skip the modules: the server creates few reference cycles."""
+    before = gc.get_threshold()
     gc.freeze()
     gc.set_threshold(_OBJECTS, 20, 20)
+    try:
+        yield
+    finally:
+        gc.set_threshold(*before)
+        gc.unfreeze()
 
 
 def _has_terminal() -> bool:

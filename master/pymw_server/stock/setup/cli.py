@@ -12,6 +12,7 @@ from pathlib import Path
 from pymw.errors import ProjectError, PyMWError
 from pymw_packager import command, locks, progress, recipes
 from pymw_packager.command import FAULTY, OK
+from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import WASI
 from pymw_packager.plurals import counted
@@ -66,7 +67,8 @@ exit status: 0 success, 1 --check has found a fault, 2 an error, 130 interrupted
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     options = _parser().parse_args(arguments)
-    return command.run(_PROGRAM, lambda: _run(options), (PyMWError, PackagerError, PlatformError))
+    with named_mirror.exported(options):
+        return command.run(_PROGRAM, lambda: _run(options), (PyMWError, PackagerError, PlatformError))
 
 
 def _parser() -> argparse.ArgumentParser:

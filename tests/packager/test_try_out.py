@@ -98,6 +98,20 @@ def test_the_others_are_checked_and_say_what_they_need(package, programs):
     assert f"{worker.name} is damaged" in package("--try apps", status=1).err
 
 
+@pytest.mark.parametrize(
+    ("script", "status", "verdict"),
+    [("exit 127", 0, "works on this computer"), ('test "$1" = --version', 1, "failed in the BOINC client")],
+)
+def test_a_broken_client_does_not_end_the_trial(script, status, verdict, package, programs):
+    for platform in (LINUX_32, LINUX):
+        package(bare(platform))
+    programs()
+    for name in ("boinc", "boinccmd"):
+        Path("bin", name).write_text(f"#!/bin/sh\n{script}\n")
+        Path("bin", name).chmod(0o755)
+    assert package("--try apps", status).out.count(verdict) == 2
+
+
 def test_a_task_that_fails_ends_with_1_and_the_reason(package, programs, monkeypatch):
     def sources(name, real=worker_archive.sources):
         return {**real(name), f"{name}/__main__.py": b"raise SystemExit('a planted fault')"}

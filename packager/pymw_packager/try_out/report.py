@@ -3,10 +3,9 @@
 from pathlib import Path
 from typing import Any
 
-from pymw_packager.trial import Ended
 from pymw_packager.try_out import wine
 from pymw_packager.try_out.pythons import EMBEDDED, RUNTIME, SYSTEM, TryOut
-from pymw_packager.try_out.task import TaskRun
+from pymw_packager.try_out.task import TaskRun, unfinished
 
 _TITLES = {EMBEDDED: "embedded Python", SYSTEM: "system's Python", RUNTIME: "wasi runtime's Python"}
 _SHOWN_LINES = 12  # of the stderr of a failed task
@@ -64,9 +63,7 @@ def facts(tried: TryOut) -> dict[str, Any]:
     """Return how an app version's tasks ran. The top level describes the first failure, or the first task."""
     first = next(iter((tried.failures or tried.runs).values()), None)
     if first is None:
-        faults = "\n".join(tried.verdict.faults)
-        ended = Ended("not run", exit_status=1, elapsed_seconds=0, cpu_seconds=0, stderr=faults, outputs={})
-        first = TaskRun(ended)
+        first = unfinished("\n".join(tried.verdict.faults))
     return {
         "folder": str(tried.verdict.folder),
         **_run_facts(first),

@@ -1,7 +1,6 @@
 """Runs one small task with an app version: in this computer's BOINC client if it can, or else without."""
 
 import pickle
-import shutil
 import sys
 import time
 from dataclasses import dataclass, replace
@@ -14,7 +13,7 @@ from pymw_packager import private_keys
 from pymw_packager.client_folder import Job
 from pymw_packager.private_keys import TaskKey
 from pymw_packager.temporary_folder import work_folder
-from pymw_packager.trial import Ended, Trial
+from pymw_packager.trial import Ended, Trial, TrialError
 from pymw_packager.try_out.process import SECONDS, Runner
 
 _TASK = "try"
@@ -65,18 +64,23 @@ def job(key: TaskKey | None) -> Job:
 
 
 def run(launcher: Path, runner: Runner, task: Job) -> TaskRun:
-    """Run the task as a new volunteer's first one.
-
-    Raises:
-        TrialError: the BOINC client did not start, or did not finish the task in time.
-    """
+    """Run the task as a new volunteer's first one."""
     with work_folder() as folder:
-        if runner.emulator or not _has_client():
+        if runner.emulator or not _has_client(folder):
             return _with_outputs(TaskRun(_without_client(launcher, runner, task, folder)))
-        with Trial(folder, launcher.parent, task) as trial:
-            ended = trial.wait(SECONDS)
-            ended = replace(ended, elapsed_seconds=_exact_seconds(ended, folder))
-            return _with_outputs(TaskRun(ended, trial.version()))
+        try:
+            with Trial(folder, launcher.parent, task) as trial:
+                ended = trial.wait(SECONDS)
+                ended = replace(ended, elapsed_seconds=_exact_seconds(ended, folder))
+                return _with_outputs(TaskRun(ended, trial.version()))
+        except TrialError as error:  # the other app versions are still tried
+            return replace(unfinished(str(error)), client="the BOINC client")
+
+
+def unfinished(reason: str) -> TaskRun:
+    """Return the failure of a task that has not run to an end."""
+    ended = Ended("not run", exit_status=1, elapsed_seconds=0, cpu_seconds=0, stderr=reason, outputs={})
+    return TaskRun(ended)
 
 
 def _exact_seconds(ended: Ended, client_folder: Path) -> float:
@@ -87,9 +91,11 @@ def _exact_seconds(ended: Ended, client_folder: Path) -> float:
     return seconds if seconds > 0 else ended.elapsed_seconds
 
 
-def _has_client() -> bool:
-    # A Mac's client insists on its own accounts.
-    return sys.platform != "darwin" and all(map(shutil.which, ("boinc", "boinccmd")))
+def _has_client(folder: Path) -> bool:
+    """Return whether this computer has a BOINC client that starts."""
+    if sys.platform == "darwin":  # its client insists on its own accounts
+        return False
+    return all(Runner().run([name, "--version"], folder).status == 0 for name in ("boinc", "boinccmd"))
 
 
 def _without_client(launcher: Path, runner: Runner, task: Job, folder: Path) -> Ended:

@@ -78,7 +78,8 @@ def _about_python(built: AppVersion) -> list[str]:
         title, file = _PYTHON_ORG[recipe.platform.name]
         version = version_text(version_num(recipe.version) + 1)
         lines.append(f"To embed one, download {title} from python.org.")
-        lines.append(f"Then build again with: --interpreter {file} --app-version {version}")
+        options = f"--platform {recipe.platform.name} --interpreter {file} --app-version {version}"
+        lines.append(f"Then build only this platform again: {options}")
     return lines
 
 

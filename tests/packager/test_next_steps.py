@@ -172,4 +172,5 @@ def test_a_stock_server_is_left_to_pymw_setup(build):
 
 
 def test_a_platform_without_a_python_says_how_to_get_one():
-    assert "--interpreter Python-3.7.17.tgz" in shell("pymw-package --platform i686-apple-darwin")
+    printed = shell("pymw-package --platform i686-apple-darwin")
+    assert "--platform i686-apple-darwin --interpreter Python-3.7.17.tgz" in printed

@@ -12,7 +12,7 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from pymw_packager import downloads, hashing, proxies
-from pymw_packager.errors import FetchError
+from pymw_packager.errors import FetchError, NotOfferedError
 from pymw_packager.quiet_http import hide_own_requests, httpx
 
 SILENCE = 20.0  # seconds without a byte after which a download fails
@@ -20,10 +20,6 @@ LARGEST = 5_000_000_000  # bytes; the largest packages, for GPUs, have a third o
 
 # A server answers so if it lacks the file, or wants a login for it.
 _NOT_OFFERED = (401, 403, 404, 410)
-
-
-class NotOfferedError(FetchError):
-    """The server has answered, but does not give us this file."""
 
 
 class Downloader:

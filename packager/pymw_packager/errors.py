@@ -5,6 +5,7 @@
     ├── MissingToolError    a program or library must be installed first
     ├── FetchError          a download failed, or returned something else than was requested
     │   ├── NetworkError    the server was not reached, or has failed: a later attempt may succeed
+    │   ├── NotOfferedError the server has answered, but does not give us this file
     │   └── NoWheelError    the package index answered, but has no suitable wheel
     ├── IncompleteError     no platform can get all packages of a task
     ├── PostponedError      the packages of a task cannot be prepared now, but probably later
@@ -45,6 +46,10 @@ class FetchError(PackagerError):
 
 class NetworkError(FetchError):
     """The server was not reached, or has failed: a later attempt may succeed."""
+
+
+class NotOfferedError(FetchError):
+    """The server has answered, but does not give us this file."""
 
 
 class NoWheelError(FetchError):

@@ -15,7 +15,14 @@ from pymw_packager import cache, downloads
 from pymw_packager.debian import releases
 from pymw_packager.debian.releases import ListedFile, Release
 from pymw_packager.debian.source import Package, Source, fields_of, is_fresh
-from pymw_packager.errors import FetchError, FormatError, InterpreterError, NetworkError, PackagerError
+from pymw_packager.errors import (
+    FetchError,
+    FormatError,
+    InterpreterError,
+    NetworkError,
+    NotOfferedError,
+    PackagerError,
+)
 from pymw_packager.files import sha256_of
 from pymw_packager.locks import locked
 from pymw_packager.temporary_folder import work_folder
@@ -101,7 +108,11 @@ class Mirror(Source):
     def _update(self, work: Path) -> None:
         """Download `InRelease`, and the index if it has changed; then move both into the cache."""
         url = f"{self._url}/dists/{self._release.codename}/InRelease"
-        self._download(url, work / "InRelease", _LARGEST_IN_RELEASE)
+        try:
+            self._download(url, work / "InRelease", _LARGEST_IN_RELEASE)
+        except NotOfferedError as error:
+            advice = "Name the mirror's directory that contains dists and pool, which is usually /debian."
+            raise NotOfferedError(f"{error} {advice}") from error
         try:
             files = self._signed_files(work / "InRelease")
         except FormatError as error:

@@ -26,8 +26,8 @@ from packaging.utils import parse_sdist_filename, parse_wheel_filename
 from packaging.version import InvalidVersion, Version
 
 from pymw_packager import downloads
-from pymw_packager.downloader import Downloader, NotOfferedError, on_disk
-from pymw_packager.errors import FetchError
+from pymw_packager.downloader import Downloader, on_disk
+from pymw_packager.errors import FetchError, NotOfferedError
 from pymw_packager.interpreters import pip, wheel_files
 from pymw_packager.layers import workshop
 from pymw_packager.layers.outage import Outage

@@ -106,6 +106,12 @@ def test_it_takes_only_a_recent_file_of_the_release_with_the_pinned_key(mirror):
             opened(mirror)
 
 
+def test_a_url_with_only_the_host_gets_advice(mirror):
+    mirror.url = mirror.url.removesuffix("/debian")
+    with pytest.raises(FetchError, match=r"status 404.*contains dists and pool"):
+        opened(mirror)
+
+
 def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
     signed, chance = mirror.in_release.read_bytes(), random.Random(1)
     listed = releases.signed_files(signed, releases.DEBIAN_13, print)

@@ -14,8 +14,7 @@ import zstandard
 from pymw_platforms import Platform
 
 from pymw_packager import cache, tools
-from pymw_packager.downloader import NotOfferedError
-from pymw_packager.errors import FormatError, NoWheelError, UsageError
+from pymw_packager.errors import FormatError, NotOfferedError, NoWheelError, UsageError
 from pymw_packager.interpreters.conda import channel, targets
 from pymw_packager.interpreters.conda.channel import Pin
 from pymw_packager.layers import store, workshop

@@ -497,7 +497,7 @@ def test_status_asks_the_project(way, project, run, http, new_client, tmp_path, 
     assert done and taken
     text = status(run, capsys)
     assert f"{done} of 6 calls are done" in text and "About " in text
-    assert f"Computers have {taken}, and {6 - done - taken} wait for one" in text
+    assert f"Computers have {taken}, and {6 - done - taken} wait" in text
     project.cancel([task.workunit for task in client.tasks.values()])
     counts = json.loads(status(run, capsys, "--json"))["project"]
     assert (counts["done"], counts["failed"], counts["running"]) == (done, taken, 0)

@@ -79,4 +79,4 @@ def test_a_client_that_states_no_disk_or_memory_gets_tasks(new_client: NewClient
 
 
 def test_sizes_are_written_in_readable_units() -> None:
-    assert [size(nbytes) for nbytes in (1e8, 1.27e9, 2e12)] == ["100 MB", "1.27 GB", "2 TB"]
+    assert [size(nbytes) for nbytes in (3e5, 1e8, 1.27e9, 2e12)] == ["300 kB", "100 MB", "1.27 GB", "2 TB"]

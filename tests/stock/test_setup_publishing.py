@@ -96,9 +96,7 @@ def test_all_users_of_the_project_s_group_may_submit(stock_project: StockProject
     assert fine.good and fine.text.startswith("all users in the group")
     folders[1].chmod(0o755)
     (closed,) = project_files.check_sharing(home)
-    assert (
-        f"such as {folders[1]}, are closed to other users" in closed.text and "chmod g+rwxs" in closed.remedy
-    )
+    assert f"{folders[1]} is closed to other users" in closed.text and "chmod g+rwxs" in closed.remedy
     assert project_files.share(home) == "open" and all(
         finding.good for finding in project_files.check_sharing(home)
     )

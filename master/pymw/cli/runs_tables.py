@@ -68,7 +68,8 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     calls = counted(facts["tasks"], "call is", "calls are")
     line = f"{done:,} of {calls} done, and the next start collects {project['done']:,}."
     if project["running"] or project["waiting"]:
-        line += f" Computers have {project['running']:,}, and {project['waiting']:,} wait for one."
+        waiting = counted(project["waiting"], "waits", "wait")
+        line += f" Computers have {project['running']:,}, and {waiting} for one."
     if project["seconds_left"]:
         line += f" About {duration(project['seconds_left'])} left."
     yield line

@@ -6,6 +6,8 @@ import threading
 import time
 from typing import IO
 
+from pymw_packager.plurals import counted
+
 from pymw import terminal
 from pymw.dispatching import printed_lines
 from pymw.dispatching.screen import screen
@@ -78,7 +80,7 @@ def _last_lines(printed: str) -> list[str]:
     lines = printed_lines.of(printed, _LONGEST_LINE + 1)
     shown = [_safe(line) for line in lines[-_LINES_OF_STREAM:]]
     if left_out := len(lines) - len(shown):
-        shown.insert(0, f"... ({left_out:,} earlier lines are left out)")
+        shown.insert(0, f"... ({counted(left_out, 'earlier line is', 'earlier lines are')} left out)")
     return shown
 
 

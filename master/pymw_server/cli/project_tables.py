@@ -10,6 +10,7 @@ from pymw.boinc.protocol.job_names import label_of, mark_of
 from pymw.cli.tables import print_table
 from pymw.durations import ago, duration
 from pymw.terminal import in_a_line
+from pymw_packager.plurals import counted
 
 from pymw_server.embedded.records.bans import AccountSummary
 from pymw_server.embedded.records.functions import FunctionSummary
@@ -116,7 +117,7 @@ def _print_functions(functions: Sequence[FunctionSummary]) -> None:
     if rows:
         print_table(["function", "program", *_STATES], rows, set(_STATES))
     if len(functions) > len(rows):
-        print(f"and {len(functions) - len(rows)} more functions (--json lists all)")
+        print(f"and {counted(len(functions) - len(rows), 'more function')} (--json lists all)")
 
 
 def _label(batch: str, listed: Iterable[str]) -> str:

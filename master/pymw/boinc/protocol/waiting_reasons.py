@@ -123,6 +123,8 @@ def size(nbytes: float) -> str:
     for unit, name in ((1e12, "TB"), (1e9, "GB")):
         if nbytes >= unit:
             return f"{nbytes / unit:.3g} {name}"
+    if 0 < nbytes <= 0.5e6:  # it would be rounded to nothing
+        return f"{max(1, round(nbytes / 1e3))} kB"
     return f"{nbytes / 1e6:.0f} MB"
 
 

@@ -105,9 +105,11 @@ def check_sharing(home: ServerHome) -> Iterator[Finding]:
     if closed:
         tops = home.download_dir, home.folder / template_files.FOLDER
         places = " ".join(map(typed, tops))
+        several = f"{len(closed)} directories, such as {closed[0]}, are"
+        subject = f"{closed[0]} is" if len(closed) == 1 else several
         yield fault(
-            f"{len(closed)} directories, such as {closed[0]}, are closed to other users in the project's "
-            "group: programs, the web server or the daemons may fail there",
+            f"{subject} closed to other users in the project's group: "
+            "programs, the web server or the daemons may fail there",
             f"sudo chgrp -R {_group(home)} {places}; sudo find {places} -type d -exec chmod g+rwxs {{}} +",
         )
     elif not all(folder.is_dir() for folder in folders):

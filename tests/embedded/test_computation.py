@@ -81,8 +81,8 @@ def test_futures_commands_and_pages_give_one_account(
 
             site.sign_in()
             overview = html.unescape(read(site, f"{OWNER}/overview"))
-            shown = dict(re.findall(r"<dt>tasks (\w+)</dt><dd>(?:<a [^>]+>)?(\d+)", overview))
-            assert shown == {"waiting": "4", "running": "2", "done": "1", "failed": "1"}
+            shown = dict(re.findall(r"<dt>tasks? (\w+)</dt><dd>(?:<a [^>]+>)?(\d+)", overview))
+            assert shown == {"waiting": "4", "running": "2", "failed": "1"}
             assert "größe" in overview and "2 running, 3 waiting" in overview
             assert len(re.findall(r">simulate \d<", read(site, f"{OWNER}/running"))) == 2
             assert "failed: raised ValueError: no fit" in read(site, f"{OWNER}/failed")

@@ -65,6 +65,13 @@ with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
     subprocess.run([sys.executable, "-c", program], cwd=tmp_path, timeout=240, check=True)
 
 
+def test_a_failed_import_is_only_its_own_calls_exception() -> None:
+    with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
+        single = master.submit(exec, "import nowhere").exception()
+        first, second = master.map(exec, ["pass", "import nowhere"], chunksize=2, errors="return")
+    assert first is None and type(second) is type(single) is ModuleNotFoundError
+
+
 def test_a_command_changes_the_programs_own_file(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.chdir(tmp_path)
     Path("table").write_text("a")

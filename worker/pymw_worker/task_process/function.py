@@ -270,6 +270,8 @@ def missing_module(error):
     """Return the Unloadable for an exception of the task if its cause is a missing module, otherwise None."""
     if in_wasi.HERE:
         return in_wasi.lack(error)
+    if names.UNCONFINED_VARIABLE in os.environ:  # another computer would only repeat the task's effects
+        return None
     kind = type(error)  # isinstance would call the exception's own code
     if not issubclass(kind, (ModuleMissing, ImportError)):
         return None

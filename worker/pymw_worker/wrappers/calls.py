@@ -28,6 +28,9 @@ _CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
+# On a shared disk all computers have the same modules, and the job's earlier calls have had their effects.
+if "PYMW_UNCONFINED" in os.environ:  # names.UNCONFINED_VARIABLE, which older workers lack
+    _FATAL = (MemoryError, errors.Unloadable)
 _ATOMS = (type(None), bool, int, float, complex, text.BYTES, text.TEXT)
 
 

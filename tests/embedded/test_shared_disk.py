@@ -1,5 +1,6 @@
 """Which computers get the calls with shared_disk=True, and who removes their checkpoints."""
 
+import importlib
 import re
 import time
 from contextlib import closing
@@ -108,3 +109,25 @@ def test_checkpoints_last_until_their_call_is_cancelled(project: Project, new_cl
     assert later[:2] == folders[:2] and later[2] != folders[2]
     again.withdraw(run, {})
     assert not list((run / "checkpoints").iterdir())
+
+
+def test_only_sandboxed_calls_get_a_packages_data(project: Project, tmp_path: Path, monkeypatch) -> None:
+    package = tmp_path / "with_field"
+    package.mkdir()
+    (package / "__init__.py").write_text("def name():\n    return 'field.txt'\n")
+    (package / "field.txt").write_text("amber")
+    monkeypatch.syspath_prepend(tmp_path)
+    function = importlib.import_module(package.name).name
+
+    def is_published() -> bool:
+        files = filter(Path.is_file, (project.folder / "download").rglob("*"))
+        return any(b"with_field/field.txt" in file.read_bytes() for file in files)
+
+    with pymw.Master("boinc", project=project.folder) as master:
+        master.options(shared_disk=True).submit(function)
+        wait_for(lambda: project.counts().results_unsent == 1, "the first job")
+        assert not is_published()
+        master.submit(function)
+        wait_for(lambda: project.counts().results_unsent == 2, "the second job")
+        assert is_published()
+        master.cancel()

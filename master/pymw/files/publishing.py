@@ -49,9 +49,11 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
     refuse_own_keys(box.read("function"), f"the variables of {code.shown_name}")
     reasons = _reasons_to_keep(box, code, options)
     _warn_of_partial_formats(code, options, warnings)
+    if options.reads_originals:
+        reasons |= dict.fromkeys(_found_in_place(box, options), "")
     if not reasons:
         return code
-    if options.needs_own_folder or not options.shared_disk:  # otherwise the task reads the originals
+    if not options.reads_originals:
         warnings.warn(private_files.warning({_name_of(member): why for member, why in reasons.items()}))
     members = {member: box.read(member) for member in box.members if member not in reasons}
     large = tuple(file for file in code.large if bundle.FILES + file.name not in reasons)
@@ -60,6 +62,14 @@ def filtered(code: CodeBundle, options: Options, warnings: WarnOnce) -> CodeBund
         facts[bundle.LARGE] = "\n".join(file.line for file in large)
     data = bytes(container.pack(bundle.KIND, facts, members))
     return replace(code, data=data, digest=bundle.read(data).digest, large=large)
+
+
+def _found_in_place(box: container.Container, options: Options) -> Iterator[str]:
+    """Yield the members beside modules' texts that a task finds on the shared disk, through sys.path."""
+    folders = options.place.path if options.place else ()
+    for name in _names_in(bundle.MODULES, box.members):
+        if not name.endswith(".py") and any(os.access(Path(folder, name), os.R_OK) for folder in folders):
+            yield bundle.MODULES + name
 
 
 def _reasons_to_keep(box: container.Container, code: CodeBundle, options: Options) -> dict[str, str]:

@@ -479,6 +479,11 @@ class Options:
         return bool(self.outputs or self.listed_files)
 
     @property
+    def reads_originals(self) -> bool:
+        """Whether a task uses the program's own files on a shared disk, and no copies."""
+        return bool(self.shared_disk) and not self.needs_own_folder
+
+    @property
     def has_effects(self) -> bool:
         """Whether a task on a project's computer can change something outside of its folder."""
         return bool(self.network or self.shared_disk)

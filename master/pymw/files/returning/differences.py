@@ -97,7 +97,7 @@ class Differences:
         self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
     ) -> None:
         """Name the differences in warnings, and in a note of the task's exception."""
-        if task.done() or (task.options.shared_disk and not task.options.needs_own_folder):
+        if task.done() or task.options.reads_originals:
             return
         is_here = self._workers.may_be_here and not (task.options.files or task.options.outputs)
         with suppress(OSError, ValueError):

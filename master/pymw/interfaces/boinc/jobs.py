@@ -249,7 +249,7 @@ class JobMaker:
         backend.progress = Uploads(preparation)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
         # files' names in the project.
-        self._staged: dict[tuple[str, str], tuple[CodeBundle, str, tuple[str, ...]]] = {}
+        self._staged: dict[tuple[str, str, bool], tuple[CodeBundle, str, tuple[str, ...]]] = {}
         self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
         self._parcels: dict[str, str] = {}  # the same for shared parcels
 
@@ -302,7 +302,7 @@ class JobMaker:
         agreement = task.options.agreement or self.agreement
         with doubts.Collecting(task.work.doubts):
             plan = self.environments.plan(bundle, task.options)
-            key = bundle.unbound_digest, plan.fact
+            key = bundle.unbound_digest, plan.fact, task.options.reads_originals
             if key not in self._staged:
                 self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
         self.announcer.announce_additions()

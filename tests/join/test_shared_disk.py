@@ -42,6 +42,7 @@ def simulate(path):
 
 def surroundings():
     names = "FORCE_FIELD", "HOME", "LC_ALL", "OMP_NUM_THREADS", "CUDA_VISIBLE_DEVICES"
+    assert os.environ["BASH_FUNC_module%%"]
     return [sys.executable, os.getcwd(), *map(os.environ.get, names)]
 
 def look():
@@ -55,7 +56,7 @@ with lab.master(run=sys.argv[1], shared_disk=True) as master:
     print("value", json.dumps([energies, *(each.result() for each in others), lacking.exception().__notes__]))
 """
 MODULE_LOAD = "export PATH=/scratch/gromacs:$PATH FORCE_FIELD='amber\n99 ü' LC_ALL=C.UTF-8 OMP_NUM_THREADS=64"
-OLD_KERNEL = f"{WITHOUT_LANDLOCK}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"
+OLD_KERNEL = f"#!/usr/bin/python3\n{WITHOUT_LANDLOCK}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"
 FAILING = """
 import json, lab
 from pymw_worker import checkpoint
@@ -119,9 +120,10 @@ def without_jobs(node: Computer) -> Iterator[None]:
 @pytest.mark.parametrize("kernel", ["new", "old"])
 def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> None:
     node.run("rm -f /scratch/study/*.out")
-    script = "join.sh" if kernel == "new" else "--wrap 'exec python3 old_kernel.py'"
+    script = "join.sh" if kernel == "new" else "old_kernel.py"
+    sbatch = "env 'BASH_FUNC_module%%=() { :; }' sbatch"
     program = start(
-        node, f"{MODULE_LOAD} && umask 027 && sbatch -c 2 {script} && cd study && python study.py {kernel}"
+        node, f"{MODULE_LOAD} && umask 027 && {sbatch} -c 2 {script} && cd study && python study.py {kernel}"
     )
     energies, surroundings, (variable, refusal), notes = value_of(program)
 

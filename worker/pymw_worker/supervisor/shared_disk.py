@@ -18,7 +18,8 @@ from pymw_worker.formats import shared_disk as wishes
 from pymw_worker.supervisor import environment, process
 from pymw_worker.system import durable, paths
 
-_JOB_VARIABLES = "job_variables"  # the script's file with its /proc/self/environ, in hexadecimal
+# The script's file with the variables that its shell got, a slash, and those that it passes on.
+_JOB_VARIABLES = "job_variables"
 _OF_WORKER = (names.SLOT_VARIABLE, names.CHECKPOINT_VARIABLE, names.CARD_VARIABLE)
 _VISIBLE_GPUS = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES", "HIP_VISIBLE_DEVICES")
 # The script ends all processes that have "HOME=" and its directory among their variables.
@@ -44,8 +45,16 @@ class Permission(object):
     def job_variables(self):
         """Return the environment variables with which the script was started. Raises EnvironmentError."""
         digits = durable.read_bytes(os.path.join(self.folder, _JOB_VARIABLES)).decode("ascii")
-        entries = os.fsdecode(binascii.unhexlify("".join(digits.split()))).split("\0")  # novm
-        return dict([entry.split("=", 1) for entry in entries if "=" in entry])
+        given, _, passed_on = digits.rpartition("/")
+        # The shell may have dropped these (see _BASH). Others are missing only if the user has unset them.
+        unusual = [pair for pair in _variables_in(given) if not pair[0].isidentifier()]  # novm
+        return dict(unusual + _variables_in(passed_on))
+
+
+def _variables_in(digits):
+    """Return the names and values in a hexadecimal dump of /proc/PID/environ."""
+    entries = os.fsdecode(binascii.unhexlify("".join(digits.split()))).split("\0")  # novm
+    return [entry.split("=", 1) for entry in entries if "=" in entry]
 
 
 def admit(slot, options, arguments_path):

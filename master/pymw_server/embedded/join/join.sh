@@ -12,7 +12,8 @@ line_end=
 
 # With --shared-disk: the task key whose calls run without a sandbox, and get this job's variables and umask.
 shared_key='@SHARED_KEY@'
-job_variables=${shared_key:+$(od -A n -v -t x1 /proc/self/environ)} job_umask=$(umask)
+job_variables=${shared_key:+$(od -A n -v -t x1 /proc/$$/environ; echo /; od -A n -v -t x1 /proc/self/environ)}
+job_umask=$(umask)
 
 url=@URL@
 usage='usage: sh join.sh [OPTION...]

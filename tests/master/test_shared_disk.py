@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pymw
 import pytest
+from pymw.cli.main import main
 from pymw.tasks import shared_disk
 from pymw.tasks.options import Options
 
@@ -78,6 +79,15 @@ def test_a_command_changes_the_programs_own_file(tmp_path: Path, monkeypatch) ->
     with pymw.Master("generic", max_workers=1, shared_disk=True) as master:
         master.submit(pymw.command(["gzip", "{}"]), Path("table")).result()
     assert list(Path().iterdir()) == [Path("table.gz")]
+
+
+def test_pymw_map_changes_the_users_own_file_once(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("table").write_text("a")
+    options = ["-i", "generic", "-n", "1", "--run", "packing", "--shared-disk"]
+    for _ in range(2):
+        assert main(["map", *options, "--", "gzip", "{}", ":::", "table"]) == 0
+    assert Path("table.gz").exists() and not Path("table").exists()
 
 
 @pytest.mark.only_if(sys.platform == "linux", reason="only Linux tells a process's first variables")

@@ -135,6 +135,11 @@ def _add_files(parser: argparse.ArgumentParser) -> None:
         help="put output files into this directory (default: pymw_files, or the run's directory)",
     )
     parser.add_argument("--in-place", action="store_true", help="put output files into the current directory")
+    parser.add_argument(
+        "--shared-disk",
+        action="store_true",
+        help="send no files, and use this directory without a sandbox; needs `join-script --shared-disk`",
+    )
 
 
 def _map(options: argparse.Namespace) -> int:
@@ -185,8 +190,11 @@ class _Tasks:
         self._master = master.for_many_calls()
         self._program, self._options, self._printer = program, options, printer
         self._width = Width(interface)
-        self._sends_files = not interface.in_place or bool(options.outputs or options.files)
-        self._inputs = inputs if options.run and (options.in_place or not self._sends_files) else None
+        sees_folder = interface.in_place or options.shared_disk
+        self._sends_files = not sees_folder or bool(options.outputs or options.files)
+        # A cluster's tasks change their files while this command is away, which would look like new input.
+        follows_changes = options.in_place if self._sends_files else interface.in_place
+        self._inputs = inputs if options.run and follows_changes else None
         self._events: queue.SimpleQueue[Any] = queue.SimpleQueue()
         self._asked = threading.Semaphore(0)
         self._open: dict[int, tuple[Call, int]] = {}  # with the bytes of its arguments, by number
@@ -319,6 +327,7 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
             files_to=options.files_to,
             runtime=options.runtime,
             gpu=options.gpu,
+            shared_disk=options.shared_disk,
             environment=options.environment,
         )
     except ValueError as error:  # for example a file outside the task's folder

@@ -15,7 +15,7 @@ from pymw.tasks import checks
 
 SCRIPT_FACT = "join-script"  # of a task's log, if such a script has started its computer
 _ADVICE = (
-    "If that computer shares your disk, as a cluster's nodes do, send nothing: set shared_disk=True, and "
+    "If that computer shares your disk, as a cluster's nodes do, send nothing: {}, and "
     "write its script with `join-script --shared-disk`"
 )
 
@@ -50,9 +50,10 @@ def of_program(checkpoints: str) -> Place:
     return Place(sys.executable, "{}.{}".format(*sys.version_info[:2]), path, directory, checkpoints)
 
 
-def advice(facts: Mapping[str, str], place: Place | None = None) -> str:
+def advice(facts: Mapping[str, str], as_flag: bool, place: Place | None = None) -> str:
     """Return a further line for the note about a missing file or program, given the task's log; or ""."""
-    return f"\n{_ADVICE}" if SCRIPT_FACT in facts and place is None else ""
+    remedy = "add --shared-disk" if as_flag else "set shared_disk=True"
+    return f"\n{_ADVICE.format(remedy)}" if SCRIPT_FACT in facts and place is None else ""
 
 
 def new_identifier() -> str:

@@ -142,7 +142,7 @@ def _files_option(task: Task, programs: list[str]) -> str:
 
 
 def _other_way(task: Task, end: Ending) -> str:
-    return "" if _is_from_shell(task) else shared_disk.advice(end.facts)
+    return shared_disk.advice(end.facts, _is_from_shell(task))
 
 
 def _is_from_shell(task: Task) -> bool:

@@ -113,7 +113,7 @@ class Differences:
             if end.status == ending.EXCEPTION or isinstance(error, LoadError):
                 self._explain(task, end, error, report, lacking)
             else:
-                other_way = "" if _is_from_shell(task) else shared_disk.advice(end.facts, task.options.place)
+                other_way = shared_disk.advice(end.facts, _is_from_shell(task), task.options.place)
                 self._tell_lacking(
                     task, lacking, "has looked in vain for", "which this computer has", other_way
                 )
@@ -164,7 +164,7 @@ class Differences:
         missed = [name for name in missed if not file_watch.is_absolute(name) or Path(name) in lacking]
         missed = missed[: file_watch.MAX_MISSED] + [str(path) for path in lacking if not path.is_absolute()]
         as_flags, named = _is_from_shell(task), self._named_by(task)
-        options, other_way = given_options(task), shared_disk.advice(end.facts, task.options.place)
+        options, other_way = given_options(task), shared_disk.advice(end.facts, as_flags, task.options.place)
         # Also as a warning: many programs never ask for the values of tasks that only write files.
         if hint := file_hints.explain(error, end.traceback, options, missed, as_flags, named, other_way):
             self._warnings.warn(f"{task.work.name} has failed. {hint}", task.work.name)

@@ -79,13 +79,13 @@ def explain(
         missed: Paths that the task has looked for in vain.
         as_flags: Whether to write the options of `pymw map`.
         of_call: The paths that the task names.
-        other_way: Follows any hint, except one for `pymw map`.
+        other_way: Follows any hint.
     """
     hint = ""
     # A name may be no path at all, and an exception's own methods may raise anything.
     with suppress(Exception, SystemExit):
         hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
-        if hint and not as_flags:
+        if hint:
             hint += other_way
         if hint and error is not None and sys.version_info >= (3, 11):
             BaseException.add_note(error, hint)

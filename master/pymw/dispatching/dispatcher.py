@@ -661,7 +661,8 @@ class Dispatcher(Owner):
         return task or None, worker if worker in workers else workers[0]
 
     def _start(self, tasks: list[Task]) -> bool:
-        if self.keeps_running:
+        # A backlog waits for workers that have yet to come, so the program must be able to cancel it.
+        if self.keeps_running and not self._interface.wanted_backlog:
             tasks = [task for task in tasks if task.run()]
         try:
             if self._repairer:

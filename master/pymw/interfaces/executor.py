@@ -359,9 +359,9 @@ def _has_limit(attempt: Attempt) -> bool:
 
 
 def _bytes_of(task: Task) -> int:
-    """Return the size of a task's code and arguments. A cancelled task has no arguments."""
-    assert task.bundle is not None
-    return len(task.bundle.local) + len(task.call or b"")
+    """Return the size of a task's code and arguments. One that has ended may have dropped them."""
+    code, call = task.bundle, task.call
+    return 0 if code is None or call is None else len(code.local) + len(call)
 
 
 def _has_files(task: Task) -> bool:

@@ -156,19 +156,21 @@ class Unanswered(Executor):
         return self.futures[-1]
 
 
-def test_calls_that_wait_in_an_adaptive_cluster_do_not_count_as_running():
+@pytest.mark.parametrize("kind", [pymw.Master, pymw.Executor])
+def test_calls_that_wait_in_an_adaptive_cluster_do_not_count_as_running(kind):
     cluster = Unanswered()
-    with pymw.Master(cluster) as master:
+    with kind(interface=cluster) as master:
         futures = [master.submit(abs, number) for number in range(CALLS)]
         try:
             wait_for(lambda: len(cluster.futures) == CALLS, "all tasks")
             assert [future for future in futures if future.running()] == futures[:2]
-            futures[0].cancel()
+            assert futures[-1].cancel()
+            futures[0].stop()
             wait_for(futures[2].running, "the next task")
             assert not futures[3].running()
         finally:
             for future in futures:
-                future.cancel()
+                future.stop()
 
 
 def test_an_adaptive_cluster_gets_fewer_calls_of_a_function_with_large_data():

@@ -88,6 +88,13 @@ def test_the_call_of_a_killed_job_is_copied_within_a_minute(tmp_path, before):
     assert run.seconds < 100 + 60 + 200
 
 
+def test_the_ten_minutes_of_a_call_with_effects_begin_no_later_than_its_job_s_end(tmp_path):
+    """That job ends during an outage. The next one comes much later, and is shorter than ten minutes."""
+    models = [job(100), job(HOUR + 500, start=HOUR)]
+    run = Simulation(tmp_path, models, [(50, 180)]).run([150], network=True)
+    assert 30 < run.seconds - HOUR - 150 < 60
+
+
 def test_an_idle_job_stays_ten_minutes_for_a_call_with_effects(tmp_path):
     models = [job(9 * HOUR, killed=50), job(9 * HOUR, start=40, idle_limit=60)]
     run = Simulation(tmp_path, models).run([100], network=True, **declared(HOUR))

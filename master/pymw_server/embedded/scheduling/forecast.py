@@ -235,6 +235,9 @@ class Predictor:
             if self.time - self.serving.steadily_since <= _GONE_SECONDS and silence < LONG_STALL:
                 silence = 0.0  # the server, or its network, may have been away
             computer.is_gone = min(silence, self.time - computer.script_heard) > _GONE_SECONDS
+        if computer.is_gone and computer.allocation_end is not None:
+            # After its batch job's end, it has been silent whether or not the server was there.
+            silence = max(silence, self.time - max(computer.last_rpc, computer.allocation_end))
         if computer.paused_since is not None:
             computer.stalled = max(0.0, self.time - computer.paused_since)
         elif computer.is_gone or silence > attendance.patience(computer.period):

@@ -23,6 +23,7 @@ from pymw_worker.task_process import self_check
 from tests.embedded.conftest import Lab
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.fake_worker import start_workers
+from tests.embedded.server_core import given_in
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.situations import change, tidy, why
 from tests.support.waiting import wait_for
@@ -63,6 +64,17 @@ def script(project: Project, http: httpx.Client) -> Callable[..., Script]:
 
 def workunits(reply: Reply) -> list[str]:
     return sorted(task.workunit for task in reply.tasks())
+
+
+def test_jobs_can_deliver_in_parts_after_a_worker_has_missed_the_server(script, submit: Submit) -> None:
+    computer = script(ncpus=2)
+    submit("during_an_outage")
+    computer.ask()
+    computer.finish(*computer.tasks)
+    computer.ask(0)
+    for name in ("first", "second"):
+        submit(name, in_parts=True, calls=10)
+    assert [bool(job.secret) for job in given_in(computer.ask())] == [True, True]
 
 
 @pytest.mark.usual

@@ -24,7 +24,7 @@ from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.scheduling.replies import named
-from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest
+from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX, ReportedResult, SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
@@ -232,7 +232,10 @@ class Carriers:
         if not fitting.has_small_inputs(db, assignment.workunit):
             return assignment  # each further job of its map would end a stay; a client's queue is faster
         known = _of_host(db, host)
-        if known["stays"] == 0 and 0 <= now - known["invited"] < _RETRY_SECONDS:
+        has_just_failed = known["stays"] == 0 and 0 <= now - known["invited"] < _RETRY_SECONDS
+        # A script's computer has no firewall in the way, and takes all undelivered calls along when it ends.
+        needs_heartbeat = assignment.workunit.in_parts and request.computer.cpid.startswith(IDENTITY_PREFIX)
+        if has_just_failed and not needs_heartbeat:
             return assignment  # each worker behind a firewall would lose seconds
         db.execute("UPDATE host SET invited = ? WHERE id = ?", (now, host.id))
         workunit, secret = fitting.with_room(assignment.workunit, request.computer), secrets.token_hex(16)

@@ -11,7 +11,7 @@ import pymw
 import pytest
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.executor.initargs import FirstValues
-from pymw_worker.task_process import pool_state
+from pymw_worker.task_process import pool_state, task_changes
 
 from tests.support.soak import more
 
@@ -117,6 +117,21 @@ def test_an_initializer_that_loads_or_seeds_each_process_differently_stays_quiet
         for result in results:
             result.get(SOON)
     assert messages(caught) == []
+
+
+def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_sooner(capfd):
+    generator = random.Random()
+    initializer = {pool_state.PENDING: [None], "initialize_once": lambda: generator.seed(42)}
+    state = types.SimpleNamespace(homes={"initializer": initializer}, changes=None, describe=str)
+    process = pool_state.PoolProcess(state, "initializer", ())
+    task_changes.begin_series()
+    try:
+        process.before_call()
+        generator.random()
+        process.after_call()
+        assert pool_state.DRAW in capfd.readouterr().err
+    finally:
+        task_changes.end_series()
 
 
 CHANGING = """

@@ -16,10 +16,11 @@ import gc
 import os
 import pickle
 import sys
+import time
 
 from pymw_worker.task_process import call_checks, task_changes
 
-VERSION = 1
+VERSION = 2
 
 # The findings. The first three are followed by a token that is unique to the process, and then by:
 START = "pool-start"  # the variables that its calls may read
@@ -29,7 +30,8 @@ SETTING = "pool-setting"  # followed only by a setting that a call has made
 
 PENDING = "pending"  # the variable with the initializer and its arguments, until it has run
 _MAX_GENERATORS = 1000  # each is compared after every task, until a call has drawn from it
-_MAX_REPORTED = 20  # of these for one task
+_MAX_REPORTED = 20  # of these at a time
+_PAUSE = 30  # times the duration of a comparison, during which short calls get no further one
 
 # The generators that libraries have for all their callers: their modules, and how to read their states.
 _OF_LIBRARIES = (
@@ -59,6 +61,7 @@ class PoolProcess(object):
         self._token = None
         self._changed = set()
         self._seeded = []  # the _Generators that the initializer has made or changed, and no call has used
+        self._compared = self._pause = 0.0  # the time of their last comparison; seconds
 
     def before_call(self):
         """Run the initializer if it is due, and report the start. Raises what the initializer raises."""
@@ -96,13 +99,22 @@ class PoolProcess(object):
         call_checks.report(START, " ".join([self._token] + sorted(map(self._state.describe, read))))
 
     def after_call(self):
-        """Report the draws from seeded generators. For short calls, only the last one takes that time."""
-        if self._seeded and not task_changes.postpone(self):
+        """Report the draws from seeded generators, as often as time allows.
+
+        The end of a series is not enough: values leave in parts, and their job may be cut off.
+        """
+        if not self._seeded:
+            return
+        is_too_soon = 0 <= time.time() - self._compared < self._pause
+        if not (is_too_soon and task_changes.postpone(self)):
             self.after_series()
 
     def after_series(self):
         """Report the generators from which calls have drawn since the last time."""
+        began = time.time()
         used = [generator for generator in self._seeded if generator.has_changed()]
+        self._compared = time.time()
+        self._pause = _PAUSE * (self._compared - began)
         self._seeded = [generator for generator in self._seeded if generator not in used]
         for generator in used[:_MAX_REPORTED]:
             call_checks.report(DRAW, "%s %s %s" % (self._token, generator.name, generator.digest()))

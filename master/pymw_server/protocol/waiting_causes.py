@@ -361,7 +361,7 @@ def _with_cut_offs(reason: Reason, job: JobFacts) -> Reason:
     if len(cut_offs) < 2:
         return reason
     words = _CUT_OFF_ON_SHARED_DISK if job.has_shared_disk else _CUT_OFF
-    remedy = "make the calls shorter"
+    remedy = "make the calls shorter, and a map's chunksize smaller"  # a chunk looks like one call
     if job.whole_calls > 1:
         remedy = _CUT_OFF_TOGETHER.format(calls=job.whole_calls)
     advice = words.format(times=len(cut_offs), remedy=remedy, longest=duration(max(cut_offs)))

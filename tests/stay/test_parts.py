@@ -32,10 +32,14 @@ def task(expressions, in_parts=True):
 
 
 class Receiver(ScriptedProject):
-    """Takes parts. is_lossy: whether the first answer to each piece gets lost."""
+    """Takes parts.
+
+    is_lossy: whether the first answer to each piece gets lost. is_crowded: whether it lacks connections.
+    """
 
     def __init__(self):
         self.parts, self.is_lossy, self._bytes = [], False, {}
+        self.is_crowded = False
         super().__init__()
 
     def reply(self, path, body):
@@ -44,7 +48,7 @@ class Receiver(ScriptedProject):
         if ask.state not in (messages.STARTED, messages.RUNNING):
             return usual
         answer, piece = Answer(self.to_beats), ask.piece
-        answer.delivered = max(self.calls(), default=-1) + 1
+        answer.delivered = None if self.is_crowded else max(self.calls(), default=-1) + 1
         if piece:
             data = self._bytes.setdefault(piece.part, bytearray())
             if piece.offset == len(data):
@@ -127,6 +131,15 @@ def test_a_large_value_arrives_in_pieces_although_answers_are_lost(carrier, proj
     as_guest(carrier.begin(), 0, ["bytes(range(250)) * 3000", "1", "wait()"])
     carrier.attend(lambda: 1 in project.calls(), "two calls")
     assert project.calls() == {0: bytes(range(250)) * 3000, 1: 1}
+
+
+@pytest.mark.slow
+def test_calls_leave_although_the_project_lacks_connections_for_heartbeats(carriers, project):
+    project.is_crowded = True
+    carrier = as_own_task(carriers, 0, ["wait() or os.remove('../enough')", "wait()"]).begin()
+    carrier.attend(lambda: project.signs, "the first heartbeat")
+    release(carrier)
+    carrier.attend(project.calls, "a call")
 
 
 def test_the_calls_around_a_crash_keep_their_positions(carrier, project):

@@ -9,6 +9,7 @@ from pymw_worker.stay.part_sender import PartSender
 
 _RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
 _UNWANTED_PERIOD = 300.0  # seconds, if the project has too many connections, or is too old for heartbeats
+_CROWDED_PERIOD = 10.0  # the same, if the job delivers in parts
 
 
 class OwnHeartbeat(object):
@@ -41,7 +42,7 @@ class OwnHeartbeat(object):
             return
         answer = self._contact.end_beat()
         if answer is not None:
-            self._take(answer)
+            self._take(answer, journal)
         is_due = self._clock.now() >= self._due or self._parts.is_urgent()
         if is_due and not self._contact.is_beating():
             self._due = self._clock.now() + _RETRY_PERIOD
@@ -58,8 +59,12 @@ class OwnHeartbeat(object):
     def _new_ask(self):
         return self._contact.new_ask(self._name, messages.STARTED)
 
-    def _take(self, answer):
+    def _take(self, answer, journal):
         self._outputs = answer.outputs
         self._parts.take(answer)
         self.is_cancelled = answer.next == messages.CANCEL
-        self._due = self._clock.now() + (_UNWANTED_PERIOD if answer.delivered is None else messages.BEAT)
+        period = messages.BEAT
+        if answer.delivered is None:
+            self._contact.close()
+            period = _UNWANTED_PERIOD if journal is None else _CROWDED_PERIOD
+        self._due = self._clock.now() + period

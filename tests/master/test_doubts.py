@@ -61,6 +61,12 @@ def run(tmp_path):
         "import logging.config; logging.getLogger('pymw'); logging.config.dictConfig({'version': 1})",
         "handler = logging.Handler(); handler.emit = lambda record: say(record.getMessage())\n"
         "logging.root.addHandler(handler)",
+        "sys.stderr = open(os.devnull, 'w')",
+        "sys.stderr = open(2, 'w', closefd=False, buffering=1)",
+        f"{MUTED}\nclass Log: write = staticmethod(logging.error)\nsys.stderr = Log()\n"
+        "import atexit; atexit.register(setattr, sys, 'stderr', sys.__stderr__)",
+        f"{MUTED}\nclass Tee:\n def write(self, text): sys.__stderr__.write(text)\n def flush(self): pass\n"
+        "sys.stderr = Tee()",
     ],
 )
 def test_stderr_gets_each_doubt_once_in_any_set_up(run, set_up):

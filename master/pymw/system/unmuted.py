@@ -2,6 +2,9 @@
 
 Filters, levels, handlers, `captureWarnings`, `showwarning` and other libraries for logging all decide where a
 message goes. So we don't predict that: we give it in the usual way, and watch whether stderr gets it.
+
+A program may also replace sys.stderr, to silence a library or to fill a log. Then the process's own stderr
+gets the message, too.
 """
 
 from __future__ import annotations
@@ -11,12 +14,13 @@ import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
-from typing import Any
+from contextlib import contextmanager, suppress
+from typing import IO, Any
 
 from pymw import terminal
 
 SWITCH = "PYMW_DOUBTS"
+_STDERR = 2
 _OFF = ("off", "0", "no", "false")
 
 _lock = threading.RLock()  # only one thread at a time can watch a stream
@@ -28,23 +32,47 @@ def show(message: str, usual_way: Callable[[], object], cause: BaseException | N
     if message in _shown:
         usual_way()
         return
-    written: list[str] = []
     with _lock:
-        with ExitStack() as stack:
-            for stream in (sys.stderr, sys.__stderr__):  # a handler may be older than a wrapper of stderr
-                with suppress(AttributeError, TypeError):  # then the message may appear twice
-                    stack.enter_context(_watching(stream, written))
+        # A handler may be older than a wrapper of stderr, so both streams count.
+        with _watching(sys.stderr) as to_current, _watching(sys.__stderr__) as to_process:
             usual_way()
-        if message in _shown or message in "".join(written) or write(_with_cause(message, cause)):
+        written = to_process if _is_diverted() else [*to_current, *to_process]
+        if message in _shown or message in "".join(written):
+            _shown.add(message)
+            return
+        stream = sys.__stderr__ if message in "".join(to_current) else sys.stderr
+        if _write_to(stream, _with_cause(message, cause)):
             _shown.add(message)
 
 
-def write(message: str) -> bool:
-    """Write a message to stderr; return False if the user has turned that off."""
+def write(message: str) -> None:
+    """Write a message to stderr, unless the user has turned that off."""
+    with _lock:
+        _write_to(sys.stderr, message)
+
+
+def _write_to(stream: IO[str] | None, message: str) -> bool:
+    """Return False if the user has turned these messages off."""
     if os.environ.get(SWITCH, "").strip().lower() in _OFF:
         return False
-    terminal.show(sys.stderr, f"pymw: {terminal.visible(message)}\n")
+    line = f"pymw: {terminal.visible(message)}\n"
+    with _watching(sys.__stderr__) as to_process, suppress(Exception):  # the program's class may lack `flush`
+        terminal.show(stream, line)
+    if _is_diverted() and not to_process:
+        terminal.show(sys.__stderr__, line)
     return True
+
+
+def _is_diverted() -> bool:
+    """Return whether sys.stderr may lead elsewhere than to the process's stderr or a notebook's cell."""
+    if sys.stderr is sys.__stderr__:
+        return False
+    if any(cls.__module__.startswith("ipykernel.") for cls in type(sys.stderr).__mro__):
+        return False
+    try:
+        return not os.path.sameopenfile(sys.stderr.fileno(), _STDERR)
+    except Exception:  # it is not a file
+        return True
 
 
 def _with_cause(message: str, cause: BaseException | None) -> str:
@@ -54,9 +82,13 @@ def _with_cause(message: str, cause: BaseException | None) -> str:
 
 
 @contextmanager
-def _watching(stream: Any, written: list[str]) -> Iterator[None]:
+def _watching(stream: Any) -> Iterator[list[str]]:
     """Note what this thread writes to a stream. Handlers hold the stream itself, so it cannot be replaced."""
-    attributes = vars(stream)
+    written: list[str] = []
+    attributes = getattr(stream, "__dict__", None)
+    if type(attributes) is not dict or not hasattr(stream, "write"):  # then the message may appear twice
+        yield written
+        return
     had_attribute = "write" in attributes
     original = stream.write
     thread = threading.get_ident()
@@ -69,7 +101,7 @@ def _watching(stream: Any, written: list[str]) -> Iterator[None]:
 
     try:
         attributes["write"] = write_and_note
-        yield
+        yield written
     finally:
         if had_attribute:
             attributes["write"] = original

@@ -7,6 +7,7 @@ use. Here they are created when they are first used, so that a million waiting t
 from __future__ import annotations
 
 import concurrent.futures
+import logging
 import os
 import sys
 import threading
@@ -14,6 +15,7 @@ import time
 from collections.abc import Callable, Container, Mapping
 from concurrent.futures import CancelledError
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
@@ -22,7 +24,7 @@ from pymw_worker import text
 from pymw_worker.task_api import reports
 
 from pymw.errors import NotFinished
-from pymw.system import doubts, interrupts, unread
+from pymw.system import doubts, interrupts, thread_warnings, unmuted, unread
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 
@@ -34,6 +36,8 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
+_callback_log = logging.getLogger("concurrent.futures")
+_CALLBACK_FAILED = "exception calling callback"
 
 PENDING, RUNNING, FINISHED = "PENDING", "RUNNING", "FINISHED"
 CANCELLED = "CANCELLED_AND_NOTIFIED"  # concurrent.futures' name for "cancelled, and all who wait know it"
@@ -255,7 +259,19 @@ class Future(concurrent.futures.Future[T]):
             if self._state not in (FINISHED, CANCELLED):
                 self._done_callbacks.append(fn)  # type: ignore[attr-defined]
                 return
-        super().add_done_callback(fn)  # type: ignore[arg-type]
+        self._run_callback(fn)
+
+    def _run_callback(self, callback: Callable[[Future[T]], object]) -> None:
+        """Call it, and log its Exception as concurrent.futures does."""
+        try:
+            callback(self)
+        except Exception as error:
+            log_it = partial(_callback_log.error, f"{_CALLBACK_FAILED} for %r", self, exc_info=error)
+            if error is self._exception and unread.is_ours(error):
+                # `result` has counted it as read, but only a log that may be muted has it.
+                thread_warnings.give(partial(unmuted.show, _CALLBACK_FAILED, log_it, error))
+            else:
+                log_it()
 
     def result(self, timeout: float | None = None) -> T:
         """Return the value of the function; wait for it, at most `timeout` seconds (None: forever).
@@ -373,8 +389,8 @@ class Future(concurrent.futures.Future[T]):
     def _call_back(self) -> None:
         """Run the callbacks. Their Exceptions are logged, but KeyboardInterrupt and the like propagate."""
         try:
-            if self.__made_callbacks is not None:
-                self._invoke_callbacks()  # type: ignore[attr-defined]
+            for callback in self.__made_callbacks or ():
+                self._run_callback(callback)
         finally:
             self.__made_callbacks = None  # they may refer to the future, and would keep it in memory
             if self._exception is None:

@@ -183,6 +183,17 @@ def test_other_unread_failures_are_reported_once(run, program):
     assert report.startswith("pymw: a task of ") and UNREAD in report
 
 
+def test_a_failure_that_only_breaks_a_done_callback_is_shown_once(run, tmp_path):
+    program = """
+        with pymw.Executor(1) as pool:
+            for function in (len, lock, lock):
+                pool.submit(function, 1).add_done_callback(lambda future: print(future.result()))
+    """
+    stderr = run(MUTED, program)
+    assert stderr.count("pymw: ") == 1 and "ValueLost" in stderr and "has no len()" not in stderr
+    assert (tmp_path / "log.txt").read_text().count("concurrent.futures:exception calling callback") == 3
+
+
 def test_read_failures_and_the_functions_own_are_not_reported(run):
     program = """
         from contextlib import suppress

@@ -92,6 +92,11 @@ class UnreadFailures:
         _report([failure for failure in failures if failure.kind in kinds])
 
 
+def is_ours(error: BaseException) -> bool:
+    """Return whether a task's exception is a failure of PyMW's own, and not of the function."""
+    return _failure_of(error) is not None
+
+
 def note_read(error: BaseException | None) -> None:
     """Note that the program gets an exception."""
     if failure := _failure_of(error):

@@ -116,6 +116,8 @@ def test_a_run_keeps_the_doubt_of_every_call_that_a_process_has_made(run, tmp_pa
     program = "with pymw.Master(1, run='./saved') as master: list(master.map(draw, {}))"
     for calls in ("range(12)", "range(12)", "[11]"):
         assert run(MUTED, program.format(calls)).count("draw uses a random generator") == 1
+    loading = "[task.value for task in pymw.load_run('./saved')]"
+    assert run(MUTED, loading).count("draw uses a random generator") == 1
     assert main(["status", str(tmp_path / "saved")]) == 0
     assert "12 in doubt, such as task 1:\n  draw uses a random generator" in capsys.readouterr().out
     assert run("def draw(seed): return random.Random(seed).random()", program.format("range(12)")) == ""

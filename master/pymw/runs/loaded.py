@@ -17,6 +17,7 @@ from pymw.errors import TRUSTED_ADVICE, RunError, UntrustedResult
 from pymw.files import parcels
 from pymw.runs import json_values, record, run_folder, store
 from pymw.runs.run_folder import error_context
+from pymw.runs.saved_doubts import SavedDoubts
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -120,6 +121,7 @@ class Run(Sequence[KeptTask]):
     def __init__(self, folder: Path, read: results.Reader, all_versions: bool) -> None:
         self.folder = folder
         self._read = read
+        self._doubts = SavedDoubts()
         self._lock = threading.Lock()
         self._connection = store.open_to_read(self.folder)
         weakref.finalize(self, self._connection.close)
@@ -200,6 +202,8 @@ class Run(Sequence[KeptTask]):
         if isinstance(error, UntrustedResult) and error.asked:
             reason = str(error).removesuffix(TRUSTED_ADVICE)
             error = UntrustedResult(f"{reason}; {_TRUSTED}", error.asked, error.data)
+        if error is None:
+            self._doubts.show(end)
         return value, error
 
     def ending(self, number: int) -> Ending:

@@ -1,4 +1,4 @@
-"""Keeps doubts with the values that they concern, for later starts and `pymw status`.
+"""Keeps doubts with the values that they concern, for later starts, `load_run` and `pymw status`.
 
 They are a fact of the task's log. So they are written and replaced together with the value, and older
 versions ignore them.
@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections import defaultdict
+from collections.abc import Container
 from typing import TYPE_CHECKING, Any
 
 from pymw import terminal
@@ -44,12 +45,14 @@ class SavedDoubts:
 
     def repeat(self, task: Task, end: Ending) -> None:
         """Show the doubts about a saved value, except those that this program has raised itself."""
-        if _FACT not in end.facts:
-            return
-        end.doubts = end.facts[_FACT].splitlines()
-        raised = self._raised_for(task)
+        if _FACT in end.facts:
+            self.show(end, self._raised_for(task))
+
+    def show(self, end: Ending, known: Container[str] = ()) -> None:
+        """Show the doubts about a saved value, except the known ones; each only once."""
+        end.doubts = end.facts.get(_FACT, "").splitlines()
         for message in end.doubts:
-            if message not in raised:
+            if message not in known:
                 self._shown.warn(f"the run returns values that had this warning: {terminal.visible(message)}")
 
     def _raised_for(self, task: Task) -> list[str]:

@@ -156,6 +156,20 @@ def test_the_words_of_other_loaders(output, names):
     assert missing_list.libraries_in(output) == names
 
 
+@pytest.mark.parametrize(
+    ("line", "programs"),
+    [
+        ("A=1 blastn -db sort | cut -f 1", "blastn cut"),
+        ("nice -n 5 timeout 2h blastn query", "nice timeout blastn"),
+        ("if true; then 2to3 x", "true 2to3"),
+        ("echo $(date) blastn", "echo date"),
+        ("bash -c 'blastn query'", "bash blastn"),
+    ],
+)
+def test_the_programs_in_a_line_for_the_shell(line, programs):
+    assert missing_list.commands_in(line) == programs.split()
+
+
 class TestOnVolunteers:
     def test_another_tool_of_the_same_name_is_a_doubt_and_the_advice_sends_ours(self, served):
         Path("bin").mkdir()
@@ -166,17 +180,20 @@ class TestOnVolunteers:
             os.environ["PATH"] = os.path.abspath("bin") + os.pathsep + os.environ["PATH"]
             def unsent():
                 return subprocess.getoutput("uname | cat")
+            def wrapped():
+                subprocess.run(["timeout", "600", "bash", "-c", "for i in 1; do uname; done"])
             def sent():
                 return unsent()
             with pymw.Master("boinc", project=sys.argv[1]) as master:
                 master.submit(pymw.command("uname -s"))
+                master.submit(wrapped)
                 futures = master.submit(unsent), master.options(files=["bin/uname"]).submit(sent)
                 print(*(future.result() for future in futures))
         """
         done = run(program, served.home.folder)
         assert done.stdout == "Linux 2.0\n"
         doubts = sorted(line for line in done.stderr.splitlines() if "has used a worker's own" in line)
-        assert [line.split()[0] for line in doubts] == ["uname", "unsent"]
+        assert [line.split()[0] for line in doubts] == ["uname", "unsent", "wrapped"]
         assert doubts[1].endswith(f"set files={[str(Path('bin/uname').absolute())]}")
 
     def test_the_variables_that_the_program_sets_are_doubts(self, served):

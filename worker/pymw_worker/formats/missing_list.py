@@ -44,13 +44,39 @@ _OF_LOADER = (
     r"|: ([^\s:]+): version `[\w.]+' not found \(required by"
 )
 SEARCHED = 4000  # characters at the end of a program's output
-# The first word of each command in a line for the shell, after any assignments to variables.
-_COMMANDS = r"(?:\A|[|;&(`\n])\s*(?:\w+=\S*\s+)*([\w./+-]+)(?=\s|[|;&)`]|\Z)"
+_SEPARATORS = r"[|;&(`\n]"  # between the commands in a line for the shell
+_PROGRAM_WORD = r"[\w./+-]+\Z"
+_BEFORE_PROGRAM = r"\w+=|-|[\d.,]+[smhd]?\Z"  # an assignment, or a starter's option or number
+_KEYWORDS = ("do", "elif", "else", "exec", "if", "then", "until", "while")
+# These start the command that follows their options.
+_STARTERS = ("env", "mpiexec", "mpirun", "nice", "nohup", "stdbuf", "taskset", "time", "timeout", "xargs")
+_SHELLS = ("bash", "dash", "sh", "zsh")
 
 
 def commands_in(line):
     """Return the names and paths of the programs that a line for the shell starts."""
-    return re.findall(_COMMANDS, line)
+    programs = []
+    for command in re.split(_SEPARATORS, line):
+        programs += programs_in(command.split(")")[0].split())
+    return programs
+
+
+def programs_in(words):
+    """Return the programs that one command starts: both of them for `timeout 60 blastn`."""
+    programs = []
+    for position, word in enumerate(words):
+        if word in _KEYWORDS or re.match(_BEFORE_PROGRAM, word):
+            continue
+        if not re.match(_PROGRAM_WORD, word):
+            break
+        programs.append(word)
+        name = os.path.basename(word)
+        arguments = words[position + 1 :]
+        if name in _SHELLS and arguments[1:] and re.match(r"-\w*c\Z", arguments[0]):
+            programs += commands_in(arguments[1].strip("'\""))
+        if name not in _STARTERS:
+            break
+    return programs
 
 
 def libraries_in(output):

@@ -92,9 +92,9 @@ def _note_started(program):
     _note(missing_list.FOUND_PROGRAM, program)
 
 
-def _note_commands(line, variables):
-    """Note the programs in a line for the shell. The shell itself starts, and its complaint may be lost."""
-    for program in missing_list.commands_in(line):
+def _note_commands(programs, variables):
+    """Note the programs that another one starts, such as a shell. Its complaint may be lost."""
+    for program in programs:
         if "/" in program:
             continue
         if _is_in_path(program, variables):
@@ -255,7 +255,10 @@ def _watch_popen(subprocess):
 
     def start(self, args, *more, **options):
         if options.get("shell"):
-            _note_commands(_first_word(args), options.get("env") or os.environ)
+            _note_commands(missing_list.commands_in(_first_word(args)), options.get("env") or os.environ)
+        elif isinstance(args, (list, tuple)):
+            programs = missing_list.programs_in([_as_text(word) for word in args])
+            _note_commands(programs[1:], options.get("env") or os.environ)
         try:
             original(self, args, *more, **options)
         except FileNotFoundError:  # novm
@@ -321,7 +324,7 @@ def _watch_system():
     original = os.system
 
     def system(command):
-        _note_commands(_first_word(command), os.environ)
+        _note_commands(missing_list.commands_in(_first_word(command)), os.environ)
         status = original(command)
         _note_exit(status & 0xFFFFFFFF if os.name == "nt" else status >> 8, command)
         return status

@@ -197,7 +197,12 @@ class TestOnVolunteers:
         assert doubts[1].endswith(f"set files={[str(Path('bin/uname').absolute())]}")
 
     def test_the_variables_that_the_program_sets_are_doubts(self, served):
+        Path("config.py").write_text("import os\nos.environ['SIM_CONFIG'] = 'a'\nSTART = 0")
+        Path("repeated.py").write_text("import os\nos.environ['SIM_REPEATED'] = 'a'")
         program = """
+            import config, repeated
+            for name in ("SIM_LOOP", "MKL_THREADING_LAYER", "NUMBA_CACHE_DIR"):
+                os.environ[name] = "GNU"
             os.environ["TZ"] = "JST-9"
             time.tzset()
             os.environ.setdefault("SIM_MODE", "fast")
@@ -205,10 +210,11 @@ class TestOnVolunteers:
             if False:
                 os.environ["SIM_DEBUG"] = os.environ["HOME"]
             with pymw.Master("boinc", project=sys.argv[1]) as master:
-                master.submit(time.ctime, 0).result()
+                master.submit(time.ctime, config.START).result()
         """
         _, *doubts = run(program, served.home.folder).stderr.split("has set the environment variable ")
-        assert [doubt.partition(",")[0] for doubt in doubts] == ["SIM_GRID", "SIM_MODE", "SIM_UNIT", "TZ"]
+        names = [doubt.partition(",")[0] for doubt in doubts]
+        assert names == ["SIM_CONFIG", "SIM_GRID", "SIM_LOOP", "SIM_MODE", "SIM_UNIT", "TZ"]
 
     def test_a_run_saves_a_doubt_for_all_calls_that_share_a_job(self, served):
         Path("a.csv").write_text("1")

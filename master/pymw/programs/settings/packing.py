@@ -13,7 +13,6 @@ from __future__ import annotations
 import os
 import re
 import sys
-from pathlib import Path
 from typing import Any
 
 from pymw_worker.task_process.library_settings import table
@@ -64,9 +63,10 @@ class PackedSettings:
         self.imports: dict[str, list[Import]] = {}
         self._libraries = libraries_to_reset(snapshot, workers)
         self._may_set = _may_make_settings(snapshot)
+        self._imported = _imported_by_task(settings, snapshot)
         self.pickles = self._pickle_by_module()
         _warn_of_unrepeated(workers, snapshot)
-        _warn_of_whole_process(workers, snapshot)
+        _warn_of_whole_process(workers, snapshot, self._imported)
         if not workers.is_local:
             _warn_of_environment(workers, snapshot)
 
@@ -114,7 +114,7 @@ class PackedSettings:
     def _changed_environment(self, environment: dict[str, str]) -> dict[str, str | None]:
         changed = {}
         # These workers have the variables of their batch job, and not those of the master's start.
-        assigned = whole_process.assigned_variables() if self._workers.shares_disk else []
+        assigned = whole_process.assigned_variables(self._imported) if self._workers.shares_disk else []
         for variable in (*self._workers.changed_variables(environment), *assigned):
             if self._may_send(variable, f"os.environ[{variable!r}]"):
                 changed[variable] = environment.get(variable)
@@ -237,23 +237,22 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
                 f"the function may read the environment variable {name}, which volunteers do not get: read "
                 "it in the program, and pass on its value"
             )
-        elif _is_set_by_program(name) and name not in workers.changed_variables(os.environ):
+        elif whole_process.is_set_by_program(name) and name not in workers.changed_variables(os.environ):
             workers.warn_of_volunteers(
                 f"the program has set the environment variable {name}, but calls with shared_disk=True have "
                 "the batch job's: export it before sbatch, or set it after creating the master"
             )
 
 
-def _is_set_by_program(name: str) -> bool:
-    """Return whether a variable differs from what this process was started with, as far as Linux says."""
-    try:
-        at_start = Path("/proc/self/environ").read_bytes().split(b"\0")
-    except OSError:
-        return False
-    return os.fsencode(f"{name}={os.environ.get(name)}") not in at_start
+def _imported_by_task(settings: Settings, snapshot: Snapshot) -> set[str]:
+    """Return the program's modules that a task imports, also those that only make settings."""
+    places = [Place(path) for path, _ in settings]
+    repeated = [Repeated.at(place) for place in places if place.kind == statements.KIND]
+    for_effect = [each.module for each in repeated if each.text == statements.importing(each.module)]
+    return {*snapshot.modules.imported, *for_effect}
 
 
-def _warn_of_whole_process(workers: Workers, snapshot: Snapshot) -> None:
+def _warn_of_whole_process(workers: Workers, snapshot: Snapshot, imported: set[str]) -> None:
     """Warn of what the program has set for its whole process, and these workers do not get."""
     if encoding := whole_process.changed_encoding():
         workers.warn(
@@ -262,7 +261,7 @@ def _warn_of_whole_process(workers: Workers, snapshot: Snapshot) -> None:
         )
     if workers.gets_environment:
         return
-    for name in whole_process.assigned_variables():
+    for name in whole_process.assigned_variables(imported):
         if name not in snapshot.code.names:  # then the function sets it, or has had the warning above
             workers.warn_of_volunteers(
                 f"the program has set the environment variable {name}, which volunteers do not get. If the "

@@ -14,9 +14,10 @@ import locale
 import os
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Container, Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
+from pathlib import Path
 
 from pymw_worker.task_process.library_settings.place import Place
 
@@ -29,7 +30,8 @@ _ACT_WITHOUT_IMPORT = {"locale", "warnings"}
 # These variables only choose threads, devices, places or messages. For PATH, see started_programs.py.
 _WITHOUT_EFFECT = re.compile(
     r"PATH|TMP|TEMP|TMPDIR|DISPLAY|MPLBACKEND|PYTHON(PATH|WARNINGS|UNBUFFERED|DONTWRITEBYTECODE|HASHSEED)"
-    r"|(PYMW|XDG|CUDA|KMP|QT|PIP|UV|CONDA|SSL)_\w*|\w*_(THREADS|PARALLELISM|LOG_LEVEL|VERBOSITY|PROXY|proxy)"
+    r"|(PYMW|XDG|CUDA|KMP|OMP|QT|PIP|UV|CONDA|SSL|JOBLIB|LOKY|TQDM)_\w*|MPLCONFIGDIR"
+    r"|\w*_(THREADS|THREADING_LAYER|PARALLELISM|CACHE_DIR|LOG_LEVEL|VERBOSITY|PROXY|proxy)"
 )
 
 
@@ -48,36 +50,72 @@ def changed_encoding() -> str:
     return ""
 
 
-def assigned_variables() -> list[str]:
-    """Return the environment variables that the main program has set, if they may change a value.
+def assigned_variables(imported: Container[str]) -> list[str]:
+    """Return the environment variables that the program has set, if they may change a value.
 
     Only its text can tell them from those that the shell, or the import of a library, has set.
+
+    Args:
+        imported: The program's modules that the task imports, and which so set their variables there.
     """
-    names = {name for source in program_text.main_sources() for name in _assigned_in(source)}
+    names = {name for source in program_text.main_sources() for name in _assigned_in(source, is_main=True)}
+    for text in program_text.texts():
+        if text.module not in imported:
+            names.update(_assigned_in(text.source, is_main=False))
     present = [name for name in sorted(names) if name in os.environ]
     return [name for name in present if not (_WITHOUT_EFFECT.fullmatch(name) or notices.names_secret(name))]
 
 
-@lru_cache(maxsize=4096)
-def _assigned_in(source: bytes) -> frozenset[str]:
+def is_set_by_program(name: str) -> bool:
+    """Return whether a variable differs from what this process was started with, as far as Linux says."""
+    try:
+        at_start = Path("/proc/self/environ").read_bytes().split(b"\0")
+    except OSError:
+        return False
+    return os.fsencode(f"{name}={os.environ.get(name)}") not in at_start
+
+
+def _assigned_in(source: bytes, is_main: bool) -> set[str]:
     if b"environ" not in source:
-        return frozenset()
-    nodes = syntax.all_nodes(syntax.parse_or_empty(source))
+        return set()
+    certain, possible = _names_in(source, is_main)
+    return {*certain, *filter(is_set_by_program, possible.intersection(os.environ))}
+
+
+@lru_cache(maxsize=4096)
+def _names_in(source: bytes, is_main: bool) -> tuple[frozenset[str], frozenset[str]]:
+    """Return the variables that a text sets by name; and all its strings, if it sets others, as in a loop."""
+    body = syntax.parse_or_empty(source).body
+    if not is_main:  # a program may use few of a module's functions
+        body = [statement for statement in body if not isinstance(statement, ast.FunctionDef | ast.ClassDef)]
+    nodes = [node for statement in body for node in ast.walk(statement)]
     keys = [key for node in nodes for key in _keys_set_by(node)]
-    return frozenset(key.value for key in keys if isinstance(key, ast.Constant) and type(key.value) is str)
+    are_named = all(isinstance(key, ast.Constant) for key in keys)
+    return _strings_among(keys), _strings_among([] if are_named else nodes)
+
+
+def _strings_among(nodes: Iterable[ast.AST | None]) -> frozenset[str]:
+    constants = [node.value for node in nodes if isinstance(node, ast.Constant)]
+    return frozenset(value for value in constants if isinstance(value, str))
 
 
 def _keys_set_by(node: ast.AST) -> Iterator[ast.expr | None]:
-    """Yield the keys of `environ[key] = ...`, `environ.setdefault(key, ...)` and `environ.update(...)`."""
+    """Yield the keys that a node writes to `environ`; None for those of a mapping that is made elsewhere."""
     match node:
         case ast.Subscript(owner, key, ast.Store()) if _is_environ(owner):
             yield key
         case ast.Call(ast.Attribute(owner, "setdefault"), [key, *_]) if _is_environ(owner):
             yield key
-        case ast.Call(ast.Attribute(owner, "update"), arguments, keywords) if _is_environ(owner):
-            yield from (ast.Constant(keyword.arg) for keyword in keywords)
-            for argument in arguments:
-                yield from argument.keys if isinstance(argument, ast.Dict) else ()
+        case ast.AugAssign(owner, ast.BitOr(), mapping) if _is_environ(owner):
+            yield from _keys_of(mapping)
+        case ast.Call(ast.Attribute(owner, "update"), mappings, keywords) if _is_environ(owner):
+            yield from (ast.Constant(keyword.arg) if keyword.arg else None for keyword in keywords)
+            for mapping in mappings:
+                yield from _keys_of(mapping)
+
+
+def _keys_of(mapping: ast.expr) -> list[ast.expr | None]:
+    return mapping.keys if isinstance(mapping, ast.Dict) else [None]
 
 
 def _is_environ(node: ast.expr) -> bool:

@@ -475,7 +475,7 @@ class Owner:
         return False
 
     def note_exception(self, error: BaseException) -> None:
-        """Note that an exception ends the program's wait for a value."""
+        """Note that an exception passes through PyMW on its way to the program."""
 
     def mark(self, task: Future[Any]) -> None:
         """Treat a promised task like the call of a loop that the program has left."""

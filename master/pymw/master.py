@@ -174,7 +174,11 @@ class Master(concurrent.futures.Executor):
             RuntimeError: The master is closed.
             RunError: The run cannot be used any more.
         """
-        task: Future[T] = self._add(self._create(fn, args, kwargs, self._options))
+        try:
+            task: Future[T] = self._add(self._create(fn, args, kwargs, self._options))
+        except BaseException as error:
+            self._dispatcher.note_exception(error)
+            raise
         self._dispatcher.note_single_call(task)
         return task
 
@@ -460,6 +464,13 @@ class Master(concurrent.futures.Executor):
         Raises the error that ended the iterable of a `map` early, if its values are not read.
         """
         end = deadline_after(checks.waiting_time("timeout", timeout))
+        try:
+            return self._wait_until(end)
+        except BaseException as error:
+            self._dispatcher.note_exception(error)
+            raise
+
+    def _wait_until(self, end: float | None) -> bool:
         submitted = all(mapping.finish(end) for mapping in list(self._maps))
         if not submitted or not self._dispatcher.wait(seconds_until(end)):
             return False

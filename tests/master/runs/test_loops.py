@@ -184,6 +184,19 @@ def test_our_own_exception_is_known_although_the_program_catches_it(world, maste
     assert world.project.open_calls() == list(CALLS[1:])
 
 
+@pytest.mark.parametrize("method", ["submit", "wait"])
+def test_an_exception_from_the_master_in_a_loop_s_body_is_known(world, master, method):
+    iterators = [master.map(draw, CALLS)]
+    world.settle()
+    with master, suppress(pymw.FunctionError, KeyboardInterrupt):
+        for _ in iterators.pop():
+            if method == "submit":
+                master.submit(draw, (x for x in CALLS))
+            world.interruption = KeyboardInterrupt
+            master.wait()
+    assert world.project.open_calls() == list(CALLS[1:])
+
+
 @pytest.mark.parametrize("mapping", KINDS[:3], indirect=True)
 def test_a_typo_between_two_equal_maps_does_not_join_them(world, mapping):
     first = mapping(CALLS)

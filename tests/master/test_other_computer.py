@@ -196,6 +196,20 @@ class TestOnVolunteers:
         assert [line.split()[0] for line in doubts] == ["uname", "unsent", "wrapped"]
         assert doubts[1].endswith(f"set files={[str(Path('bin/uname').absolute())]}")
 
+    def test_a_missing_tool_is_named_although_the_error_is_never_read(self, served):
+        Path("bin").mkdir()
+        Path("bin/solver").touch(0o755)
+        program = """
+            import subprocess
+            os.environ["PATH"] += os.pathsep + os.path.abspath("bin")
+            def solve():
+                return subprocess.check_output(["solver"])
+            with pymw.Master("boinc", project=sys.argv[1]) as master:
+                master.submit(solve)
+        """
+        _, note = run(program, served.home.folder).stderr.split("solve has failed. ")
+        assert "bin/solver" in note
+
     def test_the_variables_that_the_program_sets_are_doubts(self, served):
         Path("config.py").write_text("import os\nos.environ['SIM_CONFIG'] = 'a'\nSTART = 0")
         Path("repeated.py").write_text("import os\nos.environ['SIM_REPEATED'] = 'a'")

@@ -175,6 +175,8 @@ class Repairer:
             return False
         if not (causes.packages and self._may_add(task.options)):
             end.advice = notes.of_failure(task, end, causes, _not_chosen(causes.packages, task.options))
+            if proven.programs:  # as for a missing file: the error looks like the function's own
+                self._doubts.warn(f"{task.work.name} has failed. {end.advice}", topic=task.work.name)
             return False
         patience = _OUTAGE_SECONDS if proven.packages else _PATIENCE
         with self._lock:

@@ -36,7 +36,7 @@ def master():
 
 def pasted(error, caplog) -> dict:
     """Return the option at the end of an exception's note."""
-    (option,) = re.findall(r"(?:modules|packages|files)=\[.*\]$", notes_of(error, caplog), re.MULTILINE)
+    (option,) = set(re.findall(r"(?:modules|packages|files)=\[.*\]$", notes_of(error, caplog), re.MULTILINE))
     return eval(f"dict({option})")
 
 

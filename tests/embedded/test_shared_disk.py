@@ -2,13 +2,14 @@
 
 import importlib
 import re
+import shutil
 import time
-from contextlib import closing
+from contextlib import closing, nullcontext
 from pathlib import Path
 
 import pymw
 import pytest
-from pymw.errors import InterfaceError
+from pymw.errors import InterfaceError, RunError
 from pymw.runs import again
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
@@ -131,3 +132,26 @@ def test_only_sandboxed_calls_get_a_packages_data(project: Project, tmp_path: Pa
         wait_for(lambda: project.counts().results_unsent == 2, "the second job")
         assert is_published()
         master.cancel()
+
+
+@pytest.mark.parametrize("change", [None, "directory", "copy"])
+def test_pymw_retry_runs_no_call_in_another_place(
+    change: str | None, project: Project, new_client, tmp_path: Path, monkeypatch
+) -> None:
+    run, node = tmp_path / "run", new_client(platforms=SHARING)
+    with pymw.Master(
+        "boinc", project=project.folder, run=run, shared_disk=True, max_error_results=0
+    ) as master:
+        failed = master.submit(abs, 1)
+        node.fail(wait_for(lambda: node.ask().tasks(), "a job")[0].name, 195)
+        node.ask(0)
+        assert failed.exception(60)
+        if change == "directory":
+            monkeypatch.chdir(run)
+        master.submit(abs, 2).cancel()
+    if change == "copy":
+        run = shutil.copytree(run, tmp_path / "copy")
+    refusal = pytest.raises(RunError, match="start its program again") if change else nullcontext()
+    with closing(again.Again(again.interface_of(run, {}), run)) as retry, refusal:
+        (task,) = retry.submit_failed()
+        assert task.cancel() and task.options.place == failed.options.place

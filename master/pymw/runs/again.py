@@ -16,7 +16,7 @@ from pymw.interfaces import registry
 from pymw.interfaces.base import Interface
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
-from pymw.runs import store
+from pymw.runs import places, store
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.record import TaskRecord
@@ -24,6 +24,7 @@ from pymw.runs.run import RunDispatcher
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store
 from pymw.tasks.agreement import FUNCTION
+from pymw.tasks.declarations import Interfaces
 from pymw.tasks.options import Options
 
 _FAILED = f"""
@@ -108,6 +109,7 @@ class Again(RunDispatcher):
                     options = Options.from_kept(values)
                     if options.sends_named_files:
                         raise RunError(f"the run does not have the files of {name}: start its program again")
+                    self._require_place(function, name, options)
                     code = _read(row[0])
                     function_keys.compare_packages(keys[function], code, options)
                     functions[function] = UserFunction(_Named(name), options), code, options
@@ -117,6 +119,16 @@ class Again(RunDispatcher):
         for task in tasks:
             self.add(task)
         return tasks
+
+    def _require_place(self, function: int, name: str, options: Options) -> None:
+        """Raise RunError unless the run knows where a function's calls with shared_disk=True belong."""
+        # On multicore, for example, the option has named no place.
+        is_lacking = options.shared_disk is True and self._interface.kind in Interfaces.WITH_WORKER
+        if is_lacking or not places.is_certain(self._store, function, options.place):
+            raise RunError(
+                f"the run cannot tell which directory and Python the calls of {name} need for "
+                "shared_disk=True: start its program again"
+            )
 
     @property
     def _read(self) -> Callable[[bytes], Any]:

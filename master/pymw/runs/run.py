@@ -40,7 +40,7 @@ from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data import blobs
-from pymw.runs import live_account, promise, record, run_folder, store, unkeyed
+from pymw.runs import live_account, places, promise, record, run_folder, store, unkeyed
 from pymw.runs.checkpoints import StoredCheckpoints
 from pymw.runs.function_keys import FunctionKeys
 from pymw.runs.left_calls import LeftCalls
@@ -181,7 +181,7 @@ class RunDispatcher(Dispatcher):
         """Return the function's key and number in the run."""
         started_with = getattr(self._interface, "initializer_key", b"")
         context = b"\0".join([started_with, *options.value_key])
-        known_as = bundle.key + context + repr(options.packages).encode()
+        known_as = bundle.key + context + repr((options.packages, options.place)).encode()
         if (known := self._known.get(known_as)) is not None:
             return known
         if self._closing:  # `add` refuses the task
@@ -199,6 +199,8 @@ class RunDispatcher(Dispatcher):
                 rows.append((Change.CODE, (numbers[key], data, json.dumps(options.to_keep()))))
         if source is not None:
             rows.append((Change.SOURCE, (source, numbers[key], bundle.python)))
+        if options.place:
+            places.note(self._store, numbers[key], options.place)
         self._recorder.write(*rows, (Change.USE, (numbers[key], self._store.program)))
         return self._known.setdefault(known_as, (key, numbers[key]))
 

@@ -429,4 +429,4 @@ def test_the_demo_runs_its_tasks_in_a_browser(wasi_runtime: Path) -> None:
         command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SECONDS, check=False
     )
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "on wasi-0.0.0-wasm32: 4 tasks" in done.stdout
+    assert "on wasi-0.0.0-wasm32: 4 of the tasks" in done.stdout

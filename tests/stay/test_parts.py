@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, log, parts
+from pymw_worker.formats import container, log, outcome, parts
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer
 
@@ -140,6 +140,15 @@ def test_calls_leave_although_the_project_lacks_connections_for_heartbeats(carri
     carrier.attend(lambda: project.signs, "the first heartbeat")
     release(carrier)
     carrier.attend(project.calls, "a call")
+
+
+@pytest.mark.parametrize("value", ["(each for each in ())", "os.urandom(5000)"])
+def test_a_job_ends_at_a_value_that_cannot_be_returned(carriers, value):
+    """No later call could leave, so a job that is longer than any allocation would begin there for ever."""
+    calls = ["0", value, "print('in vain')"]
+    done = as_own_task(carriers, 0, calls).begin("--max-result", "4000").hear("own_0", messages.DONE)
+    assert outcome.read(done.outputs[names.RESULT]).status == outcome.UNRETURNABLE
+    assert log_in(done).stdout == b""
 
 
 def test_the_calls_around_a_crash_keep_their_positions(carrier, project):

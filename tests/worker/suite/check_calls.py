@@ -106,7 +106,7 @@ class Calls(running.TaskCase):
             "    return x or durable.read_plain('../pymw_journal')\n"
             "task = pymw_calls.Calls(one)\n"
         )
-        durable.write_in_place(self.path(names.JOURNAL), text.to_bytes("1\n"))
+        durable.write_in_place(self.path(names.JOURNAL), text.to_bytes("1 1000\n"))
         call = ([(9,), (10,), ([2],), (0,)], None, False, False, True), {}
         running.finish(self.start_bundle(bundle_of(source), pickle.dumps(call, 2)))
         first, values, failures = pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes)

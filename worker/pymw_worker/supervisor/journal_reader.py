@@ -11,21 +11,21 @@ _DRAIN = 0.005  # seconds for the output that the calls have printed before they
 _CHECK_PAUSE = 20  # times the duration of the last check of the computer, which reads many files
 
 
-def create(slot, first):
-    """Give the job's next process an empty journal that begins at this position. Raises EnvironmentError."""
+def create(slot, first, limit):
+    """Give the job's next process an empty journal for a JournalReader. Raises EnvironmentError."""
     workspace.remove(slot.path(names.JOURNAL))
-    durable.write_in_place(slot.path(names.JOURNAL), _head(first))
+    durable.write_in_place(slot.path(names.JOURNAL), _head(first, limit))
 
 
-def _head(first):
-    return ("%d\n" % first).encode("ascii")
+def _head(first, limit):
+    return ("%d %d\n" % (first, limit or _LARGEST_RECORD)).encode("ascii")
 
 
 class JournalReader(object):
     """The journal of one process of a job.
 
     Args:
-        first: as for `create`.
+        first: the position of its first call.
         files: the job's Workspace.
         captures: of the process's stdout and stderr.
         stopwatch: that has the job's seconds.
@@ -45,7 +45,7 @@ class JournalReader(object):
         self._stopwatch = stopwatch
         self._limit = limit or _LARGEST_RECORD
         self._is_damaged = is_damaged
-        self._offset = len(_head(first))  # of the next record
+        self._offset = len(_head(first, limit))  # of the next record
         self._position = first  # of its call
         self._printed = [0, 0]  # the bytes of each stream before the next part
         self._last_cut = stopwatch.seconds()

@@ -359,7 +359,7 @@ class Supervisor(object):
         self._runner.prepare()
         self._crashes.announce()
         if self._first_call is not None:
-            journal_reader.create(self._slot, self._first_call)
+            journal_reader.create(self._slot, self._first_call, self._options.max_result)
         if self._keeper is not None:
             self._keeper.make_room(0)
         state = self._workspace.state

@@ -1,8 +1,8 @@
 """Writes each finished call of a job to a file, so that it can leave this computer while the next one runs.
 
-The supervisor creates that file with one line: the position of the first call that the project lacks.
-supervisor/journal_reader.py is its side. The copies of wrappers/calls.py in bundles import this module, so
-its path and its methods are a format.
+The supervisor creates that file with one line: the position of the first call that the project lacks, and the
+most bytes of a value. supervisor/journal_reader.py is its side. The copies of wrappers/calls.py in bundles
+import this module, so its path and its methods are a format.
 """
 
 import os
@@ -27,6 +27,7 @@ class Journal(object):
 
     Attributes:
         first: the position of the first call that the job must make.
+        has_unreturnable: whether a value can go neither into a part nor into the job's result.
     """
 
     def __init__(self, path):
@@ -34,7 +35,8 @@ class Journal(object):
         self._descriptor = os.open(path, os.O_RDWR | getattr(os, "O_BINARY", 0))
         self._identity = self._identity_now()
         self._is_broken = False
-        self.first = int(read(self._descriptor, 32))
+        self.has_unreturnable = False
+        self.first, self._limit = map(int, read(self._descriptor, 64).split())
 
     def add_value(self, value, pickled=None):
         """Add the next call's value. `pickled` is what values.dumps returns for it, if that is at hand."""
@@ -57,11 +59,16 @@ class Journal(object):
         if self._is_broken:
             return
         try:
-            record = parts.Record(kind, pickled or _pickle_of(value)).pack()
+            pickled = pickled or _pickle_of(value)
+            if len(pickled) > self._limit:
+                raise Unreturnable("the value is too large")
+            record = parts.Record(kind, pickled).pack()
             # A call may have closed all descriptors, and opened another file with this number.
             is_ours = self._identity_now() == self._identity
             self._is_broken = not is_ours or write(self._descriptor, record) < len(record)
-        except (EnvironmentError, MemoryError, Unreturnable):
+        except Unreturnable:
+            self._is_broken = self.has_unreturnable = True
+        except (EnvironmentError, MemoryError):
             self._is_broken = True
 
     def _identity_now(self):

@@ -206,6 +206,9 @@ class _Ended(object):
                 return
             if self._slot:
                 self._begin(self._position())
+            # Later values could not leave either. The program divides the job, and finds the faulty call.
+            if self._journal is not None and self._journal.has_unreturnable:
+                return
             self.last_pickle = None
             yield call
 

@@ -312,7 +312,7 @@ class Dispatcher(Owner):
         self._count({(task.work.name, "cancelled"): 1})
 
     def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
-        if isinstance(error, PyMWError) and end.status != ending.EXCEPTION:
+        if end.status != ending.EXCEPTION and isinstance(error, PyMWError):
             self._unread.add(task.work.name, error, task.submitted if task.work.map_name else None)
 
     def _cancel_work(self, task: Task) -> None:

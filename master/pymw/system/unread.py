@@ -19,7 +19,7 @@ import time
 from collections import defaultdict
 from dataclasses import dataclass
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, cast
 from weakref import WeakKeyDictionary, ref
 
 from pymw import terminal
@@ -124,9 +124,9 @@ def report_all() -> None:
 
 
 def _failure_of(error: BaseException | None) -> _Failure | None:
-    # The program's own subclass may be a dataclass, which has no hash.
-    if isinstance(error, PyMWError) and type(error).__hash__ is PyMWError.__hash__:
-        return _by_error.get(error)
+    # The program's own class may refuse the attribute that `isinstance` reads, or have no hash.
+    if issubclass(type(error), PyMWError) and type(error).__hash__ is PyMWError.__hash__:
+        return _by_error.get(cast(PyMWError, error))
     return None
 
 

@@ -3,13 +3,17 @@
 import hashlib
 import pickle
 from contextlib import suppress
+from types import SimpleNamespace
 
 import pymw
 import pytest
+from pymw.boinc.protocol.abilities import Piece
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.dispatching.printed_output import PrintedOutput
 from pymw.dispatching.screen import screen
+from pymw.interfaces.boinc import part_reader
 from pymw.interfaces.packing.calls_per_job import Group, Sizes
+from pymw.interfaces.packing.parts import Parts
 from pymw.runs import at_project
 from pymw_worker import names
 from pymw_worker.formats import container, log, parts
@@ -225,3 +229,14 @@ def test_only_a_job_that_is_cut_off_in_vain_gets_advice(project, running, new_cl
         worker.abort()
         change(project, "UPDATE result SET worked = 7000, cause = 'left' WHERE name = ?", worker.name)
     assert ("cut off" in why(project), "chunksize=1" in why(project)) == (not in_parts, not in_parts)
+
+
+def test_a_server_cannot_send_pieces_without_end():
+    data, of_job = bytes(1 << 20), Parts()
+
+    def pieces(after):
+        assert after["job"] < 2000, "the program is still reading"
+        return [Piece("job", after["job"] + 1, "part", False, 1, data)]
+
+    part_reader._read(SimpleNamespace(pieces=pieces), {"job": of_job})
+    assert 0 < of_job.nbytes <= 1 << 30

@@ -46,8 +46,7 @@ def _read(backend: Backend, parts: dict[str, Parts]) -> None:
 
 
 def _read_together(backend: Backend, parts: dict[str, Parts]) -> None:
-    while parts:
-        after = {name: each.last_piece for name, each in parts.items()}
+    while after := {name: each.last_piece for name, each in parts.items() if each.has_room}:
         new = [each for each in backend.pieces(after) if each.number > after.get(each.job, each.number)]
         if not new:
             return

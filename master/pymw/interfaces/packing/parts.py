@@ -20,6 +20,8 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 _STREAMS = ("stdout", "stderr")
+_MOST_BYTES = 1 << 30  # of one job's pieces, as of a result: a server could send them without end
+_PIECE_BYTES = 1024  # what each piece counts besides its data
 
 log = logging.getLogger("pymw")
 
@@ -42,11 +44,17 @@ class Parts:
 
     def __init__(self) -> None:
         self.last_piece = self.calls = self.nbytes = 0
+        self._room = _MOST_BYTES
         self._lock = threading.Lock()
         self._unfinished: dict[str, list[bytes]] = {}  # pieces, by part
         self._untaken: dict[int, DeliveredCall] = {}  # by position
         self._unshown = dict.fromkeys(_STREAMS, "")
         self._printed: dict[tuple[str, str], int] = {}  # bytes, by series and stream
+
+    @property
+    def has_room(self) -> bool:
+        """Whether further pieces should be fetched."""
+        return self._room > 0
 
     def add(self, piece: Piece) -> None:
         """Add a piece, unless it was added before."""
@@ -55,6 +63,7 @@ class Parts:
                 return
             self.last_piece = piece.number
             self.nbytes += len(piece.data)
+            self._room -= len(piece.data) + _PIECE_BYTES
             self._unfinished.setdefault(piece.part, []).append(piece.data)
             if not piece.is_last:
                 return

@@ -1,7 +1,7 @@
 """The database of every earlier release becomes one of today's, and keeps what it has.
 
 earlier/databases.tar.xz has the database of a project in use, as each release left it, named by its commit.
-ead91b51 has the last additions to version 2.
+ead91b51 has the last additions to version 2, and f6b01b84 has converted that database to version 3.
 """
 
 import random
@@ -22,7 +22,17 @@ from tests.embedded import invariants
 
 pytestmark = pytest.mark.moderate
 
-RELEASES = ("9bcab69", "a93e751", "1453d054", "5fd31074", "536ece46", "55ac0e7b", "e9a0bb05", "ead91b51")
+RELEASES = (
+    "9bcab69",
+    "a93e751",
+    "1453d054",
+    "5fd31074",
+    "536ece46",
+    "55ac0e7b",
+    "e9a0bb05",
+    "ead91b51",
+    "f6b01b84",
+)
 UNUSED = {"pace", "program.heard", "host.availability"}
 # Other tests show where their values go.
 REPLACED = {"learned", "suspension", "postponement", "account.authenticator", "account.weak"}

@@ -3,6 +3,7 @@
 app_version_1.4.0.tar.xz is from commit e9a0bb05:
 `pymw-package --platform x86_64-pc-linux-gnu --interpreter none --app-version 1.40`.
 app_version_1.5.0.tar.xz is from commit 5cebfebe, with `--app-version 1.50`.
+app_version_1.6.0.tar.xz is from commit f6b01b84, with `--app-version 1.60`.
 """
 
 import platform
@@ -19,7 +20,8 @@ from tests.support.archives import extract
 from tests.support.packages import Packages
 
 HERE = Path(__file__).parent
-# Its maps need an initializer, large data, a file that changes, and output files.
+# Its maps need an initializer, large data, a file that changes, and output files. The last one has
+# jobs of several calls, which these workers cannot deliver in parts.
 PROGRAM = """
 import sys
 from pathlib import Path
@@ -40,6 +42,7 @@ with pymw.Pool(2, prepare, (100,), interface="boinc", project=sys.argv[1], files
     for factor in (1, 2, 3):
         Path("factor.txt").write_text(str(factor))
         print(pool.map(scaled, range(4)), Path("value3.txt").read_text())
+    assert pool.map(abs, range(0, -500, -1)) == list(range(500))
     try:
         pool.apply(scaled, (len(LARGE),))
     except IndexError:
@@ -49,7 +52,7 @@ with pymw.Pool(2, prepare, (100,), interface="boinc", project=sys.argv[1], files
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.parametrize(("release", "number"), [("1.4.0", "1.40"), ("1.5.0", "1.50")])
+@pytest.mark.parametrize(("release", "number"), [("1.4.0", "1.40"), ("1.5.0", "1.50"), ("1.6.0", "1.60")])
 def test_a_released_app_version_runs_several_maps_as_guests(
     release: str, number: str, boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:

@@ -259,7 +259,7 @@ def _warn_of_whole_process(workers: Workers, snapshot: Snapshot, imported: set[s
             f"the program's locale makes {encoding} the default encoding of text files, but not in tasks: "
             "pass encoding= to open(), or choose a locale with UTF-8"
         )
-    if workers.gets_environment:
+    if workers.is_local or workers.gets_environment:
         return
     for name in whole_process.assigned_variables(imported):
         if name not in snapshot.code.names:  # then the function sets it, or has had the warning above

@@ -92,7 +92,7 @@ def test_the_bytes_are_the_same_each_time_and_hold_no_trace_of_the_machine(
         ((1980, 1, 1, 0, 0, 0), zipfile.ZIP_STORED, 3)
     }
     assert {Path(m.filename).suffix for m in members} == ({".py", ".pyc"} if embedded else {".py"})
-    assert str(Path.home()).encode() not in data
+    assert str(Path.home()).encode() not in data.replace(b"/proc/self/root", b"")  # which is no home
 
 
 def test_a_whole_archive_is_good(archive: Path) -> None:

@@ -166,6 +166,7 @@ def test_the_project_s_facts_are_public(http: httpx.Client, tmp_path: Path) -> N
         "pythons": [{"embedded": "", "found": "2.5-"}],
         "messages": True,
         "output_files": True,
+        "shared_disk": True,
         "cores": 0,
         "runtimes": ["", "wasi"],
         "gpus": ["", "opencl", "webgpu", "cuda"],

@@ -6,7 +6,11 @@ from tests.reach.roots import Foreign
 from tests.support.wine import Wine
 
 # Under Wine, Python does not start if a standard stream is a file that Linux has opened, as the client's are.
-WITH_PIPES = '#!/bin/bash\nexec wine "$@" < <(:) > >(cat >&2) 2>&1\n'
+# And Wine does not know the client's process id, so a worker would take it for dead after ten seconds.
+WITH_PIPES = """#!/bin/bash
+[ ! -f init_data.xml ] || sed -i '/<client_pid>/d' init_data.xml
+exec wine "$@" < <(:) > >(cat >&2) 2>&1
+"""
 
 
 def prefix_with_wine(wine: Wine, folder: Path) -> list[str]:

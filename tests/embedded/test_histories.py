@@ -381,7 +381,10 @@ class History(RuleBasedStateMachine):
             SELECT name FROM result JOIN stay USING (name, host) WHERE stay.started IS NOT NULL
                 AND role != 'moved' AND host = (SELECT host FROM stay WHERE name = '{job.own.name}')""")
         step, guest = self.take_value(ask)
-        assert not started & self.names_of("SELECT name FROM result WHERE role = 'moved'")
+        # A heartbeat does take a started task from its computer if nobody needs its value.
+        assert not started & self.names_of("""
+            SELECT result.name FROM result JOIN workunit ON workunit.id = result.workunit
+            WHERE role = 'moved' AND canonical IS NULL AND error_mask = 0""")
         if not lose:
             job.held = guest
         if not lose and self.server.allowance is not None:

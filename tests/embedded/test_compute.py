@@ -6,6 +6,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import sys
 from contextlib import contextmanager
 from pathlib import Path
 from types import SimpleNamespace
@@ -201,7 +202,7 @@ def test_on_windows_boinccmd_is_told_the_password(stand_ins: Path, tmp_path: Pat
 
 def test_on_a_mac_the_server_says_that_it_cannot_compute(project: Project, monkeypatch, capsys) -> None:
     for module in (project_serve, project_serve.client_programs):
-        monkeypatch.setattr(module, "sys", SimpleNamespace(platform="darwin"))
+        monkeypatch.setattr(module, "sys", SimpleNamespace(platform="darwin", stderr=sys.stderr))
     assert main(["project", "serve", str(project.folder), "--compute"]) == 2
     assert re.search("--compute does not work here.* on a Mac: .*Add project", capsys.readouterr().err)
 

@@ -62,7 +62,7 @@ def test_what_is_seldom_imported_travels_as_source(tmp_path: Path) -> None:
     library.write(modules, library.RUNNING, tmp_path / "library.zip", lambda step: None)
     with zipfile.ZipFile(tmp_path / "library.zip") as file:
         assert file.read("xml/dom/minidom.py") == b"\nx = 1\n"
-        assert file.read("pdb.py") == b"def call():\n pass\n"
+        assert file.read("pdb.py") == b'def call():\n ""\n'
         assert sorted(file.namelist())[:2] == ["os.pyc", "package/__init__.pyc"]
 
 

@@ -155,3 +155,10 @@ def test_pymw_retry_runs_no_call_in_another_place(
     with closing(again.Again(again.interface_of(run, {}), run)) as retry, refusal:
         (task,) = retry.submit_failed()
         assert task.cancel() and task.options.place == failed.options.place
+
+
+def test_a_new_computer_gets_no_queue_that_would_end_its_stays(submit, new_client) -> None:
+    """In a second study, the project knows that the calls are short."""
+    for number in range(10):
+        submit(f"study_{number}", shared_disk="home", rsc_fpops_est=1e8)
+    assert len(new_client(platforms=SHARING, ncpus=2).ask(seconds=50_000).tasks()) == 2

@@ -61,6 +61,9 @@ def would_be_taken_back(db: sqlite3.Connection, host: Host, now: float) -> bool:
     workunit = learning.Estimates(db, host).apply(jobs.read(row["job"]))
     if not fitting.may_carry(workunit, host.fpops):
         return False
+    # Only scripts' computers get these, and they stay. A queue with effects would end each of their stays.
+    if workunit.shared_disk:
+        return True
     return learning.is_unknown(workunit) or db.execute(_STAYS_ELSEWHERE, (host.id,)).fetchone() is not None
 
 

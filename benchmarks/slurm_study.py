@@ -23,7 +23,7 @@ from tests.support.waiting import wait_for
 STUDY = """
 import subprocess, sys, tempfile, time
 
-JOBS, PROCESSORS = 2, 4
+JOBS, PROCESSORS = 4, 2  # a join script lends no more processors than the machine really has
 
 def simulate(number):
     time.sleep(0.1)
@@ -56,7 +56,7 @@ def on_dask(numbers):
     cluster = SLURMCluster(
         cores=PROCESSORS,
         processes=PROCESSORS,
-        memory="4GB",
+        memory="2GB",
         shebang="#!/bin/bash",
         scheduler_options={"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"},
         worker_extra_args=["--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0"],

@@ -98,15 +98,15 @@ def delivered_calls(db: sqlite3.Connection, prefix: str) -> dict[str, int]:
 
 def pieces(db: sqlite3.Connection, after: Mapping[str, int]) -> list[Piece]:
     """Return the next pieces of some jobs, given the number of the last one that was read of each."""
-    found, nbytes = list[Piece](), 0
+    unread, nbytes = list[Piece](), 0
     for job, number in after.items():
         for row in db.execute(_PIECES, (job, number)):
             part = f"{row['result']}_{row['part']}"
-            found.append(Piece(job, row["id"], part, bool(row["is_last"]), row["host"], row["data"]))
+            unread.append(Piece(job, row["id"], part, bool(row["is_last"]), row["host"], row["data"]))
             nbytes += len(row["data"]) + _ROW
             if nbytes >= _AT_ONCE:
-                return found
-    return found
+                return unread
+    return unread
 
 
 def exist(db: sqlite3.Connection, workunit: int) -> bool:

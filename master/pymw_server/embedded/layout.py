@@ -3,7 +3,7 @@
     pymw_project.toml      settings, for the owner to edit
     project.sqlite         accounts, computers, jobs (with -wal and -shm while it is open)
     project.sqlite.version2
-                           the database of an earlier PyMW, as it was before its upgrade (or version1)
+                           the database of an earlier PyMW, as it was before its upgrade (2 is its format)
     server.lock            held by the one server
     backup.lock            held while a backup is written, or a key is replaced
     server.bell            the port on loopback at which the server and programs wake each other

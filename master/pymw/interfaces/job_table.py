@@ -177,6 +177,10 @@ class JobTable:
         """Return whether a job makes calls of the run that this program has not submitted."""
         return self._unclaimed[job.name] > 0
 
+    def is_needed_later(self, job: Job) -> bool:
+        """Return whether a job would stay in the project if it were replaced, for a later program's calls."""
+        return self.has_unclaimed_calls(job) or len(job.open_calls()) < len(job.calls)
+
     def in_project(self) -> set[str]:
         """Return the jobs that the project may still run: also cancelled ones, until it knows that."""
         with self.lock:

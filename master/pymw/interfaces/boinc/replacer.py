@@ -25,6 +25,11 @@ from pymw.system import doubts
 from pymw.tasks.options import Options
 
 _MOST_AT_A_TIME = 10 * PORTION  # jobs; results are collected between two such steps
+_NOT_IN_PART = (
+    "waiting calls with shared_disk=True or network=True keep their earlier options, because they travel "
+    "with calls that this start has not asked for, and must not run twice: to change that, ask for all "
+    "calls, or withdraw them with `pymw cancel`"
+)
 
 log = logging.getLogger("pymw")
 
@@ -127,11 +132,11 @@ class Replacer:
         return [job for job in jobs if states.get(job.name) is JobState.UNSENT]
 
     def _outdated(self, jobs: list[Job]) -> list[Job]:
-        """Return the jobs that lack a term which they would get now."""
+        """Return the jobs that lack a term which they would get now, and that may be replaced."""
         known: dict[tuple[str, Options], Terms] = {}
         outdated = []
         for job in jobs:
-            options = _options_of(job)
+            calls, options = job.open_calls(), _options_of(job)
             try:
                 is_outdated = any(terms - job.terms for terms in self._terms_now(job, options, known))
             except NotReadyError:
@@ -139,13 +144,19 @@ class Replacer:
                 continue
             except InterfaceError:  # its file of packages has been removed, for example
                 is_outdated = False
-            if is_outdated:
+            if is_outdated and self._would_repeat_effects(job):
+                self._warnings.warn(_NOT_IN_PART, show=doubts.log)
+            elif is_outdated:
                 outdated.append(job)
                 continue
             with self._table.lock:
-                if _options_of(job) == options:  # otherwise `renew` has just raised a new doubt
+                if job.open_calls() == calls and _options_of(job) == options:  # or there is a new doubt
                     self._table.clear_doubt([job])
         return outdated
+
+    def _would_repeat_effects(self, job: Job) -> bool:
+        """Return whether calls with effects would run both in a job and in its replacement."""
+        return job.task.options.has_effects and self._table.is_needed_later(job)
 
     def _terms_now(
         self, job: Job, of_calls: list[Options], known: dict[tuple[str, Options], Terms]

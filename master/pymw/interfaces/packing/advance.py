@@ -91,9 +91,7 @@ class Reserve:
         return old, calls
 
     def _may_replace(self, job: Job) -> bool:
-        """Return False for a job that would stay all the same, because a later program needs it."""
-        is_shared = self._table.has_unclaimed_calls(job) or len(job.open_calls()) < len(job.calls)
-        return job.stage is Stage.SENT and not is_shared
+        return job.stage is Stage.SENT and not self._table.is_needed_later(job)
 
     def _review(self, group: Group, limits: Limits) -> None:
         """Find the first job of a wrong size. All later ones are outdated too, so that the order is kept."""

@@ -8,6 +8,8 @@ A wrong guess at the exit (loop_exits.py) must be harmless, so these rules hold:
 
 * A repeated map takes over the unread calls. Calls whose values were read are computed anew, because they may
   draw random numbers. Only after Ctrl-C are these values reused, and the program says so.
+* A call with effects may have begun, and have read files that the program has rewritten since. After `break`,
+  a repeated call therefore cancels it, and is computed anew. After other exits the program says so.
 * Other calls, or a master that is closed, cancel the marked calls. But after a known exception, the promised
   ones stay.
 * Marked calls go behind those that the program waits for (runs/left_calls.py).
@@ -41,6 +43,14 @@ class Identity(NamedTuple):
     ordinal: int
 
 
+class Reuse(Enum):
+    """Why a map gets values that the program may not expect."""
+
+    READ = auto()  # the program had read them before Ctrl-C
+    SHARED = auto()  # a paused loop continues, and a repeated map has read them
+    EFFECTS = auto()  # their calls have effects, and may have begun before the map was repeated
+
+
 class Listener(Protocol):
     """Acts on what the marks decide. It is never called with their lock held."""
 
@@ -50,8 +60,8 @@ class Listener(Protocol):
     def cancel(self, tasks: list[Task]) -> None:
         """Cancel tasks, in this order."""
 
-    def tell_reuse(self, is_shared: bool) -> None:
-        """Say that the program gets values a second time; `is_shared` if a paused loop continues."""
+    def tell_reuse(self, reuse: Reuse) -> None:
+        """Say that the program gets values of another map."""
 
 
 class _State(Enum):
@@ -82,7 +92,7 @@ class Marks:
         self._left: dict[Series, None] = {}  # of which it is not decided whether their tasks are cancelled
         self._unsettled: dict[Series, None] = {}  # the same, whether their read calls are freed
         self._uncaught = loop_exits.last_uncaught()
-        self._has_told_reuse = False
+        self._told: set[Reuse] = set()
 
     # Questions.
 
@@ -143,17 +153,38 @@ class Marks:
         with self.lock:
             while self._unsettled:
                 self._settle_read(self._unsettled.popitem()[0])
-            identity = self._take_free(call_key)
-            if identity is None:
-                # Counting only equal calls keeps the keys independent of the order of submission.
-                ordinal = self._equal_calls.get(call_key, 0)
-                self._equal_calls[call_key] = ordinal + 1
-                return Identity(call_key, ordinal), False
-            is_news = identity in self._read_before and not self._has_told_reuse
-            self._has_told_reuse = self._has_told_reuse or is_news
-        if is_news:
-            self.listener.tell_reuse(is_shared=False)
+            free = self._take_free(call_key)
+        if free is None:
+            return self._new_identity(call_key), False
+        identity, loop = free
+        if loop.has_effects and loop.exit is Exit.BREAK:
+            self._cancel_repeated(identity)
+            return self._new_identity(call_key), False
+        if identity in self._read_before:
+            self._tell_once(Reuse.READ)
+        if loop.has_effects:
+            self._tell_once(Reuse.EFFECTS)
         return identity, True
+
+    def _new_identity(self, call_key: bytes) -> Identity:
+        # Counting only equal calls keeps the keys independent of the order of submission.
+        with self.lock:
+            ordinal = self._equal_calls.get(call_key, 0)
+            self._equal_calls[call_key] = ordinal + 1
+        return Identity(call_key, ordinal)
+
+    def _cancel_repeated(self, identity: Identity) -> None:
+        """Cancel a marked task, even one of a Pool: it would overwrite the files of its repetition."""
+        if (task := self.take_over(identity)) is not None:
+            task.record.is_promised = False  # the user loses no call, so there is nothing to tell
+            self.listener.cancel([task])
+
+    def _tell_once(self, reuse: Reuse) -> None:
+        with self.lock:
+            is_news = reuse not in self._told
+            self._told.add(reuse)
+        if is_news:
+            self.listener.tell_reuse(reuse)
 
     def _settle_read(self, loop: Series) -> None:
         """Free the calls whose values were read, if Ctrl-C has ended the loop. A later one says nothing."""
@@ -161,14 +192,14 @@ class Marks:
             self._read_before.update(loop.read)
             self._set_free(loop, loop.read)
 
-    def _take_free(self, call_key: bytes) -> Identity | None:
+    def _take_free(self, call_key: bytes) -> tuple[Identity, Series] | None:
         while ordinals := self._free_ordinals.get(call_key):
             identity = Identity(call_key, heapq.heappop(ordinals))
             if not ordinals:
                 del self._free_ordinals[call_key]
             if (loop := self._free.pop(identity, None)) is not None:
                 loop.hand_on(identity)
-                return identity
+                return identity, loop
         return None
 
     def take_over(self, identity: Identity) -> Task | None:
@@ -233,11 +264,11 @@ class Marks:
 
     def begin(self) -> None:
         """Note that a new loop begins, which has not heard of reused values yet."""
-        self._has_told_reuse = False
+        self._told.clear()
 
     def add(self, loop: Series, is_final: bool) -> None:
         """Mark a loop's tasks, and free the calls whose values it has not read."""
-        self._has_told_reuse = False
+        self._told.clear()
         self._unsettled[loop] = None
         if is_final:
             self._left[loop] = self._watched[loop] = None
@@ -274,6 +305,7 @@ class Series:
         read, unread: Its calls, except those that a repeated map has taken over. The references are weak,
             because a task keeps its value in memory.
         call_keys: Those of all its calls.
+        has_effects: Whether its calls can read and change something outside of their folders.
         statement: The top-level code that has last asked for a value.
         exit: What has become known since then.
         unsubmitted: The calls that had not become tasks when the loop was left.
@@ -284,6 +316,7 @@ class Series:
         self.read: set[Identity] = set()
         self.unread: dict[Identity, weakref.ref[Task]] = {}
         self.call_keys: set[bytes] = set()
+        self.has_effects = False
         self.statement = loop_exits.current_statement()
         self.exit = Exit.BREAK
         self.unsubmitted = Dependence()
@@ -319,6 +352,7 @@ class Series:
         identity = task.record.identity
         self.unread[identity] = weakref.ref(task)
         self.call_keys.add(identity.call_key)
+        self.has_effects = self.has_effects or task.options.has_effects
         if not self._has_other_calls:
             self._has_other_calls = all(identity.call_key not in loop.call_keys for loop in self._earlier)
 
@@ -352,7 +386,7 @@ class Series:
             self._marks.take_back(self, handed_on)
         self._marks.listener.note_marks()
         if handed_on:
-            self._marks.listener.tell_reuse(is_shared=True)
+            self._marks.listener.tell_reuse(Reuse.SHARED)
 
     def note_read(self, piece: int) -> None:
         """Record that the program gets the values or the exception of a piece."""

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from pymw.boinc.protocol.jobs import LOWEST_PRIORITY
-from pymw.dispatching.marks import Marks
+from pymw.dispatching.marks import Marks, Reuse
 from pymw.interfaces.base import Task
 from pymw.runs import promise
 from pymw.system import doubts
@@ -26,6 +26,11 @@ _SHARED = (
     "an interrupted map of the run {} continues, although a repeated map has taken over its calls, so it "
     "reuses the values of that map: if you need new ones, such as random samples, start another map"
 )
+_BEGUN = (
+    "a repeated map of the run {} takes over calls with shared_disk=True or network=True that may have begun "
+    "earlier: if you have changed their input files since, map them once more"
+)
+_MESSAGES = {Reuse.READ: _REUSED, Reuse.SHARED: _SHARED, Reuse.EFFECTS: _BEGUN}
 
 
 class LeftCalls:
@@ -52,10 +57,9 @@ class LeftCalls:
         self.is_unordered = True
         self._changed()
 
-    def tell_reuse(self, is_shared: bool) -> None:
+    def tell_reuse(self, reuse: Reuse) -> None:
         """As in marks.Listener."""
-        message = _SHARED if is_shared else _REUSED
-        doubts.log(visible(message.format(self._folder)))
+        doubts.log(visible(_MESSAGES[reuse].format(self._folder)))
 
     def cancel(self, tasks: list[Task]) -> None:
         """As in marks.Listener."""

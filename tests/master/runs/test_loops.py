@@ -250,3 +250,65 @@ def test_a_start_reads_each_result_once_although_its_calls_arrive_little_by_litt
 
     assert len(set(pymw.Master("boinc", **world.options).map(draw, calls()))) == 300
     assert len(world.project.fetched) == len(set(world.project.fetched))
+
+
+@pytest.fixture
+def with_effects(world):
+    world.options["network"] = True
+
+
+@pytest.mark.usefixtures("with_effects")
+def test_after_a_break_no_call_with_effects_has_a_value_from_before_its_map(world, mapping):
+    leave(world, partial(mapping, CALLS))
+    world.project.finish_next(2)
+    world.tick()
+    world.project.finish_next(2)  # the program has not heard of these
+    from_old_inputs = set(world.project.computed)
+    assert len(from_old_inputs) > 5
+    assert len(set(mapping(CALLS)) - from_old_inputs) == len(CALLS)
+    assert len(world.project.computed) == len(from_old_inputs) + len(CALLS)
+    assert not world.project.open_calls() and not world.said(WITHDRAWN)
+
+
+@pytest.mark.usefixtures("with_effects")
+def test_the_next_start_gives_each_map_with_effects_its_own_values(world):
+    def program():
+        with pymw.Master("boinc", **world.options) as master:
+            values = master.map(draw, CALLS)
+            world.settle()
+            world.project.finish_next(None)
+            world.settle()
+            any(values)
+            del values
+            return list(master.map(draw, CALLS))
+
+    first = program()
+    assert program() == first and min(serial for _, serial in first) > len(CALLS)
+
+
+@pytest.mark.usefixtures("with_effects")
+@pytest.mark.parametrize("error", [NameError, KeyboardInterrupt])
+def test_after_an_exception_a_map_says_that_it_takes_over_calls_with_effects(world, mapping, error):
+    leave(world, partial(mapping, CALLS), error)
+    list(mapping(CALLS))
+    assert world.said("may have begun") == 1 and len(world.project.computed) <= len(CALLS) + 5
+
+
+@pytest.mark.usefixtures("with_effects")
+@pytest.mark.parametrize("asks_for_rest", [False, True])
+def test_a_job_with_effects_is_replaced_whole_or_not_at_all(world, master, asks_for_rest):
+    master.map(draw, range(200, 500))
+    world.tick()
+    world.project.finish_next()
+    world.settle()
+    master.detach()
+    waiting, old_jobs = world.project.open_calls(), set(world.project.open_jobs())
+
+    second = pymw.Master("boinc", memory=700 << 20, **world.options)
+    second.map(draw, range(200, 300))
+    world.settle()
+    if asks_for_rest:
+        second.map(draw, range(300, 500))
+        world.settle()
+    assert world.project.open_calls() == waiting and world.said("keep their earlier options") == 1
+    assert old_jobs.isdisjoint(world.project.open_jobs()) == asks_for_rest

@@ -1,5 +1,6 @@
 """A job of several calls sends the finished ones in its heartbeats, and begins where its project says."""
 
+import io
 import pickle
 
 import pytest
@@ -7,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, log, outcome, parts
+from pymw_worker.formats import container, journal, log, outcome, parts
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer
 
@@ -26,9 +27,16 @@ def wait():
     while not os.path.exists("../enough"):
         time.sleep(0.01)
 
+def note(word):
+    with open("../notes", "a") as notes:
+        print(word, file=notes)
+    print(word)
+    return open("../notes").read().split()
+
 def task(expressions, in_parts=True):
     return Calls(lambda text: eval(text))([(each,) for each in expressions], None, False, True, in_parts)
 """
+DAMAGE = "from pymw_worker.supervisor.job_layers import JobLayers;JobLayers.were_damaged=lambda _:True"
 
 
 class Receiver(ScriptedProject):
@@ -172,6 +180,74 @@ def test_a_job_with_a_range_continues_from_its_checkpoint(carriers, project):
     assert value_in(carrier.hear("own_0", messages.DONE)) == (1, [pid, "saved", [3], None], {})
 
 
+@pytest.mark.parametrize(("is_guest", "keep"), [(False, ""), (False, "first"), (True, ""), (True, "first")])
+def test_no_call_runs_again_after_a_crash(carriers, is_guest, keep):
+    calls = ["0", "note('a')", "note('b') + 1", "os.abort()", "note('c')", "os._exit(0)", "note('d')"]
+    if is_guest:
+        carrier = carriers().begin()
+        job = as_guest(carrier, 1, calls, keep=keep)
+    else:
+        carrier, job = as_own_task(carriers, 1, calls, keep=keep).begin(), "own_0"
+    done = carrier.hear(job, messages.DONE)
+    _, values, failures = value_in(done)
+    assert values == [["a"], None, None, list("abc"), None, list("abcd")]
+    assert [failures[position][0] for position in (2, 3, 5)] == ["TypeError", "(crashed)", "(crashed)"]
+    assert log_in(done).stdout == b"a\nb\nc\nd\n"
+
+
+def stop_at_the_wait(carrier):
+    """End the worker as a shutdown does, and let its next run pass the wait; return the journal's path."""
+    waiting = waiting_file(carrier)
+    carrier.process.terminate()
+    carrier.attend(carrier.ended, "the worker to end")
+    waiting.with_name("enough").touch()
+    (path,) = waiting.parent.glob("*.jnl")
+    return path
+
+
+def notes_at_the_end(carrier):
+    _, values, _ = value_in(carrier.begin().hear("own_0", messages.DONE))
+    assert not list(carrier.slot.rglob("*.jnl"))
+    return "".join(values[-1])
+
+
+NOTES = ["note('a')", "note('b') + 1", "note('c')", "wait()", "note('d')"]
+
+
+@pytest.mark.parametrize("keep", ["", "first"])
+@pytest.mark.parametrize(("zeros", "expected"), [(0, "abcd"), (12, "abccd")])
+def test_a_restart_continues_after_the_last_intact_record(carriers, keep, zeros, expected):
+    carrier = as_own_task(carriers, 0, NOTES, keep=keep).begin()
+    path = stop_at_the_wait(carrier)
+    written = path.read_bytes()
+    path.write_bytes(written[: len(written) - zeros] + bytes(zeros))
+    assert notes_at_the_end(carrier) == expected
+
+
+def test_a_restart_continues_from_a_checkpoint_that_is_later_than_the_journal(carriers):
+    calls = ["note('a')", "note('b')", "checkpoint.save(1) or wait()", "note('c')"]
+    carrier = as_own_task(carriers, 0, calls).begin()
+    path = stop_at_the_wait(carrier)
+    path.write_bytes(path.read_bytes()[:-1])
+    assert notes_at_the_end(carrier) == "abc"
+
+
+def test_a_restart_repeats_the_failures_of_a_damaged_installation(carriers):
+    calls = ["note('a')", "note('b') + 1", "checkpoint.save(1) or wait()", "note('c')"]
+    carrier = as_own_task(carriers, 0, calls).begin(first=DAMAGE)
+    stop_at_the_wait(carrier)
+    assert notes_at_the_end(carrier) == "abbc"
+
+
+def test_a_journal_that_cannot_be_read_now_postpones_its_job(carriers):
+    carrier = as_own_task(carriers, 0, NOTES).begin()
+    stop_at_the_wait(carrier)
+    unreadable = "import os;from pymw_worker.formats import parts;parts.read_record=lambda *_:os.read(-1,1)"
+    carrier.begin(first=unreadable).attend(carrier.ended, "the worker to end")
+    assert (carrier.slot / "boinc_temporary_exit").exists()
+    assert notes_at_the_end(carrier) == "abcd"
+
+
 def test_a_call_that_takes_over_all_descriptors_gets_no_record_in_its_file(carrier):
     take_over = "[os.dup2(own, each) for own in [os.open('own', 66)] for each in range(3, own)] and 0"
     job = as_guest(carrier.begin(), 0, [take_over, "os.path.getsize('own')"])
@@ -179,8 +255,7 @@ def test_a_call_that_takes_over_all_descriptors_gets_no_record_in_its_file(carri
 
 
 def test_no_exception_leaves_a_computer_whose_layers_are_damaged(carrier, project):
-    damage = "from pymw_worker.supervisor.job_layers import JobLayers;JobLayers.were_damaged=lambda _:True"
-    as_guest(carrier.begin(first=damage), 0, ["1 / 0", "wait()"])
+    as_guest(carrier.begin(first=DAMAGE), 0, ["1 / 0", "wait()"])
     waiting_file(carrier)
     beats = len(project.asks)
     carrier.attend(lambda: len(project.asks) > beats + 3, "further heartbeats")
@@ -220,13 +295,30 @@ def test_a_piece_is_read_only_if_its_numbers_fit(first, end, size, offset, data)
             messages.read_ask(ask.pack())
 
 
-@given(
-    st.lists(st.sampled_from([b"value ", b"failure ", b"1\n", b"0\n", b"9" * 12, b"\n", b"\xff"])), st.text()
-)
-def test_any_part_is_read_whole_or_refused(words, first):
-    members = {"records": b"".join(words), "log": log.pack({}, b"", b"")}
+RECORDS = st.lists(st.builds(parts.Record, st.sampled_from([parts.VALUE, parts.FAILURE]), st.binary()))
+WORDS = st.lists(st.sampled_from([b"value ", b"failure ", b"1\n", b"0\n", b"9" * 12, b"\n", b"\xff"]))
+
+
+@given(RECORDS, st.just([]) | WORDS, st.integers(0, 10**9 - 1) | st.text())
+def test_any_part_is_read_whole_or_refused(records, words, first):
+    packed = b"".join([record.pack() for record in records] + words)
+    members = {"records": packed, "log": log.pack({}, b"", b"")}
     try:
-        part = parts.read(container.pack(parts.KIND, {"first": first or "0"}, members))
+        part = parts.read(container.pack(parts.KIND, {"first": str(first)}, members))
     except FormatError:
+        assert words or isinstance(first, str), "a sound part was refused"
         return
-    assert part.first >= 0 and b"".join(record.pack() for record in part.records) == members["records"]
+    assert part.first == int(first) >= 0
+    assert b"".join(record.pack() for record in part.records) == packed
+
+
+@given(RECORDS.filter(bool), st.integers(0, 10**9), st.data())
+def test_a_journal_is_read_up_to_its_first_damage(records, first, data):
+    entries = [bytearray(journal.pack(record, position)) for position, record in enumerate(records, first)]
+    intact = data.draw(st.integers(0, len(records)))
+    for entry in entries[intact:][:1]:
+        entry[data.draw(st.integers(0, len(entry) - 1))] ^= data.draw(st.integers(1, 255))
+    written = b"".join(entries)
+    read = [vars(record) for _, record in journal.records(io.BytesIO(written), first, 1 << 20)]
+    assert read == [vars(record) for record in records[:intact]]
+    assert not list(journal.records(io.BytesIO(written), first + 1, 1 << 20))

@@ -7,7 +7,7 @@ import unittest
 import pymw_worker
 import running
 from pymw_worker import names, text
-from pymw_worker.formats import bundle, outcome, parts
+from pymw_worker.formats import bundle, journal, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
 
@@ -99,23 +99,25 @@ class Calls(running.TaskCase):
         self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], 600.0)[0], [1])
         self.assertEqual(self.run_calls("one = abs\n", [1, 2, 3], None)[0], [1, 2, 3])
 
-    def test_a_job_begins_where_its_journal_says_and_adds_its_calls_to_it(self):
+    def test_a_job_begins_where_its_journal_says_and_continues_after_it(self):
         source = (
-            "from pymw_worker.system import durable\n"
             "def one(x):\n"
-            "    return x or durable.read_plain('../pymw_journal')\n"
+            "    note(x)\n"
+            "    if x == 3 and noted().count('3') == 1:\n"
+            "        os._exit(9)\n"
+            "    return [6 // x]\n"
             "task = pymw_calls.Calls(one)\n"
         )
-        durable.write_in_place(self.path(names.JOURNAL), text.to_bytes("1 1000\n"))
-        call = ([(9,), (10,), ([2],), (0,)], None, False, False, True), {}
-        running.finish(self.start_bundle(bundle_of(source), pickle.dumps(call, 2)))
+        durable.write_in_place(self.path(names.JOURNAL), text.to_bytes("1 10000\n"))
+        call = ([(9,), (1,), (0,), (3,)], None, False, False, True), {}
+        for _ in range(3):
+            running.finish(self.start_bundle(bundle_of(source), pickle.dumps(call, 2)))
         first, values, failures = pickle.loads(outcome.read(self.path(names.OUTCOME)).value_bytes)
-        self.assertEqual((first, values[:2], failures), (1, [10, [2]], {}))
-        journal = text.BytesIO(values[2])
-        journal.readline()
-        for value in values[:2]:
-            self.assertEqual(pickle.loads(parts.read_record(journal, 100).pickle), value)
-        self.assertFalse(os.path.exists(self.path(names.JOURNAL)))
+        self.assertEqual((first, values, failures[2][0]), (1, [[6], None, [2]], "ZeroDivisionError"))
+        self.assertTrue("in call 3 of this job:\nTraceback" in self.traceback())
+        self.assertEqual(self.notes(), ["1", "0", "3", "3"])
+        written = text.BytesIO(durable.read_bytes(journal.path_beside(self.path(names.CHECKPOINT))))
+        self.assertEqual([position for position, _ in journal.records(written, 1, 10000)], [1, 2, 3])
 
     def test_what_a_function_keeps_and_changes_is_returned_as_it_was(self):
         source = "seen = []\ndef one(x):\n    seen.append(x)\n    return seen\n"

@@ -1,7 +1,13 @@
-"""Cuts parts from the journal of a running job (task_process/journal.py). It unpickles nothing."""
+"""Cuts parts from the journal of a running job, and prepares it for a restart. It unpickles nothing.
+
+A failure in the journal may be that of a damaged Python or layer, which a later start repairs. So it counts,
+for a part and for a restart, only when the computer has passed a check after it (JobState.checked).
+"""
+
+import os
 
 from pymw_worker import names
-from pymw_worker.formats import log, parts
+from pymw_worker.formats import journal, log, parts
 from pymw_worker.supervisor import deliver, workspace
 from pymw_worker.system import durable
 
@@ -9,16 +15,43 @@ _PART_BYTES = 1 << 18  # after which a part takes no further call
 _LARGEST_RECORD = 1 << 28  # bytes, if the job states no limit
 _DRAIN = 0.005  # seconds for the output that the calls have printed before they ended
 _CHECK_PAUSE = 20  # times the duration of the last check of the computer, which reads many files
+_NO_OUTPUT = "".encode("ascii"), 0
 
 
-def create(slot, first, limit):
-    """Give the job's next process an empty journal for a JournalReader. Raises EnvironmentError."""
+def prepare(slot, files, first, limit):
+    """Ask the job's next process for a journal, and remove the end that does not count from an earlier one.
+
+    Raises EnvironmentError, and then leaves the journal as it is.
+
+    Args:
+        files, first, limit: as for JournalReader.
+    """
+    limit = limit or _LARGEST_RECORD
     workspace.remove(slot.path(names.JOURNAL))
-    durable.write_in_place(slot.path(names.JOURNAL), _head(first, limit))
+    durable.write_in_place(slot.path(names.JOURNAL), ("%d %d\n" % (first, limit)).encode("ascii"))
+    next_call = first
+    if os.path.lexists(files.journal):
+        next_call = _truncate(files, first, limit)
+    files.state.checked = min(files.state.checked, next_call)
 
 
-def _head(first, limit):
-    return ("%d %d\n" % (first, limit or _LARGEST_RECORD)).encode("ascii")
+def _truncate(files, first, limit):
+    """Keep only the records that count; return the position after them."""
+    next_call, size = first, 0
+    stream = durable.open_plain(files.journal, "r+b")
+    try:
+        for position, record in journal.records(stream, first, limit):
+            if _needs_check(files.state, position, record):
+                break
+            next_call, size = position + 1, stream.tell()
+        stream.truncate(size)
+    finally:
+        stream.close()
+    return next_call
+
+
+def _needs_check(state, position, record):
+    return record.kind == parts.FAILURE and position >= state.checked
 
 
 class JournalReader(object):
@@ -45,11 +78,40 @@ class JournalReader(object):
         self._stopwatch = stopwatch
         self._limit = limit or _LARGEST_RECORD
         self._is_damaged = is_damaged
-        self._offset = len(_head(first, limit))  # of the next record
+        self._offset = 0  # of the next record
         self._position = first  # of its call
         self._printed = [0, 0]  # the bytes of each stream before the next part
         self._last_cut = stopwatch.seconds()
         self._next_check = 0.0
+        self._earlier_output = [_NO_OUTPUT, _NO_OUTPUT]
+
+    def continue_after(self, earlier):
+        """Take over the output of an earlier process's JournalReader: its calls will not print again."""
+        self.series = earlier.series
+        self._printed = earlier._printed
+        self._last_cut = min(self._last_cut, earlier._last_cut)
+        self._earlier_output = [earlier.output(0, _DRAIN), earlier.output(1, _DRAIN)]
+
+    def output(self, stream, timeout):
+        """Return what Capture.finish does for stdout (0) or stderr (1), with that of earlier processes."""
+        earlier, earlier_cut = self._earlier_output[stream]
+        own, own_cut = self._captures[stream].finish(timeout)
+        total = earlier_cut + len(earlier) + own_cut + len(own)
+        kept = (earlier + own)[-log.KEPT :]
+        return kept, total - len(kept)
+
+    def check_failures(self):
+        """After the process has ended: decide whether its failures count. Raises EnvironmentError."""
+        end = None
+        stream = durable.open_plain(self._files.journal)
+        try:
+            for position, record in self._records(stream):
+                if _needs_check(self._files.state, position, record):
+                    end = position + 1
+        finally:
+            stream.close()
+        if end is not None and not self._check(end):
+            workspace.remove(self._files.checkpoint)  # it may have these failures too
 
     def next_part(self, delivered):
         """Return a Part with the next finished calls, except the job's first `delivered`; None if none is."""
@@ -58,7 +120,7 @@ class JournalReader(object):
             if not records or not self._may_leave(records):
                 return None
             part = parts.Part(self._position, records, self._log(len(records)))
-        except (EnvironmentError, MemoryError):  # the task removes the journal when it ends
+        except (EnvironmentError, MemoryError):  # the task may not have created the journal yet
             return None
         self._offset = end
         self._position += len(records)
@@ -67,22 +129,24 @@ class JournalReader(object):
     def _read(self, delivered):
         """Skip the calls that the project has; return the next records, and the offset after them."""
         records, end = [], self._offset
-        stream = durable.open_plain(self._files.path(names.JOURNAL))
+        stream = durable.open_plain(self._files.journal)
         try:
-            stream.seek(self._offset)
-            while end - self._offset < _PART_BYTES:
-                record = parts.read_record(stream, self._limit)
-                if record is None:
-                    break
+            for _, record in self._records(stream):
                 end = stream.tell()
                 if self._position < delivered:
                     self._offset = end
                     self._position += 1
                 else:
                     records.append(record)
+                if end - self._offset >= _PART_BYTES:
+                    break
         finally:
             stream.close()
         return records, end
+
+    def _records(self, stream):
+        stream.seek(self._offset)
+        return journal.records(stream, self._position, self._limit)
 
     def _may_leave(self, records):
         """Return False for records with a failure, until the computer has passed a check after it."""
@@ -91,10 +155,19 @@ class JournalReader(object):
         began = self._stopwatch.seconds()
         if self._next_check is None or began < self._next_check:
             return False
-        if self._is_damaged():
+        if not self._check(self._position + len(records)):
             self._next_check = None
             return False
         self._next_check = began + _CHECK_PAUSE * (self._stopwatch.seconds() - began)
+        return True
+
+    def _check(self, end):
+        """Return whether the computer is sound; the failures before this position then count."""
+        if self._is_damaged():
+            return False
+        state = self._files.state
+        state.checked = max(state.checked, end)
+        self._files.remember()
         return True
 
     def _log(self, calls):
@@ -112,7 +185,7 @@ class JournalReader(object):
 
     def _output(self, stream):
         """Return a stream's new lines, and the number of bytes before them."""
-        kept, cut = self._captures[stream].finish(_DRAIN)
+        kept, cut = self.output(stream, _DRAIN)
         start = max(cut, self._printed[stream])
         lines = kept[start - cut : kept.rfind("\n".encode("ascii")) + 1]
         self._printed[stream] = start + len(lines)

@@ -152,7 +152,7 @@ class Supervisor(object):
             return wasi_process.WasiProcess(*(common + (self._clock,)))
         for_python = common + (start, self._layers)
         # After a checkpoint in the job's own slot, the task continues there.
-        has_begun_in_slot = not self._workspace.state.kept and os.path.exists(self._workspace.checkpoint)
+        has_begun_in_slot = not self._workspace.state.kept and self._workspace.saved_work()
         if program and not has_begun_in_slot:
             from pymw_worker.supervisor import kept_runner
 
@@ -189,7 +189,8 @@ class Supervisor(object):
 
     def _refusal_after(self, error):
         """Return the Unloadable with which the job ends after an error; None if it is postponed."""
-        return postponing.refusal(error, self._slot, self._client, self.has_saved())
+        has_saved = self.has_saved() or bool(self._workspace.saved_work())
+        return postponing.refusal(error, self._slot, self._client, has_saved)
 
     def _refuse(self, refusal):
         """Deliver an Unloadable in the place of the task's outcome; return the exit code."""
@@ -245,7 +246,19 @@ class Supervisor(object):
             if self._tree is not None:
                 self._stop_process(end)
             self._tidy()
-        return self._act_on(end)
+        try:
+            return self._act_on(end)
+        finally:
+            if self.journal is not None and not self._has_delivered:
+                self._leave_journal()
+
+    def _leave_journal(self):
+        """Save what the job's next process needs to continue after the journal's calls."""
+        try:
+            self.journal.check_failures()
+        except EnvironmentError:  # there is no journal, or its unchecked failures will be repeated
+            return
+        self._remember(self._cpu())
 
     def _stop_process(self, end):
         """Kill the task's processes, unless they are paused for a later job."""
@@ -259,6 +272,7 @@ class Supervisor(object):
 
     def _act_on(self, end):
         """Do what follows from the way in which a process has ended; return what `_run_once` does."""
+        self._stopwatch.stop()
         if end == NO_ROOM or (end == ENDED and self._disk.has_run_out(self._tree.status)):
             return self._act_on_full_disk()
         if end == FREE_CARD:
@@ -348,7 +362,6 @@ class Supervisor(object):
             say(message)
 
     def _prepare(self):
-        self.journal = None
         if os.name == "nt" and self._slot.has_client:
             sandbox.open_slot(self._slot.folder)
         self._workspace.prepare(self._may_resume())
@@ -356,10 +369,11 @@ class Supervisor(object):
             self._keeper.tidy(self._workspace.state.kept)
         if not self._workspace.has_checkpoint:
             self._layers.begin_anew()
+            self.journal = None
         self._runner.prepare()
         self._crashes.announce()
         if self._first_call is not None:
-            journal_reader.create(self._slot, self._first_call, self._options.max_result)
+            journal_reader.prepare(self._slot, self._workspace, self._first_call, self._options.max_result)
         if self._keeper is not None:
             self._keeper.make_room(0)
         state = self._workspace.state
@@ -408,10 +422,19 @@ class Supervisor(object):
 
     def _open_journal(self):
         captures, limit = (self._stdout, self._stderr), self._options.max_result
+        earlier = self.journal
         self.journal = journal_reader.JournalReader(
             self._first_call, self._workspace, captures, self._stopwatch, limit, self._is_damaged
         )
         self.journal.packages = self._packages()
+        if earlier is not None:
+            self.journal.continue_after(earlier)
+
+    def _output(self):
+        """Return the job's stdout and stderr as in RunFacts, after its process has ended."""
+        if self.journal is not None:
+            return self.journal.output(0, OUTPUT_TIMEOUT), self.journal.output(1, OUTPUT_TIMEOUT)
+        return self._stdout.finish(OUTPUT_TIMEOUT), self._stderr.finish(OUTPUT_TIMEOUT)
 
     def _is_damaged(self):
         """Return whether the task's Python or one of its layers is damaged."""
@@ -544,16 +567,14 @@ class Supervisor(object):
 
     def _conclude(self):
         """Deliver the outcome of a task whose process has ended; return what `_run_once` does."""
-        self._stopwatch.stop()
         status = self._tree.status
-        stdout = self._stdout.finish(OUTPUT_TIMEOUT)
-        stderr = self._stderr.finish(OUTPUT_TIMEOUT)
+        stdout, stderr = self._output()
         if self._slot.has_client:
             self._postpone(status)
         ending = self._settle(self._runner.settle(status, stderr[0]))
         # The value of a job with several calls holds their exceptions, too.
         if ending != outcome.VALUE or os.path.exists(self._workspace.path(names.TRACEBACK)):
-            self._suspect_python()
+            self._suspect_python(ending)
             if self._layers.were_damaged():
                 return self._repeat_in_whole_layers()
         if ending == outcome.DIED and self._crashes.note(status):
@@ -590,10 +611,8 @@ class Supervisor(object):
             limit, message: the outcome's type and message, which are the same on all computers.
             how: its process has ended, for the log.
         """
-        self._stopwatch.stop()
         outcome.write(self._workspace.path(names.OUTCOME), outcome.UNRETURNABLE, type=limit, message=message)
-        stdout = self._stdout.finish(OUTPUT_TIMEOUT)
-        stderr = self._stderr.finish(OUTPUT_TIMEOUT)
+        stdout, stderr = self._output()
         self._remember(self._cpu())
         return self._finish(deliver.RunFacts(how, self._workspace.state, stdout, stderr))
 
@@ -606,9 +625,11 @@ class Supervisor(object):
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
 
-    def _suspect_python(self):
+    def _suspect_python(self, ending):
         """Raise Postponed if the task failed in a damaged Python: the next run gets a new one."""
         if self._python is not None and self._python.is_damaged():
+            if ending == outcome.VALUE:  # the checkpoint of several calls has their failures
+                workspace.remove(self._workspace.checkpoint)
             os.remove(self._workspace.path(names.OUTCOME))
             raise Postponed(SOON, "The task failed, and the Python that ran it is damaged.")
 
@@ -638,6 +659,7 @@ class Supervisor(object):
     def _finish(self, facts):
         """Deliver the outcome; return the exit code. The client's requests wait until that is done."""
         self._slot.check()
+        workspace.remove(self._workspace.journal)  # the outcome has its calls, and the result needs its room
         self._workspace.leave_kept_folder()
         self._runner.release()
         facts.packages = self._packages()

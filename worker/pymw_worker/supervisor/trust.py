@@ -129,7 +129,7 @@ def network_refusal(slot, arguments_path):
 
 
 def may_have_planted(files, bundle_path):
-    """Return whether a server may have put code into the task's folder since its checkpoint.
+    """Return whether a server may have put code into the task's folder since its checkpoint or journal.
 
     The name of a KeptFolder is random, but the traceback of an earlier job may have shown it. A server can
     send files only before a start of the worker, so these are newer than the checkpoint.
@@ -137,10 +137,10 @@ def may_have_planted(files, bundle_path):
     Args:
         files: the job's Workspace.
     """
-    if not os.path.exists(files.checkpoint):  # the folder is not used again
+    if not files.saved_work():  # the folder is not used again
         return False
     try:
-        saved = os.path.getmtime(files.checkpoint)
+        saved = max(map(os.path.getmtime, files.saved_work()))
         newer = _files_since(files.task_folder, saved)
         signed = bundle.read(bundle_path).inputs()
         changed = outputs.chosen(newer, ["**"], signed)

@@ -9,7 +9,7 @@ import time
 
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, outcome
+from pymw_worker.formats import container, journal, outcome
 from pymw_worker.posix import seals
 from pymw_worker.system import durable, paths
 
@@ -41,12 +41,13 @@ _MOST_OF_PROCESS = 1 << 20  # bytes of each
 _SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = ".tsk", ".sav", ".all"
 _SECRET = re.compile("[a-z2-7]{8}\\.(tsk|sav|all)\\Z")
 _SECRET_STEM = re.compile("[a-z2-7]{8}\\Z")
-_NAMED_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.s[0-9][0-9]\\Z" % names.CHECKPOINT)
+# Named checkpoints, and the journal.
+_BESIDE_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.(s[0-9][0-9]|jnl)\\Z" % names.CHECKPOINT)
 # Of Windows' GetFileAttributes: its failure, and FILE_ATTRIBUTE_REPARSE_POINT with FILE_ATTRIBUTE_DIRECTORY.
 _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
 
 _NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
-_NEWER = ("reported", "memory")  # missing in the state of an older worker
+_NEWER = ("reported", "memory", "checked")  # missing in the state of an older worker
 
 
 class JobState(object):
@@ -62,6 +63,7 @@ class JobState(object):
         kills: how many times in a row it was killed from outside without a new checkpoint.
         started: unix time of the first start.
         reported: number of the last report that was sent.
+        checked: the position before which the failures in the journal are not those of a damaged computer.
         secret: the part of the names of the task's folder and checkpoint that no server can know; "" if they
             need none.
         kept: the name of the KeptFolder in which the task's files are; "" if they are in the job's slot.
@@ -76,6 +78,7 @@ class JobState(object):
         self.kills = 0
         self.started = time.time()
         self.reported = 0
+        self.checked = 0
         self.secret = new_secret() if sealed else ""
         self.kept = ""
 
@@ -166,10 +169,10 @@ class Workspace(object):
 
     Attributes:
         state: the record of earlier runs.
-        has_checkpoint: whether the task can continue from one.
+        has_checkpoint: whether the task can continue from one, or from its journal.
         folder: path of the folder that the task has as its slot: the job's, or that of a kept process.
-        task_folder, scratch, checkpoint: paths of the task's current folder, its folder for temporary files,
-            and its checkpoint.
+        task_folder, scratch, checkpoint, journal: paths of the task's current folder, its folder for
+            temporary files, its checkpoint, and its journal.
         outbox: path of the folder in which the task writes its outcome and other files for the supervisor.
     """
 
@@ -201,6 +204,7 @@ class Workspace(object):
         self.task_folder = self._own(secret + _SECRET_FOLDER if secret and not kept else names.TASK_FOLDER)
         self.scratch = self._own(names.SCRATCH)
         self.checkpoint = self._own(secret + _SECRET_CHECKPOINT if secret else names.CHECKPOINT)
+        self.journal = journal.path_beside(self.checkpoint)
         if self._saved:
             self.outbox = os.path.join(self._saved, names.SAID)
             self.checkpoint = os.path.join(self._saved, "snapshot")
@@ -218,7 +222,7 @@ class Workspace(object):
                 durable.replace(self._own(name), self._slot.path(name))
         for path in (self.checkpoint, self._own(names.PROGRESS), self._own(names.CALL_NUMBER)):
             remove(path)
-        self._remove_all(_NAMED_CHECKPOINT)
+        self._remove_all(_BESIDE_CHECKPOINT)
         self.enter("")
         self.remember()  # before another job leaves its outcome there
 
@@ -230,6 +234,13 @@ class Workspace(object):
     def path(self, name):
         """Return the path of a file from the task to the supervisor."""
         return os.path.join(self.outbox, name)
+
+    def saved_work(self):
+        """Return the paths of those of the checkpoint and the journal from which the task can continue."""
+        saved = [self.checkpoint] if os.path.exists(self.checkpoint) else []
+        if os.path.exists(self.journal) and os.path.getsize(self.journal):
+            saved.append(self.journal)
+        return saved
 
     def has_outcome(self):
         """Return whether an earlier run has left a complete outcome, which only has to be delivered.
@@ -250,19 +261,19 @@ class Workspace(object):
 
         Args:
             may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
-                those of an earlier run of this job are kept if there is a checkpoint.
+                those of an earlier run of this job are kept if it has saved any work.
         """
         durable.sweep(self.folder)
         if self.state.starts == 0 or not may_resume:
             self.clear()
-        self.has_checkpoint = os.path.exists(self.checkpoint)
+        self.has_checkpoint = bool(self.saved_work())
         if not self.has_checkpoint:
             self.enter("")
             self.state.cpu = self.state.elapsed = 0.0
             remove(self.task_folder)
             remove(self._slot.path(names.REPORTS))
             remove(self._slot.path(names.LACKS))
-            self._remove_all(_NAMED_CHECKPOINT)
+            self._remove_all(_BESIDE_CHECKPOINT)
             self._empty_outbox()
         self._clear_scratch()
         for name in (
@@ -291,7 +302,7 @@ class Workspace(object):
         self.enter("")
         for name in _FOLDERS + _FILES:
             remove(self._slot.path(name))
-        self._remove_all(_SECRET, _NAMED_CHECKPOINT)
+        self._remove_all(_SECRET, _BESIDE_CHECKPOINT)
         self._clear_scratch()
 
     def clear_task(self):

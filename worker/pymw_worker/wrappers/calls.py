@@ -65,13 +65,15 @@ class Calls(object):
             the values, so that a reader which does not know of it refuses the result.
         """
         task_changes = sys.modules.get("pymw_worker.task_process.task_changes")  # if the function has a State
-        if task_changes is None:
-            return self._call_all(_Ended(calls, seconds, in_parts), stops, survives)
-        task_changes.begin_series()
+        ended = _Ended(calls, seconds, in_parts)
+        if task_changes is not None:
+            task_changes.begin_series()
         try:
-            return self._call_all(_Ended(calls, seconds, in_parts), stops, survives)
+            return self._call_all(ended, stops, survives)
         finally:
-            task_changes.end_series()
+            ended.close()
+            if task_changes is not None:
+                task_changes.end_series()
 
     def _call_all(self, ended, stops, survives):
         function, getpid, process = self.function, os.getpid, os.getpid()
@@ -195,6 +197,8 @@ class _Ended(object):
         self.first = self._journal.first if self._journal else 0
         self.last_pickle = None
         self.values, self.failures, self._traces = _saved_calls(self.first)
+        if hasattr(self._journal, "earlier_calls"):  # an older worker empties the journal at each start
+            self._read_journal()
         self._began = self._saved = time.time()
         self._pause = PAUSE
         self._crashes = len([failure for failure in self.failures.values() if failure[0] == CRASHED])
@@ -215,6 +219,15 @@ class _Ended(object):
     def _position(self):
         """Return the position of the first call that has not ended."""
         return self.first + len(self.values)
+
+    def _read_journal(self):
+        """Add the calls that earlier processes have ended since the checkpoint: the project may have them."""
+        for value, failure, trace in self._journal.earlier_calls(self._position()):
+            if failure is not None:
+                self.failures[self._position()] = failure
+            if trace:
+                self._traces[self._position()] = trace
+            self.values.append(value)
 
     def _write_journal(self):
         """Add the calls that have ended. Crashes wait until a call has shown that the computer is sound."""
@@ -281,10 +294,12 @@ class _Ended(object):
         self._traces[number] = "the task's process %s\n" % description
         self.values.append(None)
         self._crashes += 1
-        self._saved -= self._pause  # a checkpoint is due, or the next crash would repeat all calls again
+        self._saved -= self._pause  # a checkpoint is due, since without a journal each crash repeats calls
 
     def result(self):
         """Return what the task returns; the tracebacks, in which replicas may differ, go into the log."""
+        if self._journal is not None:
+            self._write_journal()
         traces = text.to_text("")
         for number, trace in sorted(self._traces.items()):
             traces += "in call %d of this job:\n" % (number + 1) + trace
@@ -299,8 +314,12 @@ class _Ended(object):
                 stream.close()
         if self._journal is None:
             return self.values, self.failures
-        self._journal.discard()
         return self.first, self.values, self.failures
+
+    def close(self):
+        """Close the journal: Windows removes no open file, and this process may be kept."""
+        if self._journal is not None:
+            self._journal.discard()
 
     def _begin_in_older_worker(self, number):
         reporting.progress(float(number) / len(self._calls))

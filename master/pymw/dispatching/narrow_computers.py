@@ -24,7 +24,7 @@ from pymw.interfaces.base import Interface, Task
 from pymw.programs.bundles.several_calls import SeveralCalls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts
-from pymw.tasks import ending, platform_names
+from pymw.tasks import ending, log_facts, platform_names
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw.tasks.platform_names import NARROW, WIDE
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("pymw")
 
-_PLATFORM = "boinc-platform"  # the fact; it comes from the project, and not from the volunteer's log
 _NUMPY = re.compile(r"(?:^| )numpy==(\d{1,3})\.")  # in the fact `packages`
 # An exception's line in a traceback. numpy and itertools report some limits of 32 bits as a ValueError.
 _LIMIT = re.compile(
@@ -57,7 +56,7 @@ class Repetitions:
 
     def widen(self, task: Task, end: Ending) -> bool:
         """Restrict a task to 64 bits if it has hit the limits of 32; return whether it must run again."""
-        options, platform = task.options, end.facts.get(_PLATFORM)
+        options, platform = task.options, end.facts.get(log_facts.PLATFORM)
         # The runtime has the limits of 32 bits on every computer.
         if task.done() or platform is None or options.runtime or platform not in platform_names.named(NARROW):
             return False
@@ -124,7 +123,7 @@ class ExcludedPlatforms:
 
     def check(self, task: Task, end: Ending) -> None:
         """Look at an attempt that has ended, before a repetition changes the task's options."""
-        allowed, platform = task.options.platforms, end.facts.get(_PLATFORM)
+        allowed, platform = task.options.platforms, end.facts.get(log_facts.PLATFORM)
         if allowed and platform in platform_names.known() and platform not in allowed:
             self._warnings.warn(
                 f"{task.work.name} has run on {platform}, which platforms= excludes, because the project "
@@ -145,7 +144,7 @@ class NumpyIntegers:
         """Look at an attempt that has ended."""
         if end.status not in (ending.VALUE, ending.EXCEPTION):
             return
-        name = end.facts.get(_PLATFORM)
+        name = end.facts.get(log_facts.PLATFORM)
         platform = platform_names.known().get(name) if name else None
         if platform is None or task.options.runtime:  # the runtime's numpy has 64 bits on every computer
             return

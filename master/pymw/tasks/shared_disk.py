@@ -11,9 +11,8 @@ from typing import Any, NamedTuple
 
 from pymw.errors import FunctionError
 from pymw.system import current_folder
-from pymw.tasks import checks
+from pymw.tasks import checks, log_facts
 
-SCRIPT_FACT = "join-script"  # of a task's log, if such a script has started its computer
 _ADVICE = (
     "If that computer shares your disk, as a cluster's nodes do, send nothing: {}, and "
     "write its script with `join-script --shared-disk`"
@@ -53,7 +52,7 @@ def of_program(checkpoints: str) -> Place:
 def advice(facts: Mapping[str, str], as_flag: bool, place: Place | None = None) -> str:
     """Return a further line for the note about a missing file or program, given the task's log; or ""."""
     remedy = "add --shared-disk" if as_flag else "set shared_disk=True"
-    return f"\n{_ADVICE.format(remedy)}" if SCRIPT_FACT in facts and place is None else ""
+    return f"\n{_ADVICE.format(remedy)}" if log_facts.JOIN_SCRIPT in facts and place is None else ""
 
 
 def new_identifier() -> str:

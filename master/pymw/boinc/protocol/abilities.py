@@ -221,6 +221,8 @@ class Piece:
         number: Later pieces have higher ones.
         part: A name that only the pieces of this part have.
         host: The number of the computer that has sent it.
+        platform: That of its app version; "" from a server of PyMW 1.7.0.
+        is_scripts: Whether a join script has started that computer.
     """
 
     job: str
@@ -229,6 +231,8 @@ class Piece:
     is_last: bool
     host: int
     data: bytes
+    platform: str = ""
+    is_scripts: bool = False
 
 
 class KeepsParts:

@@ -23,7 +23,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
 from pymw.results import Reader
 from pymw.results.worker_files import Outputs, digest_of_files, read_ending
-from pymw.tasks import ending, shared_disk
+from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
 
 _REASONS = {
@@ -149,15 +149,10 @@ def failure_reason(job: str, mask: int) -> str:
 
 def facts(attempt: Attempt) -> dict[str, str]:
     """Return which computer did the work, and how long it took, for FinishedJob.by."""
-    computer = {"processors": str(attempt.processors), "fpops": f"{attempt.fpops:.3e}"}
-    if attempt.is_scripts:
-        computer[shared_disk.SCRIPT_FACT] = "yes"
-    return (computer if attempt.processors else {}) | {
-        "host": str(attempt.host),
-        "boinc-platform": attempt.platform,
-        "cpu": f"{attempt.cpu:.3f}",
-        "elapsed": f"{attempt.elapsed:.3f}",
-    }
+    by = log_facts.of_computer(attempt.host, attempt.platform, attempt.is_scripts)
+    if attempt.processors:
+        by |= {log_facts.PROCESSORS: str(attempt.processors), log_facts.FPOPS: f"{attempt.fpops:.3e}"}
+    return by | {"cpu": f"{attempt.cpu:.3f}", "elapsed": f"{attempt.elapsed:.3f}"}
 
 
 def describe(result: str, host: int, outcome: str, exit_status: int | None, stderr: str) -> str:
@@ -270,7 +265,7 @@ def ending_of(
         end.error = results.failure(end)
     with suppress(KeyError, ValueError):
         end.elapsed = float(end.facts["elapsed"])  # without the time that the client took to start the worker
-    end.facts = {**end.facts, **job.by}
+    end.facts = log_facts.joined(end.facts, job.by)
     if "elapsed" in job.by:
         # The computer's clock may be wrong: only the duration counts.
         end.started = time.time() - max(0.0, float(job.by["elapsed"]))

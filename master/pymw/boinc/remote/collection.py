@@ -29,7 +29,7 @@ from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc
 from pymw.errors import ProjectError
 from pymw.system import files
-from pymw.tasks import shared_disk
+from pymw.tasks import log_facts
 
 log = logging.getLogger(__name__)
 _PAUSE = 10.0  # seconds after a write error, such as a full disk, until files are fetched again
@@ -250,10 +250,9 @@ def _unavailable(job: str, error: ProjectError) -> FinishedJob:
 
 def _by(fields: Fields) -> dict[str, str]:
     """Return which computer did the work, and how long it took. Stock servers do not name the computer."""
-    tags = {"host": "hostid", "boinc-platform": "platform"}
-    by = {name: text for name, tag in tags.items() if (text := fields.text(tag, 64))}
-    if "join_script" in fields:
-        by[shared_disk.SCRIPT_FACT] = "yes"
+    by = log_facts.of_computer(
+        fields.text("hostid", 64), fields.text("platform", 64), "join_script" in fields
+    )
     if "elapsed_time" in fields:
         by["cpu"] = f"{fields.number('cpu_time'):.3f}"
         by["elapsed"] = f"{fields.number('elapsed_time'):.3f}"

@@ -24,7 +24,7 @@ from pymw.boinc.remote.http import ReplyTooLarge
 from pymw.boinc.remote.job_states import DONE, ERROR, JobStates
 from pymw.boinc.remote.replies import LARGEST_ID, Rejected
 from pymw.boinc.remote.rpc import Rpc
-from pymw.tasks import shared_disk
+from pymw.tasks import log_facts
 
 log = logging.getLogger(__name__)
 _MAX_PROCESSORS = 10**7
@@ -140,8 +140,7 @@ class News:
 
 def _by(fields: Fields) -> dict[str, str]:
     """Return the facts of a job's computer, as FinishedJob.by."""
-    by = {"host": fields.text("hostid", 64), "boinc-platform": html.unescape(fields.text("platform", 64))}
-    if "join_script" in fields:
-        by[shared_disk.SCRIPT_FACT] = "yes"
+    platform = html.unescape(fields.text("platform", 64))
+    by = log_facts.of_computer(fields.text("hostid", 64), platform, "join_script" in fields)
     numbers = {name: f"{fields.number(name):.3f}" for name in ("cpu", "elapsed", "fpops")}
     return by | numbers

@@ -116,6 +116,8 @@ def piece(fields: Fields) -> Piece:
         is_last=bool(fields.integer("is_last")),
         host=fields.integer("hostid", high=LARGEST_ID),
         data=data,
+        platform=html.unescape(fields.text("platform", 64)),
+        is_scripts="join_script" in fields,
     )
 
 

@@ -16,7 +16,7 @@ from pymw_worker.errors import FormatError
 from pymw_worker.formats import parts
 
 from pymw.boinc.protocol.abilities import Piece
-from pymw.tasks import ending
+from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
 
 _STREAMS = ("stdout", "stderr")
@@ -68,12 +68,13 @@ class Parts:
             if not piece.is_last:
                 return
             try:
-                self._add_part(parts.read(b"".join(self._unfinished.pop(piece.part))), piece.host)
+                self._add_part(parts.read(b"".join(self._unfinished.pop(piece.part))), piece)
             except FormatError as error:
                 log.info("computer %d has sent a damaged part of %s: %s", piece.host, piece.job, error)
 
-    def _add_part(self, part: parts.Part, host: int) -> None:
-        facts = {**part.log.facts, "host": str(host)}
+    def _add_part(self, part: parts.Part, piece: Piece) -> None:
+        known = log_facts.of_computer(piece.host, piece.platform, piece.is_scripts)
+        facts = log_facts.joined(part.log.facts, known)
         for stream in _STREAMS:
             self._unshown[stream] += self._new_output(facts, stream, getattr(part.log, stream))
         common = Ending(ending.VALUE, facts=share_of_facts(facts, len(part.records) or 1))

@@ -19,6 +19,7 @@ from pymw.boinc.protocol.jobs import LOG_NBYTES, Input, Workunit
 from pymw_worker.formats import parts
 from pymw_worker.stay import messages
 
+from pymw_server.embedded.records.hosts import is_scripts
 from pymw_server.embedded.records.schema import HAS_OPEN_PARTS, IN_PROGRESS
 
 _OVERHEAD = 4096  # bytes that each call may need besides its value: it may have its own part, with a log
@@ -38,9 +39,11 @@ _PROGRESS = "UPDATE result SET delivered_work = worked, deadline = max(deadline,
 _OPEN = f"""
 SELECT name, delivered FROM workunit INDEXED BY workunit_in_parts
 WHERE {HAS_OPEN_PARTS} AND substr(name, 1, length(?1)) = ?1"""
-_PIECES = """
-SELECT piece.id, result, part, is_last, data, coalesce(host, 0) AS host
+_PIECES = f"""
+SELECT piece.id, result, part, is_last, data, coalesce(result.host, 0) AS host,
+    coalesce(app_version.platform, host.platform, '') AS platform, {is_scripts("host")} AS is_scripts
 FROM workunit JOIN piece ON piece.workunit = workunit.id JOIN result ON result.id = piece.result
+    LEFT JOIN host ON host.id = result.host LEFT JOIN app_version ON app_version.id = result.app_version
 WHERE workunit.name = ? AND piece.id > ? ORDER BY piece.id"""
 
 
@@ -101,12 +104,24 @@ def pieces(db: sqlite3.Connection, after: Mapping[str, int]) -> list[Piece]:
     unread, nbytes = list[Piece](), 0
     for job, number in after.items():
         for row in db.execute(_PIECES, (job, number)):
-            part = f"{row['result']}_{row['part']}"
-            unread.append(Piece(job, row["id"], part, bool(row["is_last"]), row["host"], row["data"]))
+            unread.append(_piece(job, row))
             nbytes += len(row["data"]) + _ROW
             if nbytes >= _AT_ONCE:
                 return unread
     return unread
+
+
+def _piece(job: str, row: sqlite3.Row) -> Piece:
+    return Piece(
+        job=job,
+        number=row["id"],
+        part=f"{row['result']}_{row['part']}",
+        is_last=bool(row["is_last"]),
+        host=row["host"],
+        data=row["data"],
+        platform=row["platform"],
+        is_scripts=bool(row["is_scripts"]),
+    )
 
 
 def exist(db: sqlite3.Connection, workunit: int) -> bool:

@@ -176,6 +176,8 @@ def query_pieces(db: sqlite3.Connection, layout: Layout, request: str) -> str:
             element("part", piece.part),
             element("is_last", int(piece.is_last)),
             element("hostid", piece.host),
+            element("platform", html.escape(piece.platform)),
+            "<join_script/>\n" if piece.is_scripts else "",
             element("data", base64.b64encode(piece.data).decode()),
         )
         for piece in parts.pieces(db, after)

@@ -1,0 +1,25 @@
+"""Names the facts of `future.log` that a worker's log must not supply, because a volunteer can write any."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+# The project states these about the computer, as far as it knows them.
+HOST = "host"  # its number
+PLATFORM = "boinc-platform"  # of the app version: a 64-bit computer may have run a 32-bit one
+JOIN_SCRIPT = "join-script"  # present if such a script has started it
+PROCESSORS = "processors"
+FPOPS = "fpops"
+
+_RESERVED = frozenset({HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS})
+
+
+def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:
+    """Return the facts that a project has stated about a computer, without those that are empty."""
+    facts = {HOST: str(host), PLATFORM: platform, JOIN_SCRIPT: "yes" if is_scripts else ""}
+    return {name: fact for name, fact in facts.items() if fact}
+
+
+def joined(logged: Mapping[str, str], known: dict[str, str]) -> dict[str, str]:
+    """Return the facts of a worker's log, together with those that the project or the program knows."""
+    return {name: fact for name, fact in logged.items() if name not in _RESERVED} | known

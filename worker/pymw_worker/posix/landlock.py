@@ -28,7 +28,7 @@ _OF_FILES = _EXECUTE | _WRITE_FILE | _READ_FILE | _TRUNCATE
 _CONNECT_TO_PATHS = 1 << 16  # since version 9: other programs' sockets in the file system
 _TCP = 3  # bind, connect
 _UDP = 12  # bind; connect and send
-FORBIDS_TCP, FORBIDS_UDP = 4, 10  # from these versions on
+FORBIDS_TRUNCATING, FORBIDS_TCP, FORBIDS_UDP = 3, 4, 10  # from these versions on
 _OUTSIDE_SOCKETS_AND_SIGNALS = 3  # since version 6: abstract sockets, signals
 
 # Installed software, and the system's caches for it.
@@ -71,7 +71,7 @@ def version():
     return number if number >= _OLDEST else 0
 
 
-def enter(slot, readable, network, writable, gpu=False):
+def enter(slot, readable, network, writable, gpu=False, shares_memory=True):
     """Restrict this process and its future children. Return the version in force, 0 for none.
 
     Args:
@@ -80,6 +80,7 @@ def enter(slot, readable, network, writable, gpu=False):
         network: whether it may use the network.
         writable: the folders that only the task uses.
         gpu: whether it may use graphics cards.
+        shares_memory: whether it may write files in /dev/shm, even if other programs have theirs there.
     """
     interface = version()
     if not interface:
@@ -95,7 +96,8 @@ def enter(slot, readable, network, writable, gpu=False):
         _allow_public(rules, _settings())
         for path in _DEVICES:
             _allow(rules, path, everything & ~_EXECUTE)
-        _allow(rules, _SHARED_MEMORY, everything & _PLAIN_FILES)
+        if shares_memory:
+            _allow(rules, _SHARED_MEMORY, everything & _PLAIN_FILES)
         if gpu:
             _allow_cards(rules, everything)
         if network:
@@ -141,7 +143,7 @@ def _allow_cards(rules, everything):
 def _files_rights(interface):
     """Return all operations on files and folders that this version can forbid."""
     rights = _OF_VERSION_2
-    if interface >= 3:
+    if interface >= FORBIDS_TRUNCATING:
         rights |= _TRUNCATE
     if interface >= 9:
         rights |= _CONNECT_TO_PATHS

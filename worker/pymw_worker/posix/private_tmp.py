@@ -7,6 +7,7 @@ All this happens in namespaces that only the task has (mount_namespaces(7), user
 """
 
 import os
+import struct
 
 from pymw_worker import text
 from pymw_worker.posix import capabilities
@@ -17,6 +18,7 @@ TMP, SHARED_MEMORY = "/tmp", "/dev/shm"
 _NEW_MOUNTS, _NEW_IPC, _NEW_USERS = 0x20000, 0x8000000, 0x10000000  # linux/sched.h
 _BIND, _ALL_SLAVES = 0x1000, 0x4000 | 0x80000  # linux/mount.h
 _NO_SETUID_OR_DEVICES = 0x2 | 0x4
+_MOUNT_SETATTR, _RECURSIVE, _READ_ONLY = 442, 0x8000, 1  # the same on all processors
 
 
 def hides(paths, folder=TMP):
@@ -25,7 +27,7 @@ def hides(paths, folder=TMP):
     return bool([path for path in paths if (path + "/").startswith(folder + "/")])
 
 
-def enter(scratch, needed):
+def enter(scratch, needed, only_writable=None):
     """Replace TMP and SHARED_MEMORY; return those of the two that are the task's own now.
 
     Many systems refuse it. Ubuntu refuses only after a step that cannot be undone, so try it in a fork first.
@@ -33,6 +35,7 @@ def enter(scratch, needed):
     Args:
         scratch: the folder to mount on TMP.
         needed: paths that must stay visible.
+        only_writable: a folder outside of which all mounts become read-only, if the kernel can do that.
     """
     try:
         import ctypes
@@ -52,6 +55,9 @@ def enter(scratch, needed):
     if not mount("none", "/", "none", _ALL_SLAVES):  # otherwise the next mounts could spread to the computer
         return []
     libc.unshare(_NEW_IPC)  # a kernel may lack these namespaces
+    if only_writable and mount(only_writable, only_writable, "none", _BIND):
+        _change_mounts(libc, "/", _READ_ONLY, 0)
+        _change_mounts(libc, only_writable, 0, _READ_ONLY)
     replaced = []
     if not hides(needed, TMP):
         descriptor = os.open(scratch, os.O_RDONLY)  # its path may be in any encoding
@@ -64,6 +70,15 @@ def enter(scratch, needed):
     if user and not capabilities.drop_all():
         return []
     return replaced
+
+
+def _change_mounts(libc, folder, added, removed):
+    """Change the flags of all mounts from a folder down (mount_setattr(2))."""
+    from ctypes import c_long
+
+    change = struct.pack("=4Q", added, removed, 0, 0)
+    path = text.to_bytes(folder)
+    libc.syscall(c_long(_MOUNT_SETATTR), c_long(-1), path, c_long(_RECURSIVE), change, c_long(len(change)))
 
 
 def _same(number):

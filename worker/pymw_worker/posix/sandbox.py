@@ -36,6 +36,30 @@ def enter(slot, readable, network, gpu=False):
     return _enter_linux(slot, readable, network, gpu)
 
 
+def enter_read_only(slot, needed):
+    """Let this process read all files, write only in a slot, and use no network; return whether that holds.
+
+    This is for the spot checks on a program's own computer. Change into the slot only afterwards.
+
+    Args:
+        needed: paths that the process's own /dev/shm must not hide.
+    """
+    if not sys.platform.startswith("linux"):
+        return enter(slot, ["/"], False).endswith(", no network")
+    from pymw_worker.posix import call_filter, capabilities, landlock, private_tmp
+
+    # Landlock does not protect a file's mode and times, but read-only mounts do. Inputs may be in /tmp.
+    mounts = (slot, [slot, private_tmp.TMP] + needed, slot)
+    writable = [slot]
+    if _works_in_fork(private_tmp.enter, *mounts):
+        writable += private_tmp.enter(*mounts)
+    version = landlock.enter(slot, ["/"], False, writable, shares_memory=False)
+    if capabilities.held():
+        capabilities.drop(slot, needed)
+    protection = _description(version, call_filter.enter(False), False, False)
+    return version >= landlock.FORBIDS_TRUNCATING and protection.endswith(", no network")
+
+
 def _absolute_paths(variable):
     """Return the absolute paths among those that an environment variable lists."""
     return [path for path in os.environ.get(variable, "").split(os.pathsep) if os.path.isabs(path)]

@@ -34,7 +34,17 @@ printf '%s\\n' "$start"{"ff" * 93}00 "$digest" .
 """
 _NO_DATABASE = "PHP Fatal error:  Uncaught Error: Call to undefined function error_page() in boinc_db.inc:126"
 # What a daemon is here: it waits in its folder until it is told to end, at most as long as a test may take.
-_DAEMON = "import signal, time; signal.signal(signal.SIGHUP, lambda *_: exit()); time.sleep(600)"
+_DAEMON = """
+import ctypes, signal, sys, time
+signal.signal(signal.SIGHUP, lambda *_: exit())
+if sys.argv[1] == "feeder":  # it makes its shared memory a moment after its start
+    time.sleep(0.3)
+    libc = ctypes.CDLL(None)
+    segment = libc.shmget(0, 4096, 0o600)
+    libc.shmat(segment, None, 0)
+    libc.shmctl(segment, 0, None)  # IPC_RMID: it ends with this process
+time.sleep(600)
+"""
 
 
 def _die(words: str) -> NoReturn:

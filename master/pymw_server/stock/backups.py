@@ -24,7 +24,7 @@ def rewrite(path: Path, data: bytes) -> Path:
 
 
 def rewrite_again(path: Path, data: bytes) -> None:
-    """Replace the content of a file whose backup was just made. Raises ProjectError."""
+    """Replace the content of a file that needs no further backup. Raises ProjectError."""
     path = path.resolve()
     with files.error_context(path, "written"):
         _write(path, data, path)

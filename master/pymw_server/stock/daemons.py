@@ -16,7 +16,7 @@ from pymw.boinc.protocol.job_names import CARD_APP
 from pymw.errors import ProjectError
 from pymw_packager.names import APP
 
-from pymw_server.stock import tools
+from pymw_server.stock import maintenance, tools
 from pymw_server.stock.home import (
     AGREE,
     APPS,
@@ -39,6 +39,7 @@ COMMON = {
 
 STOP_SECONDS = 60.0  # seconds for all daemons to stop; a transitioner or validator finishes its round first
 _FINISHING = 600.0  # additional seconds for a daemon that is writing large files
+_FEEDER_SECONDS = 10.0  # until a new feeder has its shared memory
 _PAUSE = 0.1
 _LOG_TAIL = 256 << 10  # bytes
 
@@ -299,6 +300,13 @@ def _running_pid(home: ServerHome, file: Path) -> int | None:
 
 def restart(home: ServerHome) -> str:
     """Stop all daemons, start them, and report how many are running. Raises ProjectError."""
+    with maintenance.short_delay(home.folder / "config.xml"):
+        _stop_and_start(home)
+        _wait_for_feeder(home)
+    return f"{len(local_daemons(home))} daemons run"
+
+
+def _stop_and_start(home: ServerHome) -> None:
     pids = [process.pid for process in local_daemons(home) if process.pid]
     _remove_stale_pid_files(home)
     tools.run(home.folder, "stop")
@@ -321,7 +329,15 @@ def restart(home: ServerHome) -> str:
             f"the project runs, but the daemon with process id {slow[0]} still finishes its work: run "
             "bin/start when it has ended"
         )
-    return f"{len(local_daemons(home))} daemons run"
+
+
+def _wait_for_feeder(home: ServerHome) -> None:
+    """Wait until the feeder has made its shared memory, without which the scheduler sends clients away."""
+    deadline = time.monotonic() + _FEEDER_SECONDS
+    for pid in [process.pid for process in local_daemons(home) if process.daemon.program == "feeder"]:
+        with contextlib.suppress(OSError):  # it has ended, or belongs to another user
+            while b"/SYSV" not in Path(f"/proc/{pid}/maps").read_bytes() and time.monotonic() < deadline:
+                time.sleep(_PAUSE)
 
 
 def _remove_stale_pid_files(home: ServerHome) -> None:

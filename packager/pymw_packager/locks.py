@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import sys
+import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -29,6 +31,18 @@ def lock(handle: int, *, wait: bool = True) -> bool:
         fcntl.flock(handle, fcntl.LOCK_EX | (0 if wait else fcntl.LOCK_NB))
     except BlockingIOError:
         return False
+    return True
+
+
+def are_supported(folder: Path) -> bool:
+    """Return False if a folder's disk refuses the locks that SQLite uses, as some network file systems do."""
+    if sys.platform != "win32":
+        try:
+            # Not the database: closing it would release the locks that this process has on it.
+            with tempfile.TemporaryFile(dir=folder, prefix="lock") as probe:
+                fcntl.lockf(probe, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except OSError as error:
+            return error.errno not in (errno.ENOLCK, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP)
     return True
 
 

@@ -122,6 +122,7 @@ def claim_to_read(folder: Path) -> claims.Claim | None:
 
     On a shared disk, return a claim. Elsewhere a reader leaves no files, which would disturb a copy.
     """
+    files.require_locks(folder, f"the run {folder}", RunError)
     computer = claims.this_computer(folder)
     with _only_computer(folder):
         if not computer.has_local_disk:
@@ -144,6 +145,7 @@ class Lock:
         self._held = contextlib.ExitStack()
         with error_context(folder, "written"), _only_computer(folder):
             folder.mkdir(parents=True, exist_ok=True)
+            files.require_locks(folder, f"the run {folder}", RunError)
             try:
                 self._held.callback(claims.Claim(folder.absolute() / CLAIMS, is_private=False).release)
                 connection = sqlite3.connect(

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from pymw_packager import locks
 from pymw_packager.files import decoded
 
 from pymw.errors import ProjectError, PyMWError
@@ -187,6 +188,21 @@ def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
         # A deferred one fails at once, without the busy timeout, if another process writes first.
         connection.execute("BEGIN IMMEDIATE")
         yield connection
+
+
+def require_locks(folder: Path, name: str, kind: type[PyMWError]) -> None:
+    """Raise an error of this kind if the disk of a database's folder has no locks.
+
+    SQLite would report that as another program's lock, or as an I/O error.
+
+    Args:
+        name: the database's name for users, such as "the run sweep-7".
+    """
+    if not locks.are_supported(folder):
+        raise kind(
+            f"{name} is on a disk without file locks, which its database needs: put it on another disk, or "
+            "ask your administrator to turn locks on (for Lustre, the mount option flock)"
+        )
 
 
 def is_locked(database: Path) -> bool:

@@ -13,6 +13,7 @@ from pymw_server.embedded.layout import Layout
 
 def claim_project(layout: Layout) -> Claim:
     """Claim a project's database. Raises ProjectError if another computer has it open."""
+    layout.require_locks()
     try:
         return Claim(layout.claims)
     except HeldElsewhere as held:

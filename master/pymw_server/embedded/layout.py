@@ -142,8 +142,9 @@ class Layout:
         return self._file("upload", name)
 
     def make(self) -> None:
-        """Make the folders. Raises OSError."""
+        """Make the folders. Raises OSError, ProjectError."""
         self.folder.mkdir(mode=_PRIVATE_FOLDER, parents=True, exist_ok=True)
+        self.require_locks()
         self.close_to_others()
         for name in ("apps", "keys", "download", "upload"):
             (self.folder / name).mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
@@ -158,6 +159,10 @@ class Layout:
     def is_copied(self) -> bool:
         """Return whether a backup is being written: until it is complete, no file may be removed."""
         return files.is_locked(self.backup_lock)
+
+    def require_locks(self) -> None:
+        """Raise ProjectError if the project's disk has no file locks."""
+        files.require_locks(self.folder, f"the project {self.folder}", ProjectError)
 
     def require_writable(self) -> None:
         """Raise ProjectError if nothing can be written, for example after a disk error."""
@@ -231,6 +236,7 @@ def held(lock: Path, problem: str) -> Iterator[None]:
         try:
             connection.execute("BEGIN EXCLUSIVE")
         except sqlite3.Error as error:
+            Layout(lock.parent).require_locks()
             raise ProjectError(problem) from error
         yield
 

@@ -9,6 +9,7 @@
 Outside a worker `load` returns its default, `every` returns False and `save` does nothing.
 """
 
+import errno
 import os
 import pickle
 import sys
@@ -16,8 +17,8 @@ import time
 
 from pymw_worker import names, text
 from pymw_worker.boinc import init_data
-from pymw_worker.errors import FormatError
-from pymw_worker.formats import container
+from pymw_worker.errors import FormatError, Unreadable
+from pymw_worker.formats import container, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import reports
 
@@ -80,7 +81,10 @@ def _save_in_slot(path, state, name):
 
 
 def load(default=None, name=""):
-    """Return the last saved state, or `default` if there is none or it cannot be read."""
+    """Return the last saved state, or `default` if there is none or it is damaged.
+
+    If the system cannot read it now, the task ends here, and starts again later.
+    """
     if _on_shared_disk:
         return _load_from_shared_disk(default, name)
     path = _path()
@@ -149,35 +153,56 @@ def _position():
 
 
 def _load_from_shared_disk(default, name):
+    saved = _or_postpone(_newest_intact, name)
+    # An error in unpickling fails the call, which keeps a state of perhaps many days.
+    return default if saved is None else saved.unpickled()
+
+
+def _newest_intact(name):
     for path in _on_shared_disk[0].newest_first(_position(), name):
-        try:
-            return _read(path, _STATE, "")[1]
-        except FormatError:  # any other error fails the call, which keeps a state of perhaps many days
-            sys.stderr.write("pymw worker: skipping the checkpoint %s: %s\n" % (path, sys.exc_info()[1]))
-    return default
+        saved = _read(path, _STATE, "")
+        if saved is not None:
+            return saved
+    return None
+
+
+def _or_postpone(read, *arguments):
+    """Return read(*arguments). After an error of the system, end the task, so that its job is postponed.
+
+    The task could catch an exception, begin anew, and overwrite its state. Without a client nothing would
+    start it again, so there the error is raised.
+    """
+    try:
+        return read(*arguments)
+    except EnvironmentError:
+        error = sys.exc_info()[1]
+        if not os.path.exists(os.path.join(os.environ[names.SLOT_VARIABLE], init_data.NAME)):
+            raise error
+        os._exit(outcome.UNREADABLE)
 
 
 def _load(path, member, default):
-    if not path or not os.path.exists(path):
+    saved = path and _or_postpone(_read, path, member, _job["call"])
+    if not saved:
         return default
     try:
-        facts, state = _read(path, member, _job["call"])
-        if facts is None:
-            return default
+        facts, state = saved.facts, saved.unpickled()
         reporter = reports.current()
         if reporter is not None and "reports" in facts:
             calls, size = [int(number) for number in facts["reports"].split()]
             if calls > reporter.calls:  # the latest of several checkpoints counts
                 reporter.go_on(calls, size)
         return state
-    except FormatError:
-        reason = sys.exc_info()[1]
+    except MemoryError:
+        raise
     except Exception:  # unpickling can raise anything; another Python may have written it
-        reason = "%s: %s" % sys.exc_info()[:2]
-    sys.stderr.write(
-        "pymw worker: starting from the beginning, the checkpoint cannot be used: %s\n" % (reason,)
-    )
+        _tell_unusable("%s: %s" % sys.exc_info()[:2])
     return default
+
+
+def _tell_unusable(reason):
+    step = "looking for an earlier state" if _on_shared_disk else "starting from the beginning"
+    sys.stderr.write("pymw worker: %s, the checkpoint cannot be used: %s\n" % (step, reason))
 
 
 def _ended():
@@ -204,16 +229,25 @@ def _named_path(path, name):
     """
     for number in range(MOST_NAMES):
         candidate = "%s.s%02d" % (os.path.splitext(path)[0], number)
-        if not os.path.exists(candidate) or _name_in(candidate) == text.to_text(name):
+        if _or_postpone(_may_hold, candidate, name):
             return candidate
     raise ValueError("a task can have %d checkpoints with names, not more" % MOST_NAMES)
 
 
-def _name_in(path):
+def _may_hold(path, name):
+    """Return whether a path is free, or has the checkpoint with this name. Raises EnvironmentError."""
     try:
-        return container.read(path, KIND).facts.get("name")
-    except container.FormatError:
-        return None
+        return container.read(path, KIND).facts.get("name") == text.to_text(name)
+    except Unreadable:
+        _raise_unless_missing(sys.exc_info()[1].error)
+        return True
+    except FormatError:
+        return False
+
+
+def _raise_unless_missing(error):
+    if error.errno != errno.ENOENT:
+        raise error
 
 
 def _write(path, facts, state, members=None):
@@ -246,18 +280,39 @@ def _write_members(path, facts, members, buffers=()):
 
 
 def _read(path, member, call):
-    """Return (facts, the unpickled member); (None, None) if that is missing or belongs to another call.
+    """Return a member as _Saved; None if it is missing, is damaged, or belongs to another call.
 
-    Raises anything.
+    Raises EnvironmentError, MemoryError: neither says anything about the file.
     """
-    box = container.read(path, KIND)
-    if member not in box.members or (member == _STATE and box.facts.get("call", "") != call):
-        return None, None
-    if member != _STATE or "buffers" not in box.facts:
-        return box.facts, pickle.loads(box.read(member))
-    buffers = [bytearray(int(size)) for size in box.facts["buffers"].split()]  # novm: Python >= 3.8 wrote it
-    box.copy(_BUFFERS, _Filler(buffers))
-    return box.facts, pickle.loads(box.read(member), buffers=buffers)  # novm
+    try:
+        box = container.read(path, KIND)
+        if member in box.members and (member != _STATE or box.facts.get("call", "") == call):
+            return _Saved(box, member)
+    except Unreadable:
+        _raise_unless_missing(sys.exc_info()[1].error)
+    except (EnvironmentError, MemoryError):
+        raise
+    except Exception:  # a FormatError; or another Python has written it
+        _tell_unusable(sys.exc_info()[1])
+    return None
+
+
+class _Saved(object):
+    """A member of a checkpoint that has been read. Errors in unpickling it are not those of the disk."""
+
+    def __init__(self, box, member):
+        self.facts = box.facts
+        self._pickle = box.read(member)
+        self._buffers = []
+        if member == _STATE and "buffers" in box.facts:  # Python 3.8 or newer has written it
+            self._buffers = [bytearray(int(size)) for size in box.facts["buffers"].split()]  # novm
+            box.copy(_BUFFERS, _Filler(self._buffers))
+
+    def unpickled(self):
+        """Return the state. Raises anything."""
+        if self._buffers:
+            return pickle.loads(self._pickle, buffers=self._buffers)  # novm
+        return pickle.loads(self._pickle)
 
 
 def period_of_client(slot, default):

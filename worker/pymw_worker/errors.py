@@ -3,6 +3,7 @@
 Exception
     ValueError
         FormatError     a file cannot be used
+            Unreadable  the system does not let us read it, so it may be intact
     ImportError
         ModuleMissing   the task uses a module that this computer lacks
     Unloadable          the function cannot be loaded on this computer
@@ -14,6 +15,14 @@ Exception
 
 class FormatError(ValueError):
     """A file cannot be used: another kind, a newer version, truncated, damaged or too large."""
+
+
+class Unreadable(FormatError):
+    """The system does not let us read a file. `error` is its EnvironmentError."""
+
+    def __init__(self, message, error=None):
+        FormatError.__init__(self, message)
+        self.error = error
 
 
 class Unloadable(Exception):

@@ -9,7 +9,7 @@ damaged files. Sizes are checked before anything is read, and every problem of a
 import sys
 
 from pymw_worker import text
-from pymw_worker.errors import FormatError
+from pymw_worker.errors import FormatError, Unreadable
 from pymw_worker.formats import digests, manifest
 from pymw_worker.system import durable
 
@@ -177,7 +177,8 @@ def _open(source, label):
 
 def _unreadable(label):
     """Return the FormatError for a file that the system does not let us read; to be called in `except`."""
-    return FormatError("%s cannot be read: %s" % (label, text.reason(sys.exc_info()[1])))
+    error = sys.exc_info()[1]
+    return Unreadable("%s cannot be read: %s" % (label, text.reason(error)), error)
 
 
 def _check_size(head, size, limit, label):

@@ -33,6 +33,8 @@ _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 
 # The exit status of a task's process that cannot write its outcome, as on a full disk (EX_IOERR).
 UNWRITABLE = 74
+# ... of one that cannot read its checkpoint now (EX_OSFILE).
+UNREADABLE = 72
 # ... and of a warm process's fork whose task has needed a new process, and must run again (EX_TEMPFAIL).
 NEEDS_NEW_PROCESS = 75
 

@@ -622,6 +622,8 @@ class Supervisor(object):
             raise Postponed(LATER, "The computer lacks memory or disk space, or a file is in use.")
         if status in process.ENDED_FROM_OUTSIDE:
             raise Postponed(SOON, "The task %s." % process.describe(status))
+        if status == outcome.UNREADABLE:  # a shorter wait would not count towards postponing.MOST
+            raise Postponed(2 * SOON, "The task could not read its checkpoint.")
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
 

@@ -24,7 +24,7 @@ from pymw_worker import text
 from pymw_worker.task_api import reports
 
 from pymw.errors import NotFinished
-from pymw.system import doubts, interrupts, thread_warnings, unmuted, unread
+from pymw.system import doubts, interrupts, thread_state, thread_warnings, unmuted, unread
 from pymw.tasks import checks, ending
 from pymw.tasks.ending import Ending
 
@@ -254,10 +254,14 @@ class Future(concurrent.futures.Future[T]):
         return self._state == CANCELLED
 
     def add_done_callback(self, fn: Callable[[Future[T]], object]) -> None:
-        """Call fn(future) when the task has ended, in whatever thread that is; now, if it has."""
+        """Call fn(future) when the task has ended, in whatever thread that is; now, if it has.
+
+        As in asyncio, it has the present context variables, such as the precision of `decimal`.
+        """
+        later = thread_state.with_context(fn)
         with _making:
             if self._state not in (FINISHED, CANCELLED):
-                self._done_callbacks.append(fn)  # type: ignore[attr-defined]
+                self._done_callbacks.append(later)  # type: ignore[attr-defined]
                 return
         self._run_callback(fn)
 

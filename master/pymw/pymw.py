@@ -15,6 +15,7 @@ import logging
 import pickle
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -174,6 +175,16 @@ class PyMW_Master(Master):
         return {**status, "tasks": list(self._tasks.submitted)}
 
     # For PyMW_MapReduce.
+
+    def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> PyMW_Master:
+        """Return the master for steps that get this function's variables and settings as they are now."""
+        if modules or dep_funcs or self._interface.any_python:  # source is sent without either
+            return self
+        later = self.for_many_calls(shares_jobs=False)
+        assert isinstance(later, PyMW_Master)
+        with suppress(FunctionError):  # the step fails with it
+            self._interface.prepare(later._functions.get(function, later._options), (), {})
+        return later
 
     def inner_task(
         self, function: Callable[..., Any], args: tuple[Any, ...], modules: Any, dep_funcs: Any

@@ -15,7 +15,7 @@ from concurrent.futures import Future as AnyFuture
 from contextlib import suppress
 from functools import partial
 from typing import Any
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
 from joblib import cpu_count, parallel_config
 from joblib.externals.loky.process_executor import TerminatedWorkerError
@@ -32,6 +32,7 @@ from pymw.interfaces.multicore import MulticoreInterface
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction, shown_name
+from pymw.system.thread_state import Origin
 from pymw.tasks.declarations import Interfaces
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
@@ -132,6 +133,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
         # In a run, by joblib's identifiers. Calls that return generators share this backend while they run.
         self._calls: dict[object, ParallelCall] = {}
+        self._origins: WeakKeyDictionary[Any, Origin] = WeakKeyDictionary()  # of each Parallel's latest call
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Return how many calls run at once."""
@@ -176,6 +178,13 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
             self._calls[identifier] = executor.begin_call(getattr(callback, "parallel", self.parallel))
         return self._calls[identifier]
 
+    def _origin_of(self, callback: Any) -> Origin:
+        """Return the thread that has called a batch's Parallel. Callbacks submit the later batches."""
+        parallel = getattr(callback, "parallel", self.parallel)
+        if parallel not in self._origins or parallel.n_dispatched_batches == 1:
+            self._origins[parallel] = Origin()
+        return self._origins[parallel]
+
     def stop_call(self) -> None:
         """End a Parallel call. joblib does not say which."""
         for identifier, call in list(self._calls.items()):
@@ -196,7 +205,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         assert self._executor is not None
         self.block.is_used = True
         call = self._call_of(self._executor, callback) if self._executor.can_detach else None
-        futures = self._executor.submit_batch(func)
+        with self._origin_of(callback).submitting():
+            futures = self._executor.submit_batch(func)
         if call is None:
             self._futures.update(futures)
         else:

@@ -18,7 +18,7 @@ from pymw.errors import RemoteTraceback
 from pymw.executor import broken_pool
 from pymw.future import peek_error
 from pymw.maps.map_piece import Outcomes
-from pymw.system import doubts, interrupts, unread
+from pymw.system import doubts, interrupts, thread_state, unread
 from pymw.tasks import checks
 
 T = TypeVar("T")
@@ -125,8 +125,8 @@ class AsyncResult(multiprocessing.pool.ApplyResult, Generic[T]):  # type: ignore
     ) -> None:
         self._pool = pool  # a program may keep only the result
         self._handler = handler
-        self._callback = callback
-        self._error_callback = error_callback
+        self._callback = None if callback is None else thread_state.with_context(callback)
+        self._error_callback = None if error_callback is None else thread_state.with_context(error_callback)
         self._event = threading.Event()
         self._success = False
         self._value: Any = None  # or the exception

@@ -26,7 +26,7 @@ from pymw.dispatching.width import Width
 from pymw.maps.chunking import BYTES_AT_ONCE, Arguments, Chunking
 from pymw.maps.map_piece import Outcomes, Piece, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
-from pymw.system import interrupts
+from pymw.system import interrupts, thread_state
 from pymw.tasks import dependence
 from pymw.tasks.dependence import Dependence
 
@@ -102,7 +102,8 @@ class Feeder:
             while first_here and not self._is_over and self._has_room():
                 self._submit_next(receiver)
             if not self._is_over:
-                threading.Thread(target=self.run, args=(receiver,), name="pymw feeds", daemon=True).start()
+                run = thread_state.with_context(self.run)
+                threading.Thread(target=run, args=(receiver,), name="pymw feeds", daemon=True).start()
                 return
         except BaseException:  # Ctrl-C: Pool.join must not wait for the other calls
             receiver.expect(self._submitted)

@@ -16,12 +16,15 @@ from pymw.interfaces.original.task import PyMW_Task
 from pymw.tasks import checks
 from pymw.tasks.ending import Ending
 
-Step = Callable[[Any], Any]
+Step = Callable[[tuple[Any]], PyMW_Task]  # submits a call with these arguments
 Block = list[Any]  # path, first byte, byte after the last
 
 
 class Master(Protocol):
     """The methods of PyMW_Master that a map-reduce needs."""
+
+    def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> Master:
+        """Return the master for steps that get this function's variables and settings as they are now."""
 
     def inner_task(self, function: Callable[..., Any], args: Any, modules: Any, dep_funcs: Any) -> PyMW_Task:
         """Submit a step that get_result does not know."""
@@ -63,12 +66,15 @@ class PyMW_MapReduce:
             checks.whole("red_worker", red_worker)
         data = list(input_data or ())
         parts = file_parts(data, num_worker) if file_input else split(data, num_worker)
-        submit = partial(self._master.inner_task, modules=tuple(modules), dep_funcs=tuple(dep_funcs))
-        steps = _Steps(submit, num_worker + (num_worker if red_worker == -1 else red_worker))
+        needs = {"modules": tuple(modules), "dep_funcs": tuple(dep_funcs)}
+        map_step = partial(self._master.inner_task, exec_map, **needs)
+        later = self._master.for_later_steps(exec_reduce, **needs)
+        reduce_step = partial(later.inner_task, exec_reduce, **needs)
+        steps = _Steps(num_worker + (num_worker if red_worker == -1 else red_worker))
         whole = self._master.whole_task(exec_map, f"{exec_map.__name__}_{exec_reduce.__name__}_MR", steps)
-        maps = [steps.submit(exec_map, part) for part in parts]
+        maps = [steps.submit(map_step, part) for part in parts]
         whole.run()
-        arguments = whole, maps, exec_reduce, red_worker
+        arguments = whole, maps, reduce_step, red_worker
         threading.Thread(target=steps.finish, args=arguments, name=f"pymw {whole}", daemon=True).start()
         return whole
 
@@ -76,9 +82,8 @@ class PyMW_MapReduce:
 class _Steps(Owner):
     """A running map-reduce: a thread waits for the maps, submits the reductions, and waits for them."""
 
-    def __init__(self, submit: Callable[[Step, Any], PyMW_Task], expected: int) -> None:
-        """Prepare for an expected number of steps, which `submit` makes of a function and its arguments."""
-        self._submit_step = submit
+    def __init__(self, expected: int) -> None:
+        """Prepare for an expected number of steps."""
         self._steps: list[PyMW_Task] = []
         self._steps_expected = expected
 
@@ -89,8 +94,8 @@ class _Steps(Owner):
     def progress(self, task: Any) -> float:
         return sum(step.done() for step in self._steps) / max(1, self._steps_expected)
 
-    def submit(self, function: Step, data: Any) -> PyMW_Task:
-        self._steps.append(self._submit_step(function, (data,)))
+    def submit(self, step: Step, data: Any) -> PyMW_Task:
+        self._steps.append(step((data,)))
         return self._steps[-1]
 
     def finish(self, whole: PyMW_Task, maps: list[PyMW_Task], reduce: Step, red_worker: int) -> None:

@@ -36,19 +36,37 @@ class MapBundles(BundleCache):
         workers: Workers,
         recent_maps: RecentMaps,
         key: Hashable,
+        first_form: MapBundles | None = None,
     ) -> None:
-        """`key` is equal for the maps of the same function with the same options."""
+        """Begin without bundles.
+
+        Args:
+            key: Is equal for the maps of the same function with the same options.
+            first_form: The bundles with which this map has begun, if it now needs its function in another
+                form, as for the single calls of a chunk that has crashed.
+        """
         super().__init__(function, options, workers)
         self._first_pickles = PickleCache()
         self._recent_maps = recent_maps
         self._key = key
         self._unfinished_builds = 0  # those that have failed, and those that another thread is making
+        self._earlier_settings: Settings | None = None  # if the program has changed since the first form
+        if first_form is not None and not self.is_source:
+            self._continue(first_form)
+
+    def _continue(self, first_form: MapBundles) -> None:
+        """Take the first form's variables and settings, unless this thread still sees the same ones."""
+        first = first_form._bundles.get(NO_DEPENDENCIES)
+        if first is not None and not first_form.is_source and not first.matches_program(first.files):
+            self._first_pickles = first_form._first_pickles.copy()
+            self._earlier_settings = first.settings
 
     @property
     def is_reusable(self) -> bool:
         """Whether a later map may take over its bundles, if they are still current."""
-        # If a bundle is unfinished or was dropped, `_first_pickles` has values that no snapshot watches.
-        if self._unfinished_builds or len(self._bundles) > MAX_VARIANTS:
+        # `_first_pickles` has values that no snapshot watches if a bundle is unfinished or was dropped, and
+        # if they come from the first form.
+        if self._unfinished_builds or len(self._bundles) > MAX_VARIANTS or self._earlier_settings is not None:
             return False
         has_large_arrays = any(cached.bundle.stored for cached in self._bundles.values())
         return self.size <= _MAX_BYTES and not has_large_arrays
@@ -58,7 +76,7 @@ class MapBundles(BundleCache):
 
     def current(self, dependencies: Dependencies) -> CachedBundle:
         """Return a bundle that matches the program at the first call. Raises FunctionError."""
-        if not self._bundles:
+        if not self._bundles and self._earlier_settings is None:
             self._take_over_last_map()
         cached = self._bundles.get(dependencies)
         if cached is not None:
@@ -88,6 +106,8 @@ class MapBundles(BundleCache):
             self._first_pickles, self._bundles = pickles, bundles
 
     def _settings_now(self) -> Settings:
+        if self._earlier_settings is not None:
+            return self._earlier_settings
         own = self._bundles.get(NO_DEPENDENCIES)
         return super()._settings_now() if own is None else own.settings
 

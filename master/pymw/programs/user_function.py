@@ -272,12 +272,15 @@ class _FunctionsOfMap(UserFunctions):
         super().__init__(workers)
         self._recent_maps = recent_maps
         self._shares_jobs = shares_jobs
+        self._first_forms: dict[tuple[int, ...], MapBundles] = {}  # by the identity of the function
 
     def _create(self, function: Callable[..., Any], options: Options) -> UserFunction:
-        key = _identity(function), options.code
-        if isinstance(function, SeveralCalls):  # each map wraps its function anew
-            key = (id(SeveralCalls), *_identity(function.function)), options.code
-        bundles = MapBundles(function, options, self.workers, self._recent_maps, key)
+        # Each map wraps its function anew.
+        identity = _identity(function.function if isinstance(function, SeveralCalls) else function)
+        key = identity, isinstance(function, SeveralCalls), options.code
+        first_form = self._first_forms.get(identity)
+        bundles = MapBundles(function, options, self.workers, self._recent_maps, key, first_form)
+        self._first_forms.setdefault(identity, bundles)
         return UserFunction(function, options, self._shares_jobs, bundles=bundles)
 
     def _is_worth_keeping(self, new: UserFunction) -> bool:

@@ -25,6 +25,7 @@ from pymw.programs.changes.digests import Hash
 from pymw.programs.graph.names import names_of
 from pymw.programs.pickles.cells import cell_contents
 from pymw.programs.pickles.reductions import with_state_setter
+from pymw.system import thread_state
 
 _FACTORIES = {type(factory()): factory for factory in (threading.Lock, threading.RLock, threading.local)}
 _TYPES = frozenset([*_FACTORIES, contextvars.ContextVar])
@@ -72,8 +73,9 @@ def with_thread_state(obj: Any, reduction: Any) -> Any:
     """Add what this thread has set in a context variable or threading.local to its `reduce_as_new`."""
     make, arguments = reduction
     if type(obj) is threading.local:
+        attributes = thread_state.read(obj, lambda: vars(obj)).copy()
         # Programs often keep a thread's connection there, which must stay behind.
-        picklable = {name: value for name, value in vars(obj).items() if Hash().of(value)}
+        picklable = {name: value for name, value in attributes.items() if Hash().of(value)}
         return make, arguments, picklable
     if type(obj) is contextvars.ContextVar and obj in contextvars.copy_context():
         return with_state_setter(make, arguments, [obj.get()], program_state.set_context)

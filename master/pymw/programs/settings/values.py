@@ -26,6 +26,7 @@ from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
 from pymw.programs.settings.in_text import Progress, TextSearch
 from pymw.programs.settings.statements import Repeated
+from pymw.system import thread_state
 
 # Pairs of a place and its value. The places are plain tuples, because the keys of runs are made of these.
 Settings = tuple[tuple[tuple[str, ...], Any], ...]
@@ -106,7 +107,11 @@ class SettingsReader:
 
 
 reader = SettingsReader()  # libraries belong to the process, so all masters share it
-current = reader.current
+
+
+def current() -> Settings:
+    """Return the settings for the call that is being submitted; the same object if none has changed."""
+    return thread_state.read(reader, reader.current)
 
 
 def _read_all(places: list[Place]) -> Settings:

@@ -92,12 +92,13 @@ class ServerCore:
         is_checked: False leaves those checks out, for measurements with large projects.
 
     Attributes:
-        allowance: That of the last answer to a worker.
+        allowance, pause, length: Those of the last answer to a worker.
     """
 
     def __init__(self, folder: Path, settings: Settings, is_checked: bool = True) -> None:
         self.settings = settings
         self.allowance: float | None = None
+        self.pause = self.length = None
         self._is_checked = is_checked
         self.db = database.connect(empty_project(folder))
         self.db.execute("PRAGMA synchronous = OFF")
@@ -129,6 +130,7 @@ class ServerCore:
             return messages.LEAVE, None
         step = self._step(self._exchange.answer, carrier, ask, digests, ask.secret, now)
         guest, self.allowance = step.guest, step.allowance
+        self.pause, self.length = step.pause, step.length
         if guest and guest.id != carrier.guest and self._is_checked:
             invariants.check_new_guest(self.db, carrier.host, carrier.name)
         if guest is None:

@@ -4,7 +4,7 @@ from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
-from pymw.boinc.protocol.jobs import Workunit
+from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Output, Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import waiting
@@ -154,6 +154,65 @@ def test_a_long_guest_sits_out_a_pause_and_a_restart_of_the_server(lab, state):
     lab.wait(40)
     worker.finish()
     assert (lab.outcomes(), worker.client.aborted) == ([Outcome.SUCCESS], [])
+
+
+@pytest.mark.parametrize("state", [STARTED, RUNNING])
+def test_heartbeats_slow_down_with_the_age_of_their_job(lab, state):
+    worker = lab.stay() if state == RUNNING else None
+    lab.submit("wu", seconds=250)
+    if worker:
+        assert worker.ask("") == JOB
+    else:
+        (worker,) = lab.join().workers
+    began, pauses = lab.now, []
+    for age in (0, 8, 60, 600):
+        lab.now = began + age
+        assert worker.ask(state) == NOTHING
+        pauses.append(lab.server.pause)
+    assert pauses == [None, None, 12, 55]
+
+
+def test_a_slow_heartbeat_is_not_silence_but_a_missing_one_is(lab):
+    worker, _ = lab.guest(seconds=290)
+    lab.wait(268)
+    worker.state, why = None, lab.why()
+    lab.wait(60)
+    assert (lab.results()[0]["stalled"], lab.results()[0]["worked"], lab.why()) == (None, 280, why)
+    lab.server.restart()  # the heartbeat has failed, and the worker takes its time
+    lab.wait(60)
+    assert lab.results()[0]["stalled"] is None
+    lab.wait(8)
+    assert lab.results()[0]["stalled"] is not None
+
+
+def test_heartbeats_speed_up_before_the_end_of_a_batch_job(lab):
+    worker, _ = lab.guest(seconds=290)
+    lab.now += 280
+    lab.server.db.execute("UPDATE host SET allocation_end = ?", (lab.now + 20,))
+    worker.ask(RUNNING)
+    assert lab.server.pause == 4
+
+
+def test_the_guest_of_a_killed_script_is_taken_over_before_its_next_heartbeat(lab):
+    worker, idle = lab.guest(seconds=290)
+    lab.wait(268)
+    lab.server.db.execute("UPDATE host SET script_heard = ? WHERE id = ?", (lab.now, worker.client.hostid))
+    worker.state, worker.client.is_silent = None, True
+    lab.wait(40)
+    assert JOB in idle.answers
+
+
+def test_a_running_job_hears_the_length_that_the_project_has_learned_since(lab):
+    for name in ("first", "second"):
+        lab.submit(name, rsc_fpops_est=UNKNOWN_FPOPS, function="f", batch="map", outputs=(Output("out"),))
+    first, second = lab.join(ncpus=2).workers
+    second.ask(STARTED)
+    assert lab.server.length is None
+    lab.now += 500
+    first.elapsed = 500
+    first.finish()
+    second.ask(STARTED)
+    assert lab.server.length == pytest.approx(500)
 
 
 @pytest.mark.parametrize("seconds", [2000, 100], ids=["not invited", "announced"])

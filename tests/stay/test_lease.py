@@ -120,7 +120,7 @@ def test_stays_end_together_only_if_their_client_would_pause_for_each(tmp_path, 
 def test_the_progress_does_not_fall_when_the_own_task_or_a_guest_has_its_own(carriers, project):
     source = "import os, time\nfrom pymw_worker import progress\ndef task(part):\n    progress(part)\n"
     source += "    while not os.path.exists('../enough'):\n        time.sleep(0.01)"
-    carrier = carriers(source, 0.9).begin()
+    carrier = carriers(source, 0.9).begin(seconds={"status._BRIEF": 600})
     carrier.await_reports(2)
     (carrier.slot / "enough").touch()
     name = project.offer(project.job(source, 1e-6))
@@ -129,7 +129,7 @@ def test_the_progress_does_not_fall_when_the_own_task_or_a_guest_has_its_own(car
     carrier.attend(lambda: project.asks[-1].left == 0, "the guest to be the last")
     carrier.await_reports(2)
     fractions = [each["fraction_done"] for each in carrier.reports]
-    assert fractions == sorted(fractions) and 0 < fractions[0] < fractions[-1] < 0.9
+    assert fractions == sorted(fractions) and 0 < fractions[0] <= fractions[-1] < 0.9
 
 
 def test_the_progress_of_a_long_task_is_its_own():
@@ -137,7 +137,7 @@ def test_the_progress_of_a_long_task_is_its_own():
     client = SimpleNamespace(previous_cpu=0.0, report=lambda *fields: fractions.append(fields[-1]))
     reported = status.Status(client)
     for seconds in range(1, 1800):
-        reported.report(seconds, seconds, status.rest_of_task(seconds, seconds / 3600))
+        reported.report(seconds, seconds, status.rest_of_task(seconds, seconds / 3600, None), seconds)
     assert fractions == pytest.approx([seconds / 3600 for seconds in range(1, 1800)])
 
 

@@ -4,6 +4,7 @@ It follows no redirection, and reads no more of a reply than a message may have.
 """
 
 import os
+import select
 import socket
 import sys
 import threading
@@ -116,6 +117,8 @@ class Connection(object):
             "User-Agent": _USER_AGENT,
         }
         try:
+            if self.is_open() and select.select([self._http.sock], [], [], 0)[0]:
+                self._http.close()  # the other side has closed it during a pause
             if self._http.sock is None and not self._is_closed:
                 self._connect()
             if self._is_closed:

@@ -30,6 +30,7 @@ class Guest(object):
         earlier_cpu, earlier_elapsed: its seconds in earlier runs, up to its checkpoint.
         stderr: what its supervisor has written.
         message: the task's message to its program, as bytes, until the project has it.
+        length: the seconds that the project expects it to take, or None.
         is_cancelled: whether the project no longer needs it.
     """
 
@@ -51,6 +52,7 @@ class Guest(object):
         self.cpu = self.progress = self.earlier_cpu = self.earlier_elapsed = 0.0
         self.stderr = ""
         self.message = _NO_MESSAGE
+        self.length = None
         self.is_cancelled = False
         self._client = client
         self._attend = attend

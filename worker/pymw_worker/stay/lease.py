@@ -68,10 +68,13 @@ class Lease(object):
         """Return whether the client has suspended the job, if only to throttle it."""
         return self._client.is_suspended
 
+    def is_paused(self):
+        """Return whether it has been suspended for longer than throttling explains."""
+        return self.is_suspended() and self._clock.now() - self._active_at >= self._throttled_for()
+
     def is_suspended_for_long(self):
         """Return whether it has been suspended for longer than a stay waits for a job."""
-        throttled_for = self._settings.preferences.throttled_for if self._settings else 0.0
-        return self._clock.now() - self._active_at > PAUSE + throttled_for
+        return self._clock.now() - self._active_at > PAUSE + self._throttled_for()
 
     def active_seconds(self):
         """Return the seconds for which the job has run without being suspended."""
@@ -106,6 +109,9 @@ class Lease(object):
         else:
             self._stopwatch.start()
             self._active_at = self._clock.now()
+
+    def _throttled_for(self):
+        return self._settings.preferences.throttled_for if self._settings else 0.0
 
     def _is_shared(self):
         return self._settings is None or self._settings.others_have_work

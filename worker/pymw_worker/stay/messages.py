@@ -11,9 +11,10 @@ from pymw_worker.formats import container
 
 ROUTE = "stay"  # below the project's URL
 
-BEAT = 2.0  # seconds between the asks of a worker whose job is running
+BEAT = 2.0  # seconds between the asks of a worker whose job is running, if the job is young or has news
+SLOWEST_BEAT = 55.0  # the same for an old job; many proxies close a connection that is idle for a minute
 HOLD = 5.0  # seconds for which a project may keep an ask waiting
-SILENCE = 8.0  # seconds without an ask after which a worker counts as silent
+SILENCE = 8.0  # seconds without an ask after which a worker counts as silent, if it has the pace BEAT
 
 MOST_BYTES = 8 << 20  # of a message
 MOST_FILES = 7 << 20  # bytes of the input files in an answer
@@ -47,7 +48,8 @@ _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
 _BYTES = re.compile("[0-9]{1,18}\\Z")
 _MOST_BYTES_IN_FACT = 10**18 - 1
 _MEMORY = ("memory", "kept", "lent")  # the facts of an ask that are left out if they are 0
-_OPTIONAL = ("disk", "delivered", "received")  # the numbers of an answer that are left out if they are None
+# The numbers of an answer that are left out if they are None.
+_OPTIONAL = ("disk", "delivered", "received", "pause", "length")
 _LARGEST = 999999999.0
 _EMPTY = "".encode("ascii")
 
@@ -222,12 +224,15 @@ class Answer(object):
         delivered: after a heartbeat, how many of its job's first calls the project has. After STARTED, None
             means that the project wants no heartbeat.
         received: the bytes that it has of the part in the ask; None if it has not taken the piece.
+        pause: after a heartbeat, the seconds for which the next may wait unless it has news; None for BEAT.
+        length: after a heartbeat, the seconds that its job is expected to take in all; None if unknown.
     """
 
     def __init__(self, next, job=None, outputs=None):
         self.expects_work = False
         self.allowance = self.disk = None
         self.delivered = self.received = None
+        self.pause = self.length = None
         self.needed = 0.0
         self.next = next
         self.job = job

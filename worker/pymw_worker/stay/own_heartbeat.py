@@ -5,11 +5,12 @@ computer. The later ones bring the project finished calls, and learn whether it 
 """
 
 from pymw_worker.stay import messages
+from pymw_worker.stay.pacing import Pacer
 from pymw_worker.stay.part_sender import PartSender
 
-_RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
+RETRY_PERIOD = 5.0  # seconds; the project waits for ten before it takes a job for unstarted
 _UNWANTED_PERIOD = 300.0  # seconds, if the project has too many connections, or is too old for heartbeats
-_CROWDED_PERIOD = 10.0  # the same, if the job delivers in parts
+CROWDED_PERIOD = 10.0  # the same, if the job delivers in parts
 
 
 class OwnHeartbeat(object):
@@ -18,18 +19,19 @@ class OwnHeartbeat(object):
     Args:
         contact: the Contact.
         name: of the job.
+        length: the seconds that its task is expected to take, or None. The attribute follows the answers.
 
     Attributes:
         is_cancelled: whether the project no longer needs the job, and will ignore its result.
     """
 
-    def __init__(self, contact, name, clock):
+    def __init__(self, contact, name, length, clock):
+        self.length = length
         self.is_cancelled = False
         self._contact = contact
         self._name = name
-        self._clock = clock
         self._parts = PartSender(clock)
-        self._due = clock.now()
+        self._pacer = Pacer(clock, first=0.0, retry=RETRY_PERIOD)
         self._outputs = None
 
     def attend(self, journal):
@@ -43,12 +45,12 @@ class OwnHeartbeat(object):
         answer = self._contact.end_beat()
         if answer is not None:
             self._take(answer, journal)
-        is_due = self._clock.now() >= self._due or self._parts.is_urgent()
+        is_due = self._pacer.is_time_to_look() or self._parts.is_urgent()
         if is_due and not self._contact.is_beating():
-            self._due = self._clock.now() + _RETRY_PERIOD
             ask = self._new_ask()
             self._parts.fill(ask, journal)
-            self._contact.begin_beat(ask)
+            if self._pacer.lets_pass(ask):
+                self._contact.begin_beat(ask)
 
     def outputs(self, attend):
         """Return a messages.Output for each output of the job. Raises what Contact.ask does."""
@@ -63,8 +65,10 @@ class OwnHeartbeat(object):
         self._outputs = answer.outputs
         self._parts.take(answer)
         self.is_cancelled = answer.next == messages.CANCEL
+        if answer.length is not None:
+            self.length = answer.length
         period = messages.BEAT
         if answer.delivered is None:
             self._contact.close()
-            period = _UNWANTED_PERIOD if journal is None else _CROWDED_PERIOD
-        self._due = self._clock.now() + period
+            period = _UNWANTED_PERIOD if journal is None else CROWDED_PERIOD
+        self._pacer.take(answer, period)

@@ -22,6 +22,7 @@ _STATE_PERIOD = 1.0  # seconds; the client writes its state no more often
 _LIMITS = ("max_bytes_sec_up", "max_bytes_sec_down", "daily_xfer_limit_mb")
 _LOADS = ("suspend_cpu_usage", "niu_suspend_cpu_usage")  # percent; with 0, the client never pauses
 _THROTTLES = ("cpu_usage_limit", "niu_cpu_usage_limit")  # percent; the second holds while the user is away
+_THROTTLE_LAG = 2.0  # seconds by which a client's request to resume may be late
 
 
 class Preferences(object):
@@ -52,7 +53,8 @@ class Preferences(object):
         self.proxy = proxies.of_client(settings, project, os.environ)
         self.transfer_hours = TransferHours(settings)
         percents = [number(settings, tag) for tag in _THROTTLES]
-        self.throttled_for = 100.0 / max(1.0, min([percent for percent in percents if percent > 0] + [100.0]))
+        least = min([percent for percent in percents if percent > 0] + [100.0])
+        self.throttled_for = 100.0 / max(1.0, least) + _THROTTLE_LAG if least < 100.0 else 0.0
         self.yields_to_programs = max([number(settings, tag) for tag in _LOADS]) > 0
         self.shares = 0.0 < number(job, "resource_share_fraction") < 1.0
 

@@ -32,6 +32,7 @@ from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.kept_processes import KeptMemory
 from pymw_worker.stay.lease import Lease, Over
 from pymw_worker.stay.own_heartbeat import OwnHeartbeat
+from pymw_worker.stay.pacing import Pacer
 from pymw_worker.stay.part_sender import PartSender
 from pymw_worker.stay.spares import Spares
 from pymw_worker.supervisor import warm
@@ -41,6 +42,8 @@ from pymw_worker.system.stderr import say
 from pymw_worker.text import message_of, to_text
 
 _KEEP_AFTER = 1.0  # seconds by which the answer to a result may be late, before the result goes to the disk
+# Another worker's guest may wait for the memory of this one's idle processes, and only an answer can say so.
+_LONGEST_PAUSE_TO_KEEP = 12.0  # seconds between heartbeats
 
 _ENDINGS = (Over, Forbidden, Broken, FormatError, EnvironmentError)
 
@@ -59,7 +62,8 @@ class Stay(object):
         self._interruption = interruption
         self._python = python
         self._contact = Contact(slot.folder, invitation, client, clock)
-        self._own_heartbeat = OwnHeartbeat(self._contact, client.result_name, clock)
+        length = status.stated_length(invitation.init_data)
+        self._own_heartbeat = OwnHeartbeat(self._contact, client.result_name, length, clock)
         self._room = GuestRoom(slot, invitation, options)
         self._spares = Spares(invitation.spares)
         self._starter = self._new_starter(self._room)
@@ -72,7 +76,7 @@ class Stay(object):
         self._has_signed_off = False
         self._guest = self._guest_began = None  # until it has ended, or for a later run of the worker
         self._checkpoints = 0  # of the guest, that the Status knows of
-        self._parts = None  # the guest's PartSender
+        self._parts = self._pacer = None  # the guest's PartSender and Pacer
         self._delivery = self._keep_at = None  # of a result that the project does not have yet
         self._asked_at = 0.0
         self._sent_message = None  # in the beat that is under way
@@ -93,10 +97,10 @@ class Stay(object):
         """
         if has_saved:
             self._status.note_checkpoint(cpu, seconds)
-        rest = status.rest_of_task(seconds, progress)
+        rest = status.rest_of_task(seconds, progress, self._own_heartbeat.length)
         if self._contact.settings is not None and not self._status.checkpoint_cpu:
             rest += lease.LENGTH
-        self._status.report(cpu, seconds, rest)
+        self._status.report(cpu, seconds, rest, seconds)
 
     def run(self, outputs, state):
         """Stay while that is allowed and useful, after the job's own task has ended.
@@ -257,9 +261,10 @@ class Stay(object):
     def _run_guest(self, job, is_resumed=False):
         """Run a job; return the Ask that says how it has ended. Raises Over if the client has stopped it."""
         guest = self._guest = Guest(job, self._client, self._attend_guest, is_resumed)
-        self._guest_began, self._asked_at = self._lease.active_seconds(), self._clock.now()
+        self._guest_began = self._lease.active_seconds()
         self._checkpoints = 0
         self._parts = PartSender(self._clock)
+        self._pacer = Pacer(self._clock, first=messages.BEAT, retry=messages.BEAT)
         if not is_resumed:
             durable.postpone_sync()  # most guests end, and their results arrive, before a sync would
         try:
@@ -358,23 +363,26 @@ class Stay(object):
     def _report(self):
         self._next_report = self._clock.now() + REPORT_PERIOD
         rest = self._lease.left()
+        guest_seconds = 0.0
         if self._guest is not None:
-            rest = max(rest, status.rest_of_task(self._guest_seconds(), self._guest.progress))
-        self._status.report(self._total_cpu(), self._lease.active_seconds(), rest)
+            guest_seconds = self._guest_seconds()
+            rest = max(rest, status.rest_of_task(guest_seconds, self._guest.progress, self._guest.length))
+        self._status.report(self._total_cpu(), self._lease.active_seconds(), rest, guest_seconds)
 
     def _keep_in_touch(self):
         """Take the answer to the last beat, and send the next one if it is due."""
         if self._contact.obstacle():
             return
         self._take(self._contact.end_beat())
-        is_due = self._clock.now() >= self._asked_at + messages.BEAT or self._parts.is_urgent()
+        is_due = self._pacer.is_time_to_look() or self._parts.is_urgent()
         if is_due and not self._contact.is_beating():
-            ask = self._about_guest(messages.SUSPENDED if self._lease.is_suspended() else messages.RUNNING)
+            ask = self._about_guest(messages.SUSPENDED if self._lease.is_paused() else messages.RUNNING)
             ask.left = self._lease.left()
             self._memory.describe(ask)
             self._parts.fill(ask, self._guest.journal())
-            self._asked_at, self._sent_message = self._clock.now(), ask.message
-            self._contact.begin_beat(ask)
+            if self._pacer.lets_pass(ask):
+                self._sent_message = ask.message
+                self._contact.begin_beat(ask)
 
     def _take(self, answer):
         """Act on the Answer to a beat, if there is one."""
@@ -382,6 +390,10 @@ class Stay(object):
             return
         self._memory.obey(answer, has_guest=True)
         self._parts.take(answer)
+        self._pacer.take(answer, messages.BEAT)
+        if self._pacer.pause > _LONGEST_PAUSE_TO_KEEP:
+            self._memory.release()
+        self._guest.length = answer.length
         if self._guest.message == self._sent_message:
             self._guest.forget_message()
         if answer.next in (messages.CANCEL, messages.LEAVE):

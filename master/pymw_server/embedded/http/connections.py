@@ -21,9 +21,11 @@ log = logging.getLogger("pymw.server")
 _Base: Any = AutoHTTPProtocol  # the fastest that is installed
 
 HEAD_BYTES = 16_384  # of a request; clients send some hundred
-# From a request's first byte to the end of its head. Silence within a body or between requests, or a reply
-# that the client does not read, ends the connection after this time or twice as long.
+# From a request's first byte to the end of its head. Silence within a body, or a reply that the client does
+# not read, ends the connection after this time or twice as long.
 HEAD_SECONDS = 30.0
+# Between two requests. It outlasts the slowest heartbeat, because a TLS handshake costs several of them.
+IDLE_SECONDS = 75.0
 ALL_BYTES = 268_435_456  # of all requests that are not answered yet
 _HEADER_BYTES = 100  # that a header takes in memory, besides its text
 _REQUEST_BYTES = 10_000_000  # that are kept of a request
@@ -203,8 +205,8 @@ class _Limited(_Base):  # type: ignore[misc]
                 return
             self.seen = self.received
         else:
-            since = self.quiet if self.began is None else self.began
-            left = since + HEAD_SECONDS - self.loop.time()
+            end = self.quiet + IDLE_SECONDS if self.began is None else self.began + HEAD_SECONDS
+            left = min(end - self.loop.time(), HEAD_SECONDS)
             if left <= 0:
                 self.transport.close()
         self.loop.call_later(max(left, 0.01), self._look)

@@ -27,6 +27,12 @@ ENDING = f"{STAYING} AND is_lasting AND remaining < {HANDOVER}"
 # A client that only throttles it does so for moments.
 HEARD = "(SELECT heard FROM stay WHERE stay.name = result.stay)"
 SUSPENDED_SINCE = f"CASE WHEN result.stalled < {HEARD} - {messages.SILENCE} THEN result.stalled END"
+# A worker without news may pause between two heartbeats for this part of its job's age (stays/heartbeats.py).
+PAUSE_PER_AGE = 0.2
+# For rows of `result`: from when a guest's worker has messages.SILENCE to ask again. The pause follows from
+# the two times, so a server that has been restarted knows it, too.
+_PAUSE = f"min({PAUSE_PER_AGE} * (heard - result.sent), {messages.SLOWEST_BEAT})"
+DUE = f"(SELECT heard + max(0, {_PAUSE} - {messages.BEAT}) FROM stay WHERE stay.name = result.stay)"
 
 _HELD = f"""
 SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,
@@ -178,6 +184,14 @@ def held(db: sqlite3.Connection, carrier: Carrier) -> HeldJob | None:
         is_needed=bool(row["is_needed"]),
         delivered=row["delivered"],
     )
+
+
+def overdue(db: sqlite3.Connection, carrier: Carrier, now: float) -> float:
+    """Return for how long a worker with a guest has not asked, besides the pause that it was allowed."""
+    row = db.execute(f"SELECT {DUE} FROM result WHERE id = ?", (carrier.guest,)).fetchone()
+    if row is None or row[0] is None:  # its program has removed the guest, whose age is unknown now
+        return float(now - (carrier.heard or now) - messages.SLOWEST_BEAT)
+    return float(now - row[0])
 
 
 def awaits_spare(db: sqlite3.Connection, result: str, file: str) -> bool:

@@ -56,7 +56,7 @@ SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_
     (SELECT max(progress) FROM message WHERE result = result.id) AS progress,
     (SELECT reason FROM pause WHERE result = result.id) AS postponed,
     (SELECT since FROM pause WHERE result = result.id AND reason = '') AS suspended,
-    {stays.HEARD} AS heard, {stays.SUSPENDED_SINCE} AS guest_suspended
+    {stays.DUE} AS due, {stays.SUSPENDED_SINCE} AS guest_suspended
 FROM result LEFT JOIN host ON host.id = result.host WHERE workunit = :workunit ORDER BY result.id"""
 _CALL = """
 SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM workunit WHERE id = ?"""
@@ -279,8 +279,8 @@ def _with_turn(
 def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
     last_request = result["last_rpc"] or result["sent"]
     is_silent = now - last_request > attendance.patience(result["period"] or 0)
-    if result["heard"] is not None:  # the worker of a guest speaks for itself
-        is_silent = now - result["heard"] > SILENCE
+    if result["due"] is not None:  # the worker of a guest speaks for itself
+        is_silent = now - result["due"] > SILENCE
     return Holder(
         computer=result["host"],
         deadline=result["deadline"],

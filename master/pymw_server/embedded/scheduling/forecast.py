@@ -24,6 +24,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
+from pymw_worker.stay.messages import SILENCE
 
 from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.schema import program_of
@@ -272,7 +273,9 @@ class Predictor:
         worked = self._worked(row)
         seconds = _length(row, self.usual_seconds(computer, function, row), worked)
         stalled = self.time - _stalled_since(row, self.time)
-        if not row["stay"]:  # a guest's worker speaks for itself, also while its client is silent
+        # A guest's worker speaks for itself, also while its client is silent. But if its script is gone too,
+        # the next of its slow heartbeats is not worth waiting for.
+        if not row["stay"] or (computer.is_gone and self.time - row["heard"] > SILENCE):
             stalled = max(stalled, computer.stalled or 0.0)
         if start is None and stalled:
             start = _PERSISTENCE * stalled

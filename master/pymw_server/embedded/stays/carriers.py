@@ -187,8 +187,8 @@ class Carriers:
             return named("result_abort", [carrier.name])
         if not carrier.is_lasting or not carrier.is_staying:
             return ""
-        silence = now - (carrier.heard or now)
-        if carrier.guest is not None and silence > messages.SILENCE:
+        silence = 0.0 if carrier.guest is None else stays.overdue(db, carrier, now)
+        if silence > messages.SILENCE:
             guest = stays.held(db, carrier)
             if silence > _ENDING_SECONDS and not (guest and guest.is_needed):  # its worker cannot be told
                 return named("result_abort", [carrier.name])

@@ -39,7 +39,7 @@ from pymw_server.embedded.scheduling.request import (
 from pymw_server.embedded.scheduling.scheduler import Scheduler
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Fit, MakeWay, StayingWorker
-from pymw_server.embedded.stays import client_files, client_queue, fitting, guests
+from pymw_server.embedded.stays import client_files, client_queue, fitting, guests, heartbeats
 from pymw_server.embedded.stays.client_files import ClientFiles
 from pymw_server.embedded.stays.silence import Silence
 from pymw_server.embedded.validation import transitions
@@ -93,6 +93,8 @@ class Next:
     held: Collection[str] = ()
     delivered: int | None = None
     received: int | None = None
+    pause: float | None = None
+    length: float | None = None
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
         """Return it as a message, given its guest as one."""
@@ -100,6 +102,7 @@ class Next:
         answer.allowance, answer.needed = self.allowance, self.needed
         answer.disk = self.disk
         answer.delivered, answer.received = self.delivered, self.received
+        answer.pause, answer.length = self.pause, self.length
         return answer
 
 
@@ -279,11 +282,12 @@ class Exchange:
         own = stays.held(db, carrier)
         if own is None or not own.is_needed:
             return self._cancel_own_task(db, carrier, own, now)
-        is_connected = carrier.address and (carrier.heard or 0.0) > now - wire.SILENCE
+        is_connected = carrier.address and (carrier.heard or 0.0) > _connected_since(now)
+        step = _answer_beat(db, NOTHING, carrier, own, ask, now)
         if not is_connected and self._lack_of_connections(db, carrier, address, now):
-            return replace(_with_part(db, NOTHING, own, ask, now), delivered=None)
+            return replace(step, delivered=None)
         stays.change(db, carrier, heard=now, address=address)
-        return _with_part(db, NOTHING, own, ask, now)
+        return step
 
     def _cancel_own_task(
         self, db: sqlite3.Connection, carrier: Carrier, own: HeldJob | None, now: float
@@ -297,7 +301,7 @@ class Exchange:
 
     def _lack_of_connections(self, db: sqlite3.Connection, carrier: Carrier, address: str, now: float) -> str:
         """Return why a worker at this address may not keep a connection; "" if it may."""
-        values = (address, now - wire.SILENCE, carrier.name)
+        values = (address, _connected_since(now), carrier.name)
         in_all, of_address = db.execute(_OTHERS_CONNECTED, values).fetchone()
         if in_all >= MAX_STAYS:
             return f"{MAX_STAYS} workers stay already"
@@ -337,8 +341,8 @@ class Exchange:
             attendance.note_computing(db, carrier.host)
             _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
-            return _with_part(db, NOTHING, guest, ask, now)
-        return _with_part(db, _carry_on(_memory(db, worker), carrier), guest, ask, now)
+            return _answer_beat(db, NOTHING, carrier, guest, ask, now)
+        return _answer_beat(db, _carry_on(_memory(db, worker), carrier), carrier, guest, ask, now)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
         return self._seconds_left(worker.carrier, ask, now) > 0 and not worker.request.no_new_tasks
@@ -374,10 +378,20 @@ class Exchange:
             reports.take(db, request, host, digests, now, self._settings)
 
 
-def _with_part(db: sqlite3.Connection, step: Next, job: HeldJob, ask: wire.Ask, now: float) -> Next:
-    """Take the finished calls in a job's heartbeat; return the step with the receipt."""
+def _answer_beat(
+    db: sqlite3.Connection, step: Next, carrier: Carrier, job: HeldJob, ask: wire.Ask, now: float
+) -> Next:
+    """Take the finished calls in a job's heartbeat; return the step with the receipt and the times."""
     received = parts.take(db, job.id, job.workunit, ask.piece, now) if ask.piece else None
-    return replace(step, delivered=job.delivered, received=received)
+    began = job.sent if carrier.is_staying else carrier.started or now
+    pause = heartbeats.pause(db, carrier, now - began, now)
+    length = heartbeats.length(db, carrier, job.workunit)
+    return replace(step, delivered=job.delivered, received=received, pause=pause, length=length)
+
+
+def _connected_since(now: float) -> float:
+    """Return the time after which every worker has asked that still keeps a connection."""
+    return float(now - wire.SLOWEST_BEAT - wire.SILENCE)
 
 
 def _memory(db: sqlite3.Connection, worker: _Worker) -> VolunteerMemory:

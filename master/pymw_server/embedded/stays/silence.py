@@ -22,10 +22,12 @@ _FORGET_SECONDS = 3600.0  # after which the invitations of a computer that no lo
 # A time in the future is one from before the clock was set back.
 _IS_SILENT = f"{stays.STAYING} AND heard NOT BETWEEN ? AND ?"
 _KEEPS_GUEST = "is_lasting AND guest IS NOT NULL"
+# After the server's own absence, a worker may take its whole pause to try again.
 _STALL = f"""
-UPDATE result SET stalled = (SELECT min(max(heard, ?), ?) FROM stay WHERE stay.name = result.stay)
-WHERE id IN (SELECT guest FROM stay WHERE {_IS_SILENT} AND {_KEEPS_GUEST})
-    AND state = {State.IN_PROGRESS:d} AND stalled IS NULL"""
+UPDATE result SET stalled = min(max({stays.HEARD}, :listening_since), :now)
+WHERE id IN (SELECT guest FROM stay WHERE {stays.STAYING} AND {_KEEPS_GUEST})
+    AND state = {State.IN_PROGRESS:d} AND stalled IS NULL
+    AND ({stays.DUE} + max(0, :listening_since - {stays.HEARD}) < :earliest OR {stays.HEARD} > :latest)"""
 _WITHOUT_CARRIER = f"""
 SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
     AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""
@@ -54,9 +56,11 @@ class Silence:
         self._last_look = now
         if now - self._listening_since <= messages.SILENCE:
             return
-        recent = (now - messages.SILENCE, now + messages.HOLD + messages.SILENCE)
-        db.execute(_STALL, (self._listening_since, now, *recent))
-        for carrier in stays.where(db, f"{_IS_SILENT} AND NOT ({_KEEPS_GUEST})", *recent):
+        earliest = now - messages.SILENCE
+        latest = now + messages.HOLD + messages.SILENCE
+        times = {"listening_since": self._listening_since, "now": now, "earliest": earliest, "latest": latest}
+        db.execute(_STALL, times)
+        for carrier in stays.where(db, f"{_IS_SILENT} AND NOT ({_KEEPS_GUEST})", earliest, latest):
             if carrier.name not in asking:
                 guests.give_back(db, carrier, now)
                 stays.change(db, carrier, ended=now)

@@ -1,8 +1,8 @@
 """The calls that jobs deliver while they run, so that a computer that leaves costs only its running calls.
 
 A job makes its calls in their order, so one number says which of them the project has: `workunit.delivered`.
-Each later attempt begins there. The project opens no part, and believes what a worker says about its calls.
-The program checks that, and sends the calls that it misses again.
+Each later attempt begins there. The project believes what a worker says about its calls. The program checks
+that, and sends the calls that it misses again.
 
 A result repeats the calls of its own parts. So only the parts of attempts that were cut off stay in the
 database after their job has ended (triggers.py).
@@ -21,16 +21,28 @@ from pymw_worker.stay import messages
 
 from pymw_server.embedded.records.hosts import is_scripts
 from pymw_server.embedded.records.schema import HAS_OPEN_PARTS, IN_PROGRESS
+from pymw_server.embedded.validation import transitions
 
 _OVERHEAD = 4096  # bytes that each call may need besides its value: it may have its own part, with a log
 _ROW = 256  # bytes that a piece takes besides its data
 _AT_ONCE = 4 << 20  # bytes that a program reads
 
 _BEGIN = """
-UPDATE result SET first_call = (SELECT delivered FROM workunit WHERE id = result.workunit), part_bytes = 0
-WHERE id = ?"""
+UPDATE result SET first_call = (SELECT delivered FROM workunit WHERE id = result.workunit) WHERE id = ?"""
+_WORKUNIT = "(SELECT workunit FROM result WHERE id = :result)"
+# No worker completes these parts, and they would take the room of later attempts.
+_DROP_UNFINISHED = f"""
+DELETE FROM piece WHERE workunit = {_WORKUNIT}
+    AND (result = :result OR NOT (SELECT {IN_PROGRESS} FROM result WHERE id = piece.result))
+    AND NOT EXISTS (SELECT 1 FROM piece AS last WHERE result = piece.result AND part = piece.part AND is_last)
+"""
+_RECOUNT = f"""
+UPDATE result SET part_bytes = (SELECT total(length(data) + {_ROW}) FROM piece WHERE piece.result = result.id)
+WHERE workunit = {_WORKUNIT}"""
 _ATTEMPT = f"""
-SELECT workunit, part_bytes, calls, delivered FROM result JOIN workunit ON workunit.id = result.workunit
+SELECT workunit, calls, delivered,
+    (SELECT total(part_bytes) FROM result WHERE workunit = workunit.id) AS stored_bytes
+FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.id = ? AND {IN_PROGRESS} AND canonical IS NULL AND error_mask = 0"""
 _RECEIVED = "SELECT total(length(data)) FROM piece WHERE result = ? AND part = ?"
 _ADD = "INSERT INTO piece (workunit, result, part, first_call, is_last, data) VALUES (?, ?, ?, ?, ?, ?)"
@@ -52,6 +64,8 @@ def begin_attempt(db: sqlite3.Connection, result: int, workunit: Workunit) -> Wo
     if not workunit.in_parts:
         return workunit
     db.execute(_BEGIN, (result,))
+    if db.execute(_DROP_UNFINISHED, {"result": result}).rowcount:
+        db.execute(_RECOUNT, {"result": result})
     (first_call,) = db.execute("SELECT first_call FROM result WHERE id = ?", (result,)).fetchone()
     return from_call(workunit, first_call)
 
@@ -78,19 +92,22 @@ def take(
     # There must be no gap, and the last call is left for the result, which ends the job.
     if piece.first > row["delivered"] or piece.end >= row["calls"]:
         return None
+    if piece.end <= row["delivered"]:  # as from a copy, which must not use up the job's room
+        return int(piece.size)
     received = int(db.execute(_RECEIVED, (result, piece.part)).fetchone()[0])
     if piece.offset != received:
         return received
-    part_bytes = row["part_bytes"] + len(piece.data) + _ROW
-    if part_bytes > workunit.max_nbytes + LOG_NBYTES + _OVERHEAD * row["calls"]:
+    nbytes = len(piece.data) + _ROW
+    if row["stored_bytes"] + nbytes > workunit.max_nbytes + LOG_NBYTES + _OVERHEAD * row["calls"]:
         return None
     received += len(piece.data)
     is_last = received == piece.size
     db.execute(_ADD, (row["workunit"], result, piece.part, piece.first, is_last, piece.data))
-    db.execute("UPDATE result SET part_bytes = ? WHERE id = ?", (part_bytes, result))
-    if is_last and piece.end > row["delivered"]:
+    db.execute("UPDATE result SET part_bytes = part_bytes + ? WHERE id = ?", (nbytes, result))
+    if is_last:
         db.execute("UPDATE workunit SET delivered = ? WHERE id = ?", (piece.end, row["workunit"]))
         db.execute(_PROGRESS, (now + workunit.delay_bound, result))
+        transitions.grant_for_parts(db, result, now)
     return received
 
 

@@ -39,6 +39,11 @@ _CLAIMS = """
 SELECT result.id, result.host, result.account, result.credit, result.elapsed, host.fpops,
     result.received - result.sent AS away
 FROM result JOIN host ON host.id = result.host WHERE result.id IN ({})"""
+# Unless a result is a guest, its `worked` is from the client's last request.
+_CLAIM_OF_PARTS = """
+SELECT result.id, result.host, result.account, result.credit, host.fpops, :now - result.sent AS away,
+    worked + (stay = '') * (:now - max(abs(last_rpc), result.sent)) AS elapsed
+FROM result JOIN host ON host.id = result.host WHERE result.id = :result"""
 # A job of several calls is not repeated after a crash: its program sends the other calls out again at once.
 _WORKUNIT = """
 SELECT name, target_nresults, min_quorum, max_total_results, error_mask, canonical,
@@ -257,13 +262,26 @@ def grant(db: sqlite3.Connection, valid: Sequence[int], canonical: int) -> None:
     results = {*valid, canonical}
     rows = db.execute(_CLAIMS.format(",".join("?" * len(results))), tuple(results)).fetchall()
     # Late results get what the canonical result has got already.
-    amount = min([LIMIT, *(row["credit"] or _claim(row) for row in rows)])
+    amount = min([LIMIT, *(_claim(row) if row["id"] in valid else row["credit"] for row in rows)])
     for row in rows:
-        if row["id"] not in valid or row["credit"] > 0:
-            continue
+        if row["id"] in valid:
+            _raise_credit(db, row, amount)
+
+
+def grant_for_parts(db: sqlite3.Connection, result: int, now: float) -> None:
+    """Give a running result the credit for the calls that it has delivered: it may never be reported."""
+    row = db.execute(_CLAIM_OF_PARTS, {"now": now, "result": result}).fetchone()
+    if row is not None:
+        _raise_credit(db, row, min(LIMIT, _claim(row)))
+
+
+def _raise_credit(db: sqlite3.Connection, row: sqlite3.Row, amount: float) -> None:
+    """Give a result, its computer and its account what the result lacks of this amount."""
+    more = amount - row["credit"]
+    if more > 0:
         db.execute("UPDATE result SET credit = ? WHERE id = ?", (amount, row["id"]))
-        db.execute("UPDATE host SET credit = credit + ? WHERE id = ?", (amount, row["host"]))
-        db.execute("UPDATE account SET credit = credit + ? WHERE id = ?", (amount, row["account"]))
+        db.execute("UPDATE host SET credit = credit + ? WHERE id = ?", (more, row["host"]))
+        db.execute("UPDATE account SET credit = credit + ? WHERE id = ?", (more, row["account"]))
 
 
 def _claim(row: sqlite3.Row) -> float:

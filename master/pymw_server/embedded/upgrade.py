@@ -37,6 +37,7 @@ def upgrade(layout: Layout) -> Path | None:
         database.error_context("upgraded", layout.database),
     ):
         if database.schema_of(db) == SCHEMA:
+            _enable_shrinking(db, layout)
             return None
         _lock(db, layout)
         version = database.schema_of(db)
@@ -52,6 +53,13 @@ def upgrade(layout: Layout) -> Path | None:
             db.execute("PRAGMA synchronous = FULL")
             new.backup(db)  # replaces all pages in one transaction, so none keeps a plain key
     return kept
+
+
+def _enable_shrinking(db: sqlite3.Connection, layout: Layout) -> None:
+    try:
+        database.enable_shrinking(db)
+    except sqlite3.OperationalError as error:  # the project works without it, as on a full disk
+        log.warning("%s keeps its unused space until the server's next start: %s", layout.database, error)
 
 
 def _lock(db: sqlite3.Connection, layout: Layout) -> None:

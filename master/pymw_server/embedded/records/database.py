@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext, suppress
 from pathlib import Path
 
 from pymw.errors import ProjectError
@@ -25,6 +25,7 @@ from pymw_server.embedded.records.schema import APPLICATION, SCHEMA
 
 BUSY_SECONDS = 30.0  # for another program's transaction
 _PAGE_BYTES = 4096
+_SPARE_BYTES = 1 << 20  # not worth a wait for the disk
 # From this size on the log is copied into the database. Its file keeps its size, or is cut to this one by the
 # first write after that.
 LOG_BYTES = 4000 * _PAGE_BYTES
@@ -43,7 +44,28 @@ def create(path: Path) -> None:
     except FileExistsError:
         raise ProjectError(f"{path} already exists") from None
     with closing(_open(path)) as connection:
+        enable_shrinking(connection)
         connection.executescript(f"BEGIN IMMEDIATE; {schema.TABLES} {triggers.TRIGGERS} COMMIT;")
+
+
+def enable_shrinking(db: sqlite3.Connection) -> None:
+    """Let the file return the space of deleted rows, since parts may take gigabytes. Raises sqlite3.Error.
+
+    This rewrites a database that lacks the setting, in one transaction. Earlier releases can still use it.
+    """
+    if not db.execute("PRAGMA auto_vacuum").fetchone()[0]:
+        db.execute("PRAGMA temp_store = FILE")  # the copy may be larger than the memory
+        db.execute("PRAGMA auto_vacuum = FULL")
+        db.execute("VACUUM")
+
+
+def shrink(path: Path) -> None:
+    """Shorten the file now if many rows were deleted. Otherwise that waits until the log is full."""
+    with suppress(sqlite3.Error, OSError), closing(_open(path)) as db:
+        query = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"
+        (used,) = db.execute(query).fetchone()
+        if path.stat().st_size > used + _SPARE_BYTES:
+            db.execute("PRAGMA wal_checkpoint(PASSIVE)").fetchall()
 
 
 def connect(path: Path, *, accept_earlier: bool = False) -> sqlite3.Connection:
@@ -104,6 +126,7 @@ def _migrated(earlier: sqlite3.Connection, layout: Layout) -> sqlite3.Connection
         copy.layout, copy.row_factory = layout, sqlite3.Row
         (page_bytes,) = earlier.execute("PRAGMA page_size").fetchone()
         copy.execute(f"PRAGMA page_size = {page_bytes}")  # or it could not replace the earlier one
+        enable_shrinking(copy)
         migration.copy(earlier, copy)
         copy.execute(f"PRAGMA user_version = {schema_of(earlier)}")
     except BaseException:

@@ -34,7 +34,7 @@ from pymw_server.embedded.http.request_limits import address_of
 from pymw_server.embedded.http.uploads import Uploads
 from pymw_server.embedded.http.writer import Writer
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, collected, input_files
+from pymw_server.embedded.records import app_versions, collected, database, input_files
 from pymw_server.embedded.records.removal import PORTION, Leftovers
 from pymw_server.embedded.rpc import commands, forms, queries
 from pymw_server.embedded.rpc.finished_jobs import FinishedJobs
@@ -152,6 +152,7 @@ class RemoteHandler:
             await self._remove(leftovers)
         if command == "retire_batch":
             await self.drop_inputs()
+            await asyncio.to_thread(database.shrink, self._layout.database)
         if command not in _FREQUENT:
             log.info("%s: %s, by the owner's key", address_of(http), command)
         return text

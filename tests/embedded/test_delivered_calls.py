@@ -2,19 +2,23 @@
 
 import hashlib
 import pickle
-from contextlib import suppress
+import sqlite3
+from contextlib import closing, suppress
 from types import SimpleNamespace
 
 import pymw
 import pytest
 from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw.boinc.remote.account_key import VARIABLE
+from pymw.cli.main import main
 from pymw.dispatching.printed_output import PrintedOutput
 from pymw.dispatching.screen import screen
 from pymw.interfaces.boinc import part_reader
 from pymw.interfaces.packing.calls_per_job import Group, Sizes
 from pymw.interfaces.packing.parts import Parts
 from pymw.runs import at_project
+from pymw_server.embedded.upgrade import upgrade
 from pymw_worker import names
 from pymw_worker.formats import container, log, parts
 from pymw_worker.stay import messages
@@ -62,10 +66,11 @@ class Worker(FakeWorker):
     def facts(self):
         return {parts.SERIES: self.name, "stdout-cut": "0"}
 
-    def end(self, *value, stdout=b""):
+    def end(self, *value, stdout=b"", traceback=b"", **fields):
         result = container.pack("result", {"status": "value"}, {"value": pickle.dumps(value, 3)})
-        outputs = {names.RESULT: result, names.LOG: log.pack(self.facts(), stdout, b"")}
-        self.ask(messages.DONE, outputs=outputs, left=0)
+        members = {"stdout": stdout, "stderr": b"", "traceback": traceback}
+        outputs = {names.RESULT: result, names.LOG: container.pack(log.KIND, self.facts(), members)}
+        self.ask(messages.DONE, outputs=outputs, left=0, **fields)
 
     def abort(self):
         self.client.fail(self.name, 203)
@@ -134,6 +139,64 @@ def test_a_run_gets_what_several_computers_have_delivered_while_it_was_away(open
         assert list(master.map(same, range(CALLS), timeout=SECONDS)) == list(range(CALLS))
 
 
+def leave_run(opened, run, client):
+    """Stop the program of a run after its first value; return the worker that has its job."""
+    with suppress(KeyboardInterrupt), opened(run=run) as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        worker = Worker(client)
+        worker.deliver(0, 0)
+        next(values)
+        raise KeyboardInterrupt
+    return worker
+
+
+def test_the_status_counts_the_calls_that_raise_while_the_program_is_away(
+    opened, new_client, tmp_path, capsys, monkeypatch
+):
+    def status():
+        assert main(["status", str(tmp_path / "sweep")]) == 1
+        return capsys.readouterr().out
+
+    failure = ("KeyError", "'one'", None)
+    first = leave_run(opened, tmp_path / "sweep", new_client())
+    first.deliver(1, (*failure, ""), bytes(600_000), (*failure, ""))
+    assert "1 finished, 2 failed, 3 left to the project" in status()
+    first.abort()
+    traceback = b"in call 5 of this job:\nKeyError\nin call 6 of this job:\nKeyError\n"
+    Worker(new_client()).end(4, [None, None], {4: failure, 5: failure}, traceback=traceback)
+    text = status()
+    assert "1 finished, 4 failed, 1 left to the project" in text and "cannot tell" not in text
+    monkeypatch.setattr("pymw_server.embedded.records.failed_calls.MAX_TRACEBACKS", 2)
+    assert "cannot tell whether 1 call that is done has failed" in status()
+
+
+def test_the_status_says_that_it_cannot_tell_what_a_damaged_part_has(opened, new_client, tmp_path):
+    leave_run(opened, tmp_path / "sweep", new_client()).send(1, 3, b"damaged")
+    status = at_project.ask(tmp_path / "sweep", 0.0)
+    assert (status.done, status.raised, status.unexamined) == (2, 0, 2)
+
+
+@pytest.mark.slow
+def test_cancelling_a_run_returns_the_disk_space_of_its_parts(opened, project, new_client, tmp_path):
+    database = project._layout.database
+    leave_run(opened, tmp_path / "sweep", new_client()).deliver(1, bytes(4_000_000))
+    with project._reading() as db:
+        db.execute("PRAGMA wal_checkpoint").fetchall()
+    size = database.stat().st_size
+    assert main(["cancel", str(tmp_path / "sweep")]) == 0
+    wait_for(lambda: database.stat().st_size < size - 3_900_000, "the database to shrink")
+
+
+def test_the_database_of_an_earlier_release_returns_its_unused_space(project):
+    with closing(sqlite3.connect(project._layout.database)) as db:
+        db.executescript(
+            "PRAGMA auto_vacuum = NONE; VACUUM; CREATE TABLE gone AS SELECT zeroblob(1e6); DROP TABLE gone"
+        )
+        assert db.execute("PRAGMA freelist_count").fetchone() > (200,)
+        assert upgrade(project._layout) is None
+        assert db.execute("SELECT * FROM pragma_freelist_count, pragma_auto_vacuum").fetchone() == (0, 1)
+
+
 def test_a_worker_that_ignores_the_range_gives_no_value_to_a_wrong_call(opened, new_client):
     with opened() as master:
         values = master.map(same, range(CALLS), timeout=SECONDS)
@@ -196,6 +259,46 @@ def test_parts_that_make_no_sense_or_take_too_much_room_are_refused(project, new
     assert worker.send(1, 2) is None and worker.send(0, CALLS) is None
     worker.send(0, 1, bytes(20 * messages.PIECE))
     assert project.delivered_calls("") == {} and count(project, "piece") < 20
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_lost", [False, True], ids=["aborted", "sent again"])
+def test_the_parts_of_all_attempts_share_one_limit(project, new_client, submit, is_lost):
+    submit(in_parts=True, calls=CALLS, max_nbytes=1000)
+    client = new_client()
+    for _ in range(4):
+        worker = Worker(client)
+        worker.send(worker.first_call, worker.first_call + 1, bytes(LOG_NBYTES * 2 // 5))
+        assert count(project, f"piece WHERE length(data) = {messages.PIECE}") * messages.PIECE <= LOG_NBYTES
+        if is_lost:
+            client.tasks.clear()
+        else:
+            worker.abort()
+            client = new_client()
+    last = Worker(client)
+    assert last.send(0, 2, bytes(LOG_NBYTES // 6)), "calls that the project has take no room"
+    assert last.send(2, 3, bytes(LOG_NBYTES // 6)), "nor do the unfinished parts of earlier attempts"
+    assert project.delivered_calls("") == {"wu": 3}
+
+
+def test_delivered_calls_earn_their_credit_once(project, new_client, submit):
+    def work(worker, seconds):
+        statement = "UPDATE result SET worked = worked + ?1, sent = sent - ?1 WHERE name = ?2"
+        change(project, statement, seconds, worker.name)
+
+    submit(in_parts=True, calls=CALLS)
+    first = Worker(new_client())
+    for end in (1, 2, 2):
+        work(first, 1000)
+        first.send(0, end)
+    first.abort()
+    second = Worker(new_client())
+    work(second, 1000)
+    second.send(2, 3)
+    work(second, 5000)
+    second.end(2, [2, 3, 4, 5], {}, elapsed=6000.0)
+    cut_off, finished = sorted(host.credit for host in project.hosts())
+    assert cut_off > 0 and finished == pytest.approx(3 * cut_off, rel=0.1)
 
 
 def test_a_cancel_reaches_an_own_task_whose_outputs_then_do_not_count(project, new_client, submit):

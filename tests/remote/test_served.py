@@ -27,7 +27,7 @@ FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (
     *("create_batch", "submit_batch", "query_batches", "query_batch", "query_batch2", "query_job"),
     *("query_completed_job", "abort_jobs", "abort_batch", "retire_batch", "note_calls", "nonsense"),
-    *("query_delivered", "query_pieces"),
+    *("query_delivered", "query_failed", "query_pieces"),
     "query_advice",
 )
 

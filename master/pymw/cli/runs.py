@@ -94,18 +94,20 @@ def _status(options: argparse.Namespace) -> int:
     _check_not_a_project(options.run, folder)
     facts = run_status.status(folder)
     facts["project"] = None
+    failed = facts["failed"]
     if facts["running"] and not facts["in_use"]:  # a running program knows more, and collects the values
         from pymw.runs import at_project
 
         if answer := at_project.ask(folder, facts["last_change"]):
             facts["project"] = asdict(answer)
+            failed += answer.raised
     if options.json:
         command.print_json(facts)
     else:
         from pymw.cli import runs_tables
 
         runs_tables.print_status(facts)
-    return FAULTY if facts["failed"] else OK
+    return FAULTY if failed else OK
 
 
 def _check_not_a_project(name: str, folder: Path) -> None:

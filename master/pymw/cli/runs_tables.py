@@ -30,7 +30,9 @@ def print_runs(runs: Sequence[dict[str, Any]]) -> None:
 
 def print_status(facts: dict[str, Any]) -> None:
     """Print everything about one run."""
-    counts = ", ".join(f"{facts[name]:,} {name}" for name in _COUNTS[1:])
+    raised = facts["project"]["raised"] if facts["project"] else 0
+    numbers = facts | {"failed": facts["failed"] + raised, "running": facts["running"] - raised}
+    counts = ", ".join(f"{numbers[name]:,} {name}" for name in _COUNTS[1:])
     if facts["running"] and not facts["in_use"]:  # only the project knows which of them are running
         counts = counts.replace(" running", " left to the project")
     _line(f"{facts['folder']}: {counted(facts['tasks'], 'task')}: {counts}")
@@ -73,6 +75,11 @@ def _at_project(facts: dict[str, Any]) -> Iterator[str]:
     if project["seconds_left"]:
         line += f" About {duration(project['seconds_left'])} left."
     yield line
+    if project["raised"]:
+        yield f"Calls that have failed, and whose errors the next start collects: {project['raised']:,}."
+    if project["unexamined"]:
+        unexamined = counted(project["unexamined"], "call that is done has", "calls that are done have")
+        yield f"This server cannot tell whether {unexamined} failed. The next start shows that."
     if project["caveat"]:
         yield project["caveat"]
     yield from (f"waiting: {reason}" for reason in project["waits"])

@@ -21,6 +21,8 @@ from pymw.runs import store
 from pymw.runs.run_folder import error_context
 
 _PATIENCE = 30.0  # seconds: a network may swallow requests without refusing them
+_EXAMINING = 10.0  # seconds in which the project looks for failed calls
+_EXAMINED_AT_ONCE = 100  # jobs
 _SAMPLE = 20  # jobs whose reasons are asked for
 _LAST_CALLS = (
     "the last calls are on computers, and a stock server waits for one that is switched off until the "
@@ -41,6 +43,8 @@ class AtProject:
 
     Attributes:
         done: They have a value or an exception, which the next start collects.
+        raised: Those of `done` that are known to have raised or crashed.
+        unexamined: Those of `done` of which the project cannot tell that.
         failed: Their jobs have no result, or the project no longer has them.
         running, waiting: Computers have them, or not yet.
         seconds_left: An estimate; None if there is none.
@@ -59,6 +63,8 @@ class AtProject:
     caveat: str = ""
     keep_batches: float = 0.0
     problem: str = ""
+    raised: int = 0
+    unexamined: int = 0
 
 
 @dataclass(frozen=True)
@@ -129,10 +135,12 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         delivered.update(backend.delivered_calls(batch))
     states = backend.job_states(list(left.calls))
     calls = Counter[JobState]()
+    done: dict[str, list[int]] = {}  # positions, by job
     for job, positions in left.calls.items():
-        done = sum(position < delivered.get(job, 0) for position in positions)
-        calls[JobState.DONE] += done
-        calls[states.get(job, JobState.FAILED)] += len(positions) - done
+        state = states.get(job, JobState.FAILED)
+        done[job] = [each for each in positions if state is JobState.DONE or each < delivered.get(job, 0)]
+        calls[JobState.DONE] += len(done[job])
+        calls[state] += len(positions) - len(done[job])
     counts = AtProject(
         done=calls[JobState.DONE],
         failed=calls[JobState.FAILED],
@@ -140,6 +148,7 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         waiting=calls[JobState.UNSENT],
         keep_batches=backend.kept_days(),
     )
+    _count_raised(backend, done, counts)
     jobs = _open_jobs(backend, left, states)
     counts.waits = jobs.waits()
     if jobs.taken and not backend.is_embedded:
@@ -152,6 +161,22 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         processors = min(len(jobs.taken), backend.processors() or len(jobs.taken))
         counts.seconds_left = _seconds_left(counts, left, processors)
     return counts
+
+
+def _count_raised(backend: Backend, done: Mapping[str, list[int]], counts: AtProject) -> None:
+    """Set `raised` and `unexamined`, given the positions of the calls that are done in each job."""
+    counts.unexamined = counts.done
+    jobs = [job for job, positions in done.items() if positions]
+    deadline = time.monotonic() + _EXAMINING
+    for start in range(0, len(jobs), _EXAMINED_AT_ONCE):
+        asked = jobs[start : start + _EXAMINED_AT_ONCE]
+        failed = backend.failed_calls(asked)
+        for job in failed.keys() & asked:
+            raised = len(failed[job].positions.intersection(done[job]))
+            counts.raised += raised
+            counts.unexamined -= len(done[job]) if failed[job].is_complete else raised
+        if time.monotonic() > deadline:
+            return
 
 
 def _open_jobs(backend: Backend, left: _Left, states: Mapping[str, JobState]) -> _OpenJobs:

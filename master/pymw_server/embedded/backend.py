@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Comparison, Computer, Overview, Piece, PlatformOffer
+from pymw.boinc.protocol.abilities import Comparison, Computer, FailedCalls, Overview, Piece, PlatformOffer
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -163,6 +163,9 @@ class EmbeddedBackend(Backend):
 
     def delivered_calls(self, batch: str) -> Mapping[str, int]:
         return self._project.delivered_calls(f"{batch}_")
+
+    def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
+        return self._project.failed_calls(names)
 
     def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
         return self._project.pieces(after)

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import FailedCalls, Piece
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -45,6 +45,7 @@ from pymw_server.embedded.records import (
     app_versions,
     collected,
     database,
+    failed_calls,
     functions,
     input_files,
     job_queries,
@@ -463,6 +464,11 @@ class Project:
         with self._reading() as db:
             return parts.delivered_calls(db, prefix)
 
+    def failed_calls(self, names: Sequence[str]) -> dict[str, FailedCalls]:
+        """Return the calls of these jobs that have raised or crashed; see failed_calls.of_jobs."""
+        with self._reading() as db:
+            return failed_calls.of_jobs(db, self._layout, names)
+
     def pieces(self, after: Mapping[str, int]) -> list[Piece]:
         """Return the next pieces of some jobs' parts; see parts.pieces."""
         with self._reading() as db:
@@ -546,6 +552,7 @@ class Project:
         for start in range(0, len(unused), removal.PORTION):
             names = unused[start : start + removal.PORTION]
             self._portion(input_files.drop, self._layout, names, time.time())
+        database.shrink(self._layout.database)
         return forgotten
 
     def _portion(self, work: Callable[..., T], *arguments: object) -> T:

@@ -235,11 +235,23 @@ class Piece:
     is_scripts: bool = False
 
 
+@dataclass(frozen=True)
+class FailedCalls:
+    """The positions of a job's calls that have raised or crashed, and whether no other finished call has."""
+
+    positions: frozenset[int]
+    is_complete: bool
+
+
 class KeepsParts:
     """Keeps the calls that jobs deliver while they run."""
 
     def delivered_calls(self, batch: str) -> Mapping[str, int]:
         """Return how many of their first calls a batch's unfinished jobs have delivered, if any."""
+        return {}
+
+    def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
+        """Return the failures in the parts and results of those of these jobs of which it can tell."""
         return {}
 
     def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:

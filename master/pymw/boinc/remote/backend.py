@@ -23,7 +23,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.abilities import Comparison, Overview, Piece
+from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, Piece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     FinishedJob,
@@ -326,6 +326,12 @@ class RemoteBackend(DescribedBackend):
     def delivered_calls(self, batch: str) -> Mapping[str, int]:
         try:
             return self._quick_rpc.delivered_calls(batch) if self.is_embedded else {}
+        except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
+            return {}
+
+    def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
+        try:
+            return self._quick_rpc.failed_calls(names) if self.is_embedded else {}
         except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
             return {}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import html
 import itertools
+import re
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -16,7 +17,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import FailedCalls, Piece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
@@ -198,6 +199,16 @@ class Rpc:
         """Ask an embedded project what Backend.delivered_calls returns."""
         content = self._query("query_delivered", element("batch_name", batch))
         return {job.name("job_name"): job.integer("calls") for job in replies.elements_named(content, "job")}
+
+    def failed_calls(self, names: Sequence[str]) -> dict[str, FailedCalls]:
+        """Ask an embedded project what Backend.failed_calls returns."""
+        content = self._query("query_failed", *(element("job_name", name) for name in names))
+        failed = {}
+        for job in replies.elements_named(content, "job"):
+            numbers = re.findall("[0-9]{1,9}", job.text("positions", len(content)))
+            positions = frozenset(map(int, numbers))
+            failed[job.name("job_name")] = FailedCalls(positions, bool(job.integer("is_complete")))
+        return failed
 
     def pieces(self, after: Mapping[str, int]) -> list[Piece]:
         """Ask an embedded project what Backend.pieces returns."""

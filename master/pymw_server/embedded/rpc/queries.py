@@ -15,7 +15,15 @@ from pymw.boinc.protocol.statuses import Outcome, State, Validity
 from pymw_packager.names import APP
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import job_queries, messages, packaging, parts, time_shares, waiting
+from pymw_server.embedded.records import (
+    failed_calls,
+    job_queries,
+    messages,
+    packaging,
+    parts,
+    time_shares,
+    waiting,
+)
 from pymw_server.embedded.records.job_queries import Success
 from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.rpc.batches import Batch
@@ -24,6 +32,7 @@ from pymw_server.embedded.validation import comparisons
 
 _LARGEST_ID = 2**62
 _MAX_REASONS = 200
+_MAX_EXAMINED = 200  # jobs whose failed calls one query looks for
 _VALIDITY = {
     Validity.INIT: "Completed, waiting for validation",
     Validity.VALID: "Completed and validated",
@@ -164,6 +173,20 @@ def query_delivered(db: sqlite3.Connection, layout: Layout, request: str) -> str
     )
 
 
+def query_failed(db: sqlite3.Connection, layout: Layout, request: str) -> str:
+    """Return the positions of the calls of some jobs that have raised or crashed."""
+    names = [text.strip() for tag, text in elements(request) if tag == "job_name"]
+    return "".join(
+        block(
+            "job",
+            element("job_name", job),
+            element("positions", " ".join(map(str, sorted(failed.positions)))),
+            element("is_complete", int(failed.is_complete)),
+        )
+        for job, failed in failed_calls.of_jobs(db, layout, names[:_MAX_EXAMINED]).items()
+    )
+
+
 def query_pieces(db: sqlite3.Connection, layout: Layout, request: str) -> str:
     """Return the next pieces of some jobs' parts."""
     wanted = [Fields(text) for tag, text in elements(request) if tag == "job"]
@@ -268,6 +291,7 @@ QUERIES: dict[str, Query] = {
     "query_comparisons": query_comparisons,
     "query_messages": query_messages,
     "query_delivered": query_delivered,
+    "query_failed": query_failed,
     "query_pieces": query_pieces,
     "query_advice": query_advice,
 }

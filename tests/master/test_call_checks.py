@@ -7,7 +7,7 @@ import pytest
 from pymw.dispatching.task_findings import TaskFindings
 from pymw.programs.settings import seeds
 from pymw.programs.settings.program_text import Text
-from pymw.tasks import ending
+from pymw.tasks import findings
 from pymw_worker.task_process import call_checks
 
 from tests.support.soak import rounds
@@ -53,15 +53,14 @@ def test_the_text_shows_whether_the_program_seeds_random(sources, is_seeded):
 
 def test_a_volunteer_s_reports_cannot_put_its_words_or_endless_warnings_on_the_screen():
     reports = ["shared-array \x1b[2J visit my site", "unknown x", *(f"cached-value f{n}" for n in range(500))]
-    end = ending.Ending(ending.VALUE, stderr="mine" + "".join(f"{call_checks.REPORT}{r}\n" for r in reports))
+    printed, found = findings.separate("mine" + "".join(f"{call_checks.REPORT}{r}\n" for r in reports))
     with pytest.warns(UserWarning) as caught:
-        TaskFindings().take("task", len, end)
+        TaskFindings().take("task", len, found.take())
     assert "through a variable." in str(caught[0].message)
     assert len(caught) == 100
-    assert end.stderr == "mine"
+    assert printed == "mine"
 
 
 def test_a_finding_is_logged_if_warnings_are_errors(caplog):
-    end = ending.Ending(ending.VALUE, stderr=f"{call_checks.REPORT}seeded-generator random\n")
-    TaskFindings().take("task", len, end)
+    TaskFindings().take("task", len, f"{call_checks.REPORT}seeded-generator random\n")
     assert "task draws from random" in caplog.text

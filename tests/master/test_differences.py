@@ -13,8 +13,9 @@ import pytest
 from pymw.files.returning import file_report
 from pymw.files.returning.differences import Differences, Workers
 from pymw.future import Future, Owner
+from pymw.results import call_record
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
-from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
 from pymw_worker.files import file_watch
 
@@ -51,9 +52,9 @@ def generic():
 def told(lines, caplog):
     """Return the warnings for a volunteer's task that has succeeded with this stderr."""
     task = Future(type("Work", (), {"name": "f", "function": None})(), None, None, Options(), Owner())
-    end = Ending(ending.VALUE, stderr=lines)
+    end = call_record.ending_of(CallRecord(ending.VALUE, log=CallLog.of_streams({}, "", lines)), {})
     differences = Differences(Workers(may_be_here=False, on_volunteers=True), lambda path: False)
-    report = file_report.take(end)
+    report = file_report.read(end.findings.take() if end.findings else "", end.facts)
     differences.tell(task, end, None, report, differences.lacking(task, report))
     return SimpleNamespace(warnings=caplog.text, stderr=end.stderr)
 

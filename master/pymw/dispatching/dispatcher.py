@@ -388,7 +388,8 @@ class Dispatcher(Owner):
             with doubts.Collecting(end.doubts):
                 if self._repeats_on_64_bits(task, end):
                     continue
-                value, error, end = self._read_end(task, end, now)  # noqa: PLW2901
+                findings = self._take_findings(task, end)
+                value, error, end = self._read_end(task, end, findings, now)  # noqa: PLW2901
             if (error is None and not end.is_repaired) or not self._try_again(task, end, error):
                 settled.append((task, value, error, end))
             elif end.files:
@@ -399,6 +400,9 @@ class Dispatcher(Owner):
                 self._refused[task.work] = copy.copy(error) if is_refused else None
                 if is_refused:
                     refused.append(task.work)
+            elif error is None and task.work in refused:  # the refusal concerns only some of its values
+                self._refused[task.work] = None
+                refused.remove(task.work)
         if settled:
             self.keep(settled)
         if refused:
@@ -413,17 +417,25 @@ class Dispatcher(Owner):
         self._files.drop(task)  # or lines that it has appended would arrive twice
         return self._try_again(task, end, None)
 
-    def _read_end(self, task: Task, end: Ending, now: float) -> tuple[Any, BaseException | None, Ending]:
+    def _take_findings(self, task: Task, end: Ending) -> str:
+        """Warn of the findings of an attempt's job that no other call has taken, and return them."""
+        findings, end.findings = end.findings, None
+        lines = findings.take() if findings is not None else ""
+        if lines:
+            with doubts.Collecting(task.work.doubts):  # a process reports each finding only once
+                self.findings.take(task.work.name, task.work.function, lines)
+        return lines
+
+    def _read_end(
+        self, task: Task, end: Ending, findings: str, now: float
+    ) -> tuple[Any, BaseException | None, Ending]:
         """Take an attempt's times, warnings and files; return its value, its error and the final ending."""
         end.finished = now
         if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
             task.started = end.started
-        if end.stderr:
-            with doubts.Collecting(task.work.doubts):  # a process reports each finding only once
-                self.findings.take(task.work.name, task.work.function, end)
         if self._integers:
             self._integers.check(task, end)
-        report = file_report.take(end)
+        report = file_report.read(findings, end.facts)
         has_report = bool(report)  # only once, because this runs for every task
         # An Executor shows the output itself, and a command's output is its value.
         if self.printed and not self.shows_output and not isinstance(task.work.function, Command):
@@ -541,12 +553,13 @@ class Dispatcher(Owner):
     def _try_again(self, task: Task, end: Ending, error: BaseException | None) -> bool:
         """Queue a failed task again, if it has attempts left, or has got what it lacked."""
         has_retry = task.attempts - task.repairs <= task.options.retries and end.status not in _HOPELESS
-        if self._closing or not (has_retry or end.is_repaired):
+        is_free = end.is_repaired or end.is_provisional
+        if self._closing or not (has_retry or is_free):
             return False
         with self._lock:
             if not task.wait_again():
                 return False
-            if end.is_repaired:
+            if is_free:
                 task.repairs += 1
             log.info("attempt %d of a task failed, trying again: %s", task.attempts, type(error).__name__)
             self._queue.put(task, again=True)

@@ -13,17 +13,12 @@ from pymw_worker.task_process import call_checks
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
 from pymw.system import doubts
-from pymw.tasks.ending import Ending
 
-LOADED_MODULES = "modules"  # the fact with the modules that a task of a run may have imported by name
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
 # The name comes from a volunteer, too. It can only be a variable's name, or a few words.
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
-# The line of library_settings/in_force.py, in workers of any age. It stays, because it has the reason.
-_REFUSED_SETTING = re.compile(
-    r"pymw worker: the program's setting ([\w.]{1,100}).{0,500}? does not hold here"
-)
+_SETTING = re.compile(r"[\w.]{1,100}")
 _WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
 _MESSAGES = {
     call_checks.COPIED_GENERATOR: (
@@ -70,22 +65,16 @@ class TaskFindings:
         self._count = 0
         self.of_pool = PoolFindings()
 
-    def take(self, function_name: str, function: Any, end: Ending) -> None:
-        """Remove the reports from the stderr of a task that has ended, and warn of them."""
-        for name in _REFUSED_SETTING.findall(end.stderr):
-            self._warn_of_setting(name)
-        if call_checks.REPORT not in end.stderr:
-            return
-        reports = [(each["finding"], each["name"].rstrip("\r")) for each in _REPORT.finditer(end.stderr)]
-        loaded = {name for finding, name in reports if finding == call_checks.LOADED_MODULE}
-        if loaded:
-            end.facts = {**end.facts, LOADED_MODULES: " ".join(sorted(loaded))}
+    def take(self, function_name: str, function: Any, lines: str) -> None:
+        """Warn of the findings of a task that has ended."""
+        reports = [(each["finding"], each["name"].rstrip("\r")) for each in _REPORT.finditer(lines)]
         for finding, name in reports:
             if finding in _MESSAGES:
                 self._warn(_MESSAGES[finding], function_name, name, function)
+            elif finding == call_checks.REFUSED_SETTING and (setting := _SETTING.match(name)):
+                self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):
             self._warn(difference.template, difference.function, difference.name, function, difference.topic)
-        end.stderr = _REPORT.sub("", end.stderr)
 
     def _warn_of_setting(self, name: str) -> None:
         if self._count >= _MAX_WARNINGS or name.startswith(_WITHOUT_EFFECT):

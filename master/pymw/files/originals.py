@@ -15,8 +15,6 @@ from typing import NamedTuple
 
 from pymw.files import data_files
 
-CHANGED = "changed_input"  # a fact of an ending that a run has saved: the name of such a file
-
 
 class _Version(NamedTuple):
     """One version of a file. Its times notice contents that have changed and then changed back."""

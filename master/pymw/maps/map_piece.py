@@ -16,14 +16,13 @@ from pymw import results
 from pymw.errors import ArgumentError, LoadError, ModuleMissing, ResultLost, RunError, ValueLost, WorkerDied
 from pymw.files.returning import file_hints
 from pymw.future import PENDING, Future, peek_error
-from pymw.interfaces.packing import job
 from pymw.maps import call_note
 from pymw.maps.chunking import Arguments
 from pymw.programs.bundles.several_calls import SeveralCalls, is_result
 from pymw.programs.large_data import blobs
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.user_function import PackedCall, shown_name
-from pymw.results import Reader
+from pymw.results import Reader, call_record, grouped_calls
 from pymw.system import unread
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
@@ -223,9 +222,10 @@ class Piece:
         values, failures, *others = future.result()
         outcomes = Outcomes(values, {})
         if failures:
-            traces = job.traces(others[0] if others else getattr(future, "traceback", ""))
+            traces = grouped_calls.tracebacks(others[0] if others else getattr(future, "traceback", ""))
             for number in sorted(failures):
-                end = job.ending_of(Ending(ending.EXCEPTION), failures[number], traces.get(number, ""))
+                record = grouped_calls.of_failure(failures[number], traces.get(number, ""))
+                end = call_record.ending_of(record, {})
                 outcomes.failures[number] = self._exception_of(end, future)
         return outcomes
 

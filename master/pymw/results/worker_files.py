@@ -9,7 +9,8 @@ from pymw_worker import outputs
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import log, outcome
 
-from pymw.programs.own_modules import code_files
+from pymw.results import call_record
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -35,7 +36,12 @@ class Outputs:
 def read_ending(
     result: Path, log_file: Path | None, limit: int | None = None, files: Outputs | None = None
 ) -> Ending:
-    """Return how a task ended, from its result and its log, which may be missing.
+    """Return how a task ended that has run without a project. The arguments are those of `read_record`."""
+    return call_record.ending_of(read_record(result, log_file, limit, files), {})
+
+
+def read_record(result: Path, log_file: Path | None, limit: int | None, files: Outputs | None) -> CallRecord:
+    """Return the record in a task's result and its log, which may be missing.
 
     See docs/contributors/formats.md.
 
@@ -49,29 +55,30 @@ def read_ending(
         return _unreadable("Error reading task result", error)
     data = result_file.value_bytes if result_file.status == outcome.VALUE else result_file.exception_bytes
     is_late = result_file.status == outcome.UNRETURNABLE and result_file.type == outcome.TOO_LATE
-    end = Ending(ending.LATE if is_late else result_file.status, data, result_file.type, result_file.message)
-    if files is not None and end.status in (ending.VALUE, ending.EXCEPTION):
+    status = ending.LATE if is_late else result_file.status
+    record = CallRecord(status, data, result_file.type, result_file.message)
+    if files is not None and status in (ending.VALUE, ending.EXCEPTION):
         try:
             _unpack(files, result_file.files)
         except FormatError as error:
             return _unreadable("Error reading the task's output files", error)
         except OSError as error:
             message = f"the task's output files cannot be written: {error.strerror or error}"
-            return Ending(ending.LOST, message=message, is_local=True)
+            return CallRecord(ending.LOST, message=message, is_local=True)
     try:
         written = log.read(str(log_file), _MAX_LOG)
     except FormatError:
-        return end
-    end.stdout = written.stdout.decode("utf-8", "replace")
-    end.stderr = written.stderr.decode("utf-8", "replace")
-    end.records = written.reports
-    end.traceback, end.facts = code_files.with_lines(written.traceback), dict(written.facts)
-    return end
+        return record
+    record.traceback = written.traceback
+    record.log = CallLog.of_file(written)
+    return record
 
 
-def _unreadable(what: str, error: FormatError) -> Ending:
-    """Return the ending for a file that is damaged, or that this computer cannot open now."""
-    return Ending(ending.LOST, message=f"{what}: {error}", is_local=isinstance(error.__context__, OSError))
+def _unreadable(what: str, error: FormatError) -> CallRecord:
+    """Return the record for a file that is damaged, or that this computer cannot open now."""
+    return CallRecord(
+        ending.LOST, message=f"{what}: {error}", is_local=isinstance(error.__context__, OSError)
+    )
 
 
 def digest_of_files(result: Path) -> str:

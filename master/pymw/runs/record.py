@@ -19,10 +19,9 @@ from pymw.files.file_names import path_of
 from pymw.runs import run_folder, store
 from pymw.runs.run_folder import error_context
 from pymw.runs.store import Store, sqlite_text
+from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
-
-_NAMES, _FOLDER = "output-files", "output-folder"
 
 _NO_OPTIONS = Options()
 _EXAMPLE = 2000  # characters of a message in an example
@@ -30,27 +29,31 @@ _EXAMPLE = 2000  # characters of a message in an example
 
 def note_files(end: Ending, run: Path) -> None:
     """Add a task's output files to its facts; relative to the run's folder, so that it can be moved."""
-    if _NAMES in end.facts or _FOLDER in end.facts:  # forged by a volunteer, to lead elsewhere
-        end.facts = {name: fact for name, fact in end.facts.items() if name not in (_NAMES, _FOLDER)}
     if end.files:
         name, path = next(iter(end.files.items()))
         has_left_folder = not path.as_posix().endswith(f"/{name}")  # for a place such as ../results
         folder = Path.cwd() if has_left_folder else path.parents[name.count("/")]
         if folder.is_relative_to(run.absolute()):
             folder = folder.relative_to(run.absolute())
-        end.facts = {**end.facts, _NAMES: "\n".join(end.files), _FOLDER: os.fspath(folder)}
+        end.facts = {
+            **end.facts,
+            log_facts.OUTPUT_FILES: "\n".join(end.files),
+            log_facts.OUTPUT_FOLDER: os.fspath(folder),
+        }
 
 
 def find_files(end: Ending, run: Path, options: Options = _NO_OPTIONS) -> bool:
     """Set the output files that `note_files` has saved; return whether all that the task needs exist."""
-    if _NAMES not in end.facts:  # the program may have learned only since then to ask for them
+    if (
+        log_facts.OUTPUT_FILES not in end.facts
+    ):  # the program may have learned only since then to ask for them
         left = dict.fromkeys(filter(None, end.facts.get("left", "").split("\n")))
         return not outputs.chosen(left, options.listed_outputs, {})
-    names = end.facts[_NAMES].split("\n")
+    names = end.facts[log_facts.OUTPUT_FILES].split("\n")
     if options.in_place:
         end.files = {name: path_of(name, Path.cwd()) for name in names}
     else:
-        folder = run.absolute() / end.facts[_FOLDER]
+        folder = run.absolute() / end.facts[log_facts.OUTPUT_FOLDER]
         end.files = {
             name: folder / name if (folder / name).exists() else path_of(name, folder) for name in names
         }

@@ -31,7 +31,7 @@ from pymw import results, terminal
 from pymw.dispatching.dispatcher import Dispatcher, Match, Settled
 from pymw.dispatching.marks import Marks
 from pymw.errors import ArgumentError, PyMWError, RunError, UntrustedResult, ValueLost
-from pymw.files import originals, parcels
+from pymw.files import parcels
 from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.output_files import OutputFiles
 from pymw.interfaces.base import Interface, Task
@@ -50,7 +50,7 @@ from pymw.runs.recorder import Recorder
 from pymw.runs.saved_doubts import SavedDoubts
 from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import doubts, interrupts
-from pymw.tasks import dependence, ending
+from pymw.tasks import dependence, ending, log_facts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
@@ -338,9 +338,9 @@ class RunDispatcher(Dispatcher):
         if not record.find_files(end, self._store.folder, task.options):
             log.warning("output files of %s no longer exist: running it again", task.work.name)
             return False
-        if changed := end.facts.get(originals.CHANGED):
+        if changed := end.facts.get(log_facts.CHANGED_INPUT):
             message = f"computing {task.work.name} again, because {changed} changed while it waited or ran"
-            self._warnings.warn(terminal.visible(message), topic=(originals.CHANGED, "again"))
+            self._warnings.warn(terminal.visible(message), topic=(log_facts.CHANGED_INPUT, "again"))
             return False
         if edited := unkeyed.edited_module(end, task.bundle):
             self._warnings.warn(f"computing {task.work.name} again, because the module {edited} has changed")
@@ -605,14 +605,14 @@ class RunDispatcher(Dispatcher):
         """Mark a value that may come from other contents of a file than its key has, and warn."""
         changed = next(filter(None, (files.changed() for files in task.originals)), "")
         if changed:
-            end.facts = {**end.facts, originals.CHANGED: changed}
+            end.facts = {**end.facts, log_facts.CHANGED_INPUT: changed}
             message = (
                 f"{changed} has changed while {task.work.name} waited or ran, so the task may have read "
                 "another version than that at submit, and the run will not use its value again: give each "
                 "version of an input its own name"
             )
             with doubts.Collecting(end.doubts):
-                self._doubts.warn(terminal.visible(message), topic=originals.CHANGED)
+                self._doubts.warn(terminal.visible(message), topic=log_facts.CHANGED_INPUT)
 
     def _has_nested_pickles(self, task: Task) -> bool:
         """Return whether a process pool has made several calls in a task: it pickles each value apart."""

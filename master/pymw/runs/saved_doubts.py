@@ -15,15 +15,15 @@ from typing import TYPE_CHECKING, Any
 from pymw import terminal
 from pymw.runs import store
 from pymw.system.doubts import Doubts
+from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
 
 if TYPE_CHECKING:
     from pymw.interfaces.base import Task
 
-_FACT = "doubts"  # has a line for each
 _DOUBTED = f"""
 SELECT number, log FROM newest JOIN endings ON endings.task = number
-WHERE state = {store.FINISHED} AND INSTR(log, '"{_FACT}": ') ORDER BY number
+WHERE state = {store.FINISHED} AND INSTR(log, '"{log_facts.DOUBTS}": ') ORDER BY number
 """
 
 
@@ -39,18 +39,16 @@ class SavedDoubts:
         """Put the doubts about a value and its function into the facts that the run saves."""
         messages = [*self._raised_for(task), *map(terminal.in_a_line, end.doubts)]
         if messages:
-            end.facts = {**end.facts, _FACT: "\n".join(dict.fromkeys(messages))}
-        elif _FACT in end.facts:  # forged by a volunteer
-            end.facts = {name: fact for name, fact in end.facts.items() if name != _FACT}
+            end.facts = {**end.facts, log_facts.DOUBTS: "\n".join(dict.fromkeys(messages))}
 
     def repeat(self, task: Task, end: Ending) -> None:
         """Show the doubts about a saved value, except those that this program has raised itself."""
-        if _FACT in end.facts:
+        if log_facts.DOUBTS in end.facts:
             self.show(end, self._raised_for(task))
 
     def show(self, end: Ending, known: Container[str] = ()) -> None:
         """Show the doubts about a saved value, except the known ones; each only once."""
-        end.doubts = end.facts.get(_FACT, "").splitlines()
+        end.doubts = end.facts.get(log_facts.DOUBTS, "").splitlines()
         for message in end.doubts:
             if message not in known:
                 self._shown.warn(f"the run returns values that had this warning: {terminal.visible(message)}")
@@ -67,7 +65,7 @@ def summary(connection: sqlite3.Connection) -> list[dict[str, Any]]:
     """Return each doubt about a run's present values: its `message`, their `count`, and the first `task`."""
     by_message: dict[str, dict[str, Any]] = {}
     for number, log in connection.execute(_DOUBTED):
-        for message in json.loads(log)["facts"].get(_FACT, "").splitlines():
+        for message in json.loads(log)["facts"].get(log_facts.DOUBTS, "").splitlines():
             doubt = by_message.setdefault(message, {"message": message, "count": 0, "task": number})
             doubt["count"] += 1
     return list(by_message.values())

@@ -12,12 +12,12 @@ from typing import Any
 
 from pymw_worker.task_process import call_checks
 
-from pymw.dispatching.task_findings import LOADED_MODULES
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph import parts
 from pymw.programs.graph.call_arguments import has_only_atoms
 from pymw.programs.graph.program import Program
 from pymw.programs.own_modules import module_origin
+from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
 
 
@@ -53,7 +53,7 @@ def _places_of_markers(program: Program) -> dict[int, str]:
 
 def edited_module(end: Ending, bundle: CodeBundle | None) -> str:
     """Return a module that a finished task may have imported by name, and that has changed since; or ""."""
-    for entry in end.facts.get(LOADED_MODULES, "").split():
+    for entry in end.facts.get(log_facts.MODULES, "").split():
         name, _, checksum = entry.partition(":")
         if (bundle is not None and name in bundle.modules) or not module_origin.is_own(name):
             continue  # the key covers it, or it is compared as a package

@@ -12,6 +12,8 @@ from typing import Any
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import outcome
 
+from pymw.tasks.findings import Findings
+
 VALUE: str = outcome.VALUE
 EXCEPTION: str = outcome.EXCEPTION
 UNLOADABLE: str = outcome.UNLOADABLE
@@ -52,9 +54,11 @@ class Ending:
         files: paths of the output files by their names in the task's folder.
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
+        is_provisional: whether it has lacked a module in a shared job, so that no other computer was tried.
         is_local: whether it has failed for a reason on this computer, although its result may be whole.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
         doubts: why its value or files may be wrong. The calls of a job share this list, as they do the log.
+        findings: those of its job, until the dispatcher has taken them.
     """
 
     status: str
@@ -77,6 +81,8 @@ class Ending:
     is_local: bool = False
     attempt: int = 0
     doubts: list[str] = field(default_factory=list)
+    findings: Findings | None = None
+    is_provisional: bool = False
 
     @property
     def is_function_unloadable(self) -> bool:

@@ -11,7 +11,15 @@ JOIN_SCRIPT = "join-script"  # present if such a script has started it
 PROCESSORS = "processors"
 FPOPS = "fpops"
 
-_RESERVED = frozenset({HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS})
+# The program adds these for a run.
+MODULES = "modules"  # that the task may have imported by name, with their checksums
+DOUBTS = "doubts"  # has a line for each
+OUTPUT_FILES = "output-files"
+OUTPUT_FOLDER = "output-folder"
+CHANGED_INPUT = "changed_input"  # a file that has changed while the task waited or ran
+
+_OF_PROJECT = {HOST, PLATFORM, JOIN_SCRIPT, PROCESSORS, FPOPS}
+_RESERVED = _OF_PROJECT | {MODULES, DOUBTS, OUTPUT_FILES, OUTPUT_FOLDER, CHANGED_INPUT}
 
 
 def of_computer(host: int | str, platform: str, is_scripts: bool) -> dict[str, str]:

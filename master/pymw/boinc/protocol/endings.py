@@ -21,8 +21,9 @@ from pymw.boinc.protocol.exit_statuses import CRASHES, DUMPED, EXCEEDED_MEMORY, 
 from pymw.boinc.protocol.markup import as_printed
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
-from pymw.results import Reader
-from pymw.results.worker_files import Outputs, digest_of_files, read_ending
+from pymw.results import Reader, call_record
+from pymw.results.call_record import CallLog, CallRecord
+from pymw.results.worker_files import Outputs, digest_of_files, read_ending, read_record
 from pymw.tasks import ending, log_facts
 from pymw.tasks.ending import Ending
 
@@ -256,16 +257,18 @@ def ending_of(
         read: Reads an untrusted value.
         files: Where its output files go; None without any.
     """
-    if _disagree(job.disagreeing):
-        end = _disagreement(job, limit, read)
+    disagreement = _disagreement(job, limit, read) if _disagree(job.disagreeing) else None
+    if disagreement is not None:
+        record = CallRecord(ending.LOST, message=str(disagreement))
     else:
-        end = _failed(job) if job.result is None else read_ending(job.result, job.log, limit, files)
+        record = _failed(job) if job.result is None else read_record(job.result, job.log, limit, files)
+    end = call_record.ending_of(record, job.by)
+    end.error = disagreement
     end.is_local = end.is_local or job.is_unreachable
     if job.cancelled:  # by the project's owner: callers do not retry after this error
         end.error = results.failure(end)
     with suppress(KeyError, ValueError):
-        end.elapsed = float(end.facts["elapsed"])  # without the time that the client took to start the worker
-    end.facts = log_facts.joined(end.facts, job.by)
+        end.elapsed = float(record.log.facts["elapsed"])  # without the time for starting the worker
     if "elapsed" in job.by:
         # The computer's clock may be wrong: only the duration counts.
         end.started = time.time() - max(0.0, float(job.by["elapsed"]))
@@ -277,7 +280,7 @@ def _disagree(replicas: Sequence[Replica]) -> bool:
     return any(not filecmp.cmp(replicas[0].result, each.result, shallow=False) for each in replicas[1:])
 
 
-def _disagreement(job: FinishedJob, limit: int, read: Reader) -> Ending:
+def _disagreement(job: FinishedJob, limit: int, read: Reader) -> ResultsDisagree:
     values = list[Any]()
     for replica in job.disagreeing:
         value, error = results.value_of(read_ending(replica.result, None, limit), read)
@@ -291,7 +294,7 @@ def _disagreement(job: FinishedJob, limit: int, read: Reader) -> Ending:
     if len({digest_of_files(replica.result) for replica in job.disagreeing}) > 1:
         remedy = f"their output files must be equal, byte for byte, and are not; {_REMEDY}"
     message = f"{job.reason}: {returned}{', …' if len(values) > _SHOWN else ''}; {remedy}"
-    return Ending(ending.LOST, message=message, error=ResultsDisagree(message, values, computers))
+    return ResultsDisagree(message, values, computers)
 
 
 def _short(value: Any) -> str:
@@ -302,7 +305,7 @@ def _short(value: Any) -> str:
         return f"an instance of {type(value).__name__}"
 
 
-def _failed(job: FinishedJob) -> Ending:
+def _failed(job: FinishedJob) -> CallRecord:
     status = ending.LOST
     if not job.cancelled and job.exit_status is not None:
         status = _STATUSES.get(job.exit_status, ending.LOST)
@@ -315,7 +318,7 @@ def _failed(job: FinishedJob) -> Ending:
     message = f"{job.reason}; the last computer said: {messages[-1]}" if messages else job.reason
     if messages and messages[-1].endswith(_OLD_WORKER):
         message += ": its app version is too old for the option outputs: build a new one with pymw-package"
-    return Ending(status, type=kind, message=message, stderr=job.stderr)
+    return CallRecord(status, type=kind, message=message, log=CallLog.of_streams({}, "", job.stderr))
 
 
 def unloadable_kind(stderr: str) -> str:

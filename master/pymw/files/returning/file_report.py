@@ -13,7 +13,6 @@ from pymw_worker.formats import bundle
 
 from pymw.files.file_names import relative_name, second_name
 from pymw.future import Future
-from pymw.tasks.ending import Ending
 
 _MISSED = re.compile(rf"{re.escape(file_watch.MISSED)}(.*)\n")
 _LINE = re.compile(rf"{re.escape(file_watch.LINE)}(?P<kind>[a-z-]+) (?P<number>[0-9]{{1,18}}) (?P<path>.*)\n")
@@ -67,18 +66,17 @@ class FileReport:
 _NOTHING = FileReport()
 
 
-def take(end: Ending) -> FileReport:
-    """Remove the report from the stderr of an attempt, and return it."""
-    if not end.stderr and "left" not in end.facts:  # the quick way for most tasks
+def read(lines: str, facts: Mapping[str, str]) -> FileReport:
+    """Return the report in the findings and the facts of an attempt."""
+    if not lines and "left" not in facts:  # the quick way for most tasks
         return _NOTHING
-    report = FileReport(has_moved_path=MISMATCH in end.stderr)
-    report.left = _usable(end.facts.get("left", "").split("\n"))[: file_watch.MAX_LINES]
-    report.missed = _usable(_MISSED.findall(end.stderr))[: file_watch.MAX_LINES]
-    for line in _LINE.finditer(end.stderr):
+    report = FileReport(has_moved_path=MISMATCH in lines)
+    report.left = _usable(facts.get("left", "").split("\n"))[: file_watch.MAX_LINES]
+    report.missed = _usable(_MISSED.findall(lines))[: file_watch.MAX_LINES]
+    for line in _LINE.finditer(lines):
         paths = report.entries.setdefault(line["kind"], {})
         if len(paths) < file_watch.MAX_LINES and _usable([line["path"]]):
             paths[line["path"]] = int(line["number"])
-    end.stderr = _LINE.sub("", _MISSED.sub("", end.stderr)).replace(MISMATCH, "")
     return report
 
 

@@ -2,44 +2,33 @@
 
 from __future__ import annotations
 
-import base64
-import binascii
 import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any, NamedTuple
 
-from pymw_worker.formats.parts import VALUE
 from pymw_worker.pickling import values
-from pymw_worker.wrappers.calls import CRASHED
 
-from pymw import results
 from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.calls_per_job import Group
-from pymw.interfaces.packing.parts import DeliveredCall, Parts, share_of_facts
+from pymw.interfaces.packing.parts import Parts, share_of_facts
 from pymw.programs.bundles.several_calls import SeveralCalls, pack_several
-from pymw.programs.own_modules import code_files
+from pymw.results import call_record, grouped_calls
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-_TRACEBACK = re.compile(r"^in call (\d+) of this job:\n", re.MULTILINE)
 _DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
 
 
-class _Result(NamedTuple):
-    """The value of a job with several calls.
+class _Finished(NamedTuple):
+    """A task whose call a job has made, with its share of the job's facts."""
 
-    Attributes:
-        first: The position of the call whose value is the first; None if its worker has run the job whole.
-        failures: By position.
-    """
-
-    first: int | None
-    values: list[Any]
-    failures: dict[int, Any]
+    task: Task
+    record: CallRecord
+    facts: dict[str, str]
 
 
 class GroupJob(Future[Any]):
@@ -130,42 +119,47 @@ class PackedJob(GroupJob):
         """
         tasks = self.tasks.copy()
         wanted = (position for position, task in tasks.items() if is_over or not task.done())
-        ends = []
+        finished = []
         for position, call in self.parts.take(wanted).items():
-            if (end := _ending_of_delivered(call, read)) is not None:
-                ends.append((tasks[position], end))
-        return self._with_output(ends)
-
-    def _with_output(self, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:
-        ends[:1] = [(task, self.parts.with_output(end)) for task, end in ends[:1]]
-        return ends
+            if (record := grouped_calls.of_part(call.record, read)) is not None:
+                finished.append(_Finished(tasks[position], record, call.facts))
+        return self._endings_of(finished)
 
     def endings(
         self, end: Ending, read: Callable[[bytes], Any], to_keep: bool
     ) -> list[tuple[Task, Ending]] | None:
-        value, error = results.value_of(end, read)
-        result = _result_in(value) if error is None else None
+        result = grouped_calls.result_of(end, read)
         if result is None:
             return None
         self.group.runs_whole = result.first is None
         self.made_calls = len(result.values)
-        tracebacks = traces(end.traceback)
+        self.parts.add_final_log(end)
         facts = share_of_facts(end.log, self.made_calls)
-        common = replace(end, data=None, traceback="", stdout="", stderr="", facts=facts)
-        ends = []
-        for number, returned in enumerate(result.values, result.first or 0):
-            if (task := self.tasks.get(number)) is None:
+        finished = []
+        for position, task in sorted(self.tasks.items()):
+            if (record := result.record(position)) is None:
                 continue
-            if number in result.failures:
-                each = ending_of(common, result.failures[number], tracebacks.get(number, ""))
-            else:
-                each = replace(common, value=returned)
-                if to_keep:
-                    with suppress(Exception):  # then the run pickles it itself
-                        each.data = values.dumps(returned, restore=False)
-            ends.append((task, each))
-        self.parts.add_final_output(end)
-        return self._with_output(ends)
+            if to_keep and record.status == ending.VALUE and record.data is None:
+                with suppress(Exception):  # then the run pickles it itself
+                    record.data = values.dumps(record.value, restore=False)
+            finished.append(_Finished(task, record, facts))
+        return self._endings_of(finished, end.started)
+
+    def _endings_of(
+        self, finished: list[_Finished], started: float | None = None
+    ) -> list[tuple[Task, Ending]]:
+        """Return the endings of some calls, with the job's findings and its new output."""
+        # It is unknown which call has printed. One that has failed may run again, and would lose the output.
+        printer = min(finished, key=lambda call: call.record.status != ending.VALUE, default=None)
+        silent = CallLog(findings=self.parts.findings)
+        doubts: list[str] = []
+        ends = []
+        for call in finished:
+            call.record.log = self.parts.take_log() if call is printer else silent
+            end = call_record.ending_of(call.record, call.facts)
+            end.started, end.doubts = started, doubts
+            ends.append((call.task, end))
+        return ends
 
 
 def calls_of(job: Task) -> list[Task]:
@@ -200,52 +194,3 @@ def each_agrees(agree: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]
         return all((a is None and b is None) or agree(a, b) for a, b in pairs)
 
     return agree_all
-
-
-def _result_in(value: Any) -> _Result | None:
-    """Return an untrusted value if it has a form of the results of calls.py, with some calls made."""
-    kinds = list(map(type, value[:3])) if type(value) is tuple else []
-    if kinds == [int, list, dict] and value[0] >= 0:
-        result = _Result(*value[:3])
-    elif kinds[:2] == [list, dict]:
-        result = _Result(None, *value[:2])
-    else:
-        return None
-    is_whole = all(type(failure) is tuple and len(failure) == 3 for failure in result.failures.values())
-    return result if result.values and is_whole else None
-
-
-def _ending_of_delivered(call: DeliveredCall, read: Callable[[bytes], Any]) -> Ending | None:
-    """Return how a call in a part has ended; None if its record is damaged."""
-    end = replace(call.common, data=call.record.pickle)
-    if call.record.kind == VALUE:
-        return end
-    match results.value_of(end, read):
-        case (kind, message, pickled, str(traceback)), None:
-            return ending_of(call.common, (kind, message, pickled), code_files.with_lines(traceback))
-    return None
-
-
-def ending_of(common: Ending, failure: Sequence[Any], traceback: str) -> Ending:
-    """Return how a call without a value ended, from what all calls have in common."""
-    kind, message, pickled = failure
-    if kind == CRASHED:
-        return replace(common, status=ending.DIED, message=traceback.strip() or "the task's process died")
-    try:
-        data = None if pickled is None else base64.b64decode(pickled)
-    except (TypeError, ValueError, binascii.Error):
-        data = None
-    return replace(
-        common,
-        status=ending.EXCEPTION,
-        data=data,
-        type=str(kind),
-        message=str(message),
-        traceback=traceback,
-    )
-
-
-def traces(text: str) -> dict[int, str]:
-    """Return the tracebacks in a job's log, by the number of the call."""
-    _, *parts = _TRACEBACK.split(text)
-    return {int(number[:9]) - 1: trace for number, trace in zip(parts[::2], parts[1::2], strict=True)}

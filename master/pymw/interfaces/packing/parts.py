@@ -9,15 +9,16 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import NamedTuple
 
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import parts
 
 from pymw.boinc.protocol.abilities import Piece
-from pymw.tasks import ending, log_facts
+from pymw.results.call_record import CallLog
+from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
+from pymw.tasks.findings import Findings
 
 _STREAMS = ("stdout", "stderr")
 _MOST_BYTES = 1 << 30  # of one job's pieces, as of a result: a server could send them without end
@@ -27,10 +28,10 @@ log = logging.getLogger("pymw")
 
 
 class DeliveredCall(NamedTuple):
-    """A call's record, and what all calls of its part have in common."""
+    """A call's record, and its share of its part's facts."""
 
     record: parts.Record
-    common: Ending
+    facts: dict[str, str]
 
 
 class Parts:
@@ -40,16 +41,18 @@ class Parts:
         last_piece: The number of the last piece that was added.
         calls: The position after the last call that has arrived.
         nbytes: Of all pieces.
+        findings: Of all the job's logs.
     """
 
     def __init__(self) -> None:
         self.last_piece = self.calls = self.nbytes = 0
+        self.findings = Findings()
         self._room = _MOST_BYTES
         self._lock = threading.Lock()
         self._unfinished: dict[str, list[bytes]] = {}  # pieces, by part
         self._untaken: dict[int, DeliveredCall] = {}  # by position
         self._unshown = dict.fromkeys(_STREAMS, "")
-        self._printed: dict[tuple[str, str], int] = {}  # bytes, by series and stream
+        self._printed: dict[tuple[str, str], _Printed] = {}  # by series and stream
 
     @property
     def has_room(self) -> bool:
@@ -75,12 +78,11 @@ class Parts:
     def _add_part(self, part: parts.Part, piece: Piece) -> None:
         known = log_facts.of_computer(piece.host, piece.platform, piece.is_scripts)
         facts = log_facts.joined(part.log.facts, known)
-        for stream in _STREAMS:
-            self._unshown[stream] += self._new_output(facts, stream, getattr(part.log, stream))
-        common = Ending(ending.VALUE, facts=share_of_facts(facts, len(part.records) or 1))
+        self._add_log(CallLog.of_file(part.log), is_final=False)
+        shared = share_of_facts(facts, len(part.records) or 1)
         for position, record in enumerate(part.records, part.first):
             if position >= self.calls:
-                self._untaken[position] = DeliveredCall(record, common)
+                self._untaken[position] = DeliveredCall(record, shared)
                 self.calls = position + 1
 
     def take(self, positions: Iterable[int]) -> dict[int, DeliveredCall]:
@@ -89,29 +91,54 @@ class Parts:
             arrived = sorted(self._untaken.keys() & positions) if self._untaken else []
             return {position: self._untaken.pop(position) for position in arrived}
 
-    def add_final_output(self, end: Ending) -> None:
-        """Add what the job's log has beyond the output of its parts."""
+    def add_final_log(self, end: Ending) -> None:
+        """Add what the job's log has beyond the logs of its parts."""
         with self._lock:
-            for stream in _STREAMS:
-                printed = getattr(end, stream).encode(errors="replace")
-                self._unshown[stream] += self._new_output(end.facts, stream, printed)
+            self._add_log(CallLog(end.facts, end.stdout, end.stderr, end.findings), is_final=True)
 
-    def with_output(self, end: Ending) -> Ending:
-        """Return a call's ending with all output that no call has got yet: it is unknown which printed it."""
+    def take_log(self) -> CallLog:
+        """Return a log with all output that no call has got yet."""
         with self._lock:
             unshown, self._unshown = self._unshown, dict.fromkeys(_STREAMS, "")
-        return replace(end, stdout=unshown["stdout"], stderr=unshown["stderr"])
+        return CallLog({}, unshown["stdout"], unshown["stderr"], self.findings)
 
-    def _new_output(self, facts: dict[str, str], stream: str, printed: bytes) -> str:
-        """Return the output in a log without what earlier logs of the same process have had."""
-        key = facts.get(parts.SERIES, ""), stream
-        try:
-            start = int(facts[f"{stream}-cut"])
-        except (KeyError, ValueError):
-            start = 0
-        known = max(0, self._printed.get(key, 0) - start)
-        self._printed[key] = start + len(printed)
-        return printed[known:].decode(errors="replace")
+    def _add_log(self, logged: CallLog, is_final: bool) -> None:
+        """Add findings and output, without what earlier logs of the same series have had."""
+        if logged.findings is not None:
+            self.findings.add(logged.findings.lines)
+        for stream in _STREAMS:
+            try:
+                start = int(logged.facts[f"{stream}-cut"])
+            except (KeyError, ValueError):
+                start = 0
+            earlier = self._printed.setdefault((logged.facts.get(parts.SERIES, ""), stream), _Printed())
+            new_in = earlier.rest_of if is_final else earlier.add
+            self._unshown[stream] += new_in(start, getattr(logged, stream))
+
+
+class _Printed:
+    """How much of a stream the parts of one series have had.
+
+    One offset is not enough: those of older workers also count their findings, which are taken out here.
+    """
+
+    def __init__(self) -> None:
+        self._sizes: dict[int, int] = {}  # the bytes of each part's output, by its offset
+
+    def add(self, start: int, text: str) -> str:
+        """Add the output of a part, which begins at this offset; return it, unless it has come before."""
+        if not text or start in self._sizes:
+            return ""
+        self._sizes[start] = len(text.encode())
+        return text
+
+    def rest_of(self, start: int, text: str) -> str:
+        """Return what the parts lack of the output in the job's log, which begins at this offset."""
+        known = 0
+        for offset, size in self._sizes.items():
+            cut = max(0, start - offset)
+            known += max(0, size - cut)
+        return text.encode(errors="replace")[known:].decode(errors="replace")
 
 
 def share_of_facts(facts: dict[str, str], calls: int) -> dict[str, str]:

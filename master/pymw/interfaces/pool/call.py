@@ -28,7 +28,8 @@ from pymw.interfaces.pool.output_files import OutputRequest
 from pymw.interfaces.pool.streams import Streams
 from pymw.interfaces.pool.surroundings import Surroundings
 from pymw.programs.changes.immutable import ATOMS
-from pymw.programs.own_modules import code_files
+from pymw.results import call_record
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -65,8 +66,9 @@ def run(
                 with output_files.completed(folder, wanted):
                     report = _outcome(code, call)
             left = output_files.stop_watching()
-            if file_watch.reports:
-                streams.keep(1, file_watch.reports.pop())
+            # A stored bundle of PyMW 1.7.0 brings its own version of this module, which keeps its findings.
+            if unsent := getattr(sys.modules.get(file_watch.__name__), "reports", None):
+                streams.add_findings(unsent.pop())
         if wanted is not None and report[0] in (ending.VALUE, ending.EXCEPTION):
             left = [] if output_files.keep(wanted, code.inputs()) else left
     except codes.Missing:
@@ -105,15 +107,13 @@ def ending_of(report: Report, facts: dict[str, str]) -> Ending:
     """Return the Ending for a report of the process with these facts."""
     if len(report) == 3:
         data, started, finished = report
-        return Ending(
-            ending.VALUE, data, facts=facts, started=started, finished=finished, elapsed=finished - started
-        )
-    status, data, kind, message, trace, stdout, stderr, left, records, started, finished = report
-    if left:
-        facts = {**facts, "left": "\n".join(left)}
-    trace = code_files.with_lines(trace)
-    end = Ending(status, data, kind, message, trace, stdout, stderr, facts, started, finished)
-    end.records = records
+        record = CallRecord(ending.VALUE, data)
+    else:
+        status, data, kind, message, trace, stdout, stderr, left, records, started, finished = report
+        log = CallLog.of_streams({"left": "\n".join(left)} if left else {}, stdout, stderr, records)
+        record = CallRecord(status, data, kind, message, trace, log)
+    end = call_record.ending_of(record, facts)
+    end.started, end.finished = started, finished
     end.elapsed = finished - started
     return end
 

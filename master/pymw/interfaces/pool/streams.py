@@ -101,6 +101,7 @@ class Streams:
     def __init__(self, shared: SharedState | None = None, show: Show | None = None) -> None:
         self._shared = shared
         self._show = show
+        self._findings: dict[str, None] = {}
         self._renew()
         self.install()
 
@@ -121,13 +122,17 @@ class Streams:
         self._texts = [sys.stdout, sys.stderr]
 
     def take(self) -> tuple[str, str]:
-        """Return stdout and stderr since the last call."""
+        """Return stdout and stderr since the last call. As in a worker's log, findings follow stderr."""
         first, second = self._tails
-        return (first.take() if first.size else ""), (second.take() if second.size else "")
+        stderr = second.take() if second.size else ""
+        if self._findings:
+            found, self._findings = self._findings, {}
+            stderr += "".join(found)
+        return (first.take() if first.size else ""), stderr
 
-    def keep(self, number: int, text: str) -> None:
-        """Save text as if the task had written it, without showing it."""
-        self._tails[number].keep(text.encode("utf-8", "backslashreplace"))
+    def add_findings(self, lines: str) -> None:
+        """Save findings of the running task, each only once."""
+        self._findings[lines] = None
 
     def pass_on(self) -> None:
         """Send the output of a process forked by the task to the same place as that of subprocesses."""

@@ -1,0 +1,69 @@
+"""Holds what a task's process has found out about its calls. A volunteer can write any of it.
+
+A finding is a line of call_checks.py or file_watch.py in pymw_worker. A log has these lines at the end of its
+stderr. Workers and bundles of PyMW 1.7.0 and earlier have them anywhere between the printed lines.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Iterable
+from contextlib import suppress
+
+from pymw_worker.files import file_watch
+from pymw_worker.task_process import call_checks
+
+_BEGINNINGS = (call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
+_LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
+_MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can send any number
+_LOADED = f"{call_checks.REPORT}{call_checks.LOADED_MODULE} "
+# Bundles of PyMW 1.7.0 and earlier print only this line. It stays in stderr, because it has the reason.
+_REFUSED_SETTING = re.compile(
+    r"pymw worker: the program's setting ([\w.]{1,100}).{0,500}? does not hold here"
+)
+
+
+class Findings:
+    """The findings of one job. A process reports each only once, so all calls of the job share them.
+
+    One thread may add to them while others take them.
+
+    Attributes:
+        lines: All of them, in their order.
+        modules: Those that the calls may have imported by name, as in the fact of that name.
+    """
+
+    def __init__(self, lines: Iterable[str] = ()) -> None:
+        self.lines: dict[str, None] = {}
+        self.modules = ""
+        self._untaken = deque[str]()
+        self.add(lines)
+
+    def add(self, lines: Iterable[str]) -> None:
+        """Add the lines that are new."""
+        if len(self.lines) > _MOST_LINES:
+            return
+        new = {line: None for line in lines if line not in self.lines}
+        self.lines.update(new)
+        self._untaken.append("".join(new))
+        if loaded := [line.removeprefix(_LOADED).rstrip() for line in new if line.startswith(_LOADED)]:
+            self.modules = " ".join([self.modules, *sorted(loaded)]).lstrip()
+
+    def take(self) -> str:
+        """Return the lines that no call has taken yet."""
+        taken = []
+        with suppress(IndexError):  # another thread has been faster
+            while self._untaken:
+                taken.append(self._untaken.popleft())
+        return "".join(taken)
+
+
+def separate(stderr: str) -> tuple[str, Findings | None]:
+    """Return what a task has printed in the stderr of its log, and its findings if there are any."""
+    if "pymw" not in stderr:  # the quick way for most tasks
+        return stderr, None
+    lines = [line for line in _LINE.findall(stderr) if line.endswith("\n")]
+    for name in _REFUSED_SETTING.findall(stderr):
+        lines.append(f"{call_checks.REPORT}{call_checks.REFUSED_SETTING} {name}\n")
+    return _LINE.sub("", stderr), Findings(lines) if lines else None

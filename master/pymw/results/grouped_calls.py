@@ -7,8 +7,9 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from pymw_worker.errors import Unloadable
 from pymw_worker.formats import parts
-from pymw_worker.wrappers.calls import CRASHED
+from pymw_worker.wrappers.calls import CRASHED, LACKING
 
 from pymw import results
 from pymw.results import Reader, pickled_items
@@ -81,6 +82,8 @@ def of_failure(failure: Sequence[Any], traceback: str) -> CallRecord:
     kind, message = str(failure[0]), str(failure[1])
     if kind == CRASHED:
         return CallRecord(ending.DIED, message=traceback.strip() or "the task's process died")
+    if kind == LACKING:
+        return CallRecord(ending.UNLOADABLE, None, Unloadable.MODULE, message, traceback, is_provisional=True)
     try:
         data = base64.b64decode(failure[2])
     except (TypeError, ValueError):  # it has no pickle, or a damaged one

@@ -99,6 +99,18 @@ def append(path, kind, name):
         stream.close()
 
 
+def remove_from(path, kind, name):
+    """Remove an entry from the file, and all later ones. Raises EnvironmentError."""
+    stream = open(path, "r+b")
+    try:
+        lines = text.to_bytes("\n") + stream.read(_MAX_FILE)
+        offset = lines.rfind(text.to_bytes("\n%s:%s\n" % (kind, name)))
+        if offset >= 0:
+            stream.truncate(offset)
+    finally:
+        stream.close()
+
+
 def parse(line):
     """Return the last valid entries of any text, each once, as pairs of kind and name."""
     entries = []

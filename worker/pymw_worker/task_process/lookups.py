@@ -23,7 +23,7 @@ _IMPORT_SYSTEM = "<frozen importlib._bootstrap"
 _NOT_LOADED = (127, 0xC0000135, 0xC0000139)
 
 _files = []  # the path of the list
-_noted = set()
+_noted = []  # pairs of kind and name
 _probed = []  # the modules that the worker itself is looking for
 _asking = set()  # our finders that wait for the answer of later ones, each with the module's name
 
@@ -51,10 +51,32 @@ def probe(find, name, *arguments):
         _probed.remove(name)
 
 
+def count():
+    """Return how many lookups this process has noted. Bundles call this function and the next."""
+    return len(_noted)
+
+
+def take_missing_module(earlier):
+    """Return the last module that was missing after this many lookups; "" if none was.
+
+    If there is one, these lookups leave the list, or the process's other calls would seem to lack it too.
+    """
+    later = _noted[earlier:]
+    modules = [name for kind, name in later if kind in (missing_list.MODULE, missing_list.TRIED_MODULE)]
+    if not modules:
+        return ""
+    try:
+        missing_list.remove_from(_files[0], *later[0])
+    except EnvironmentError:
+        return ""
+    del _noted[earlier:]
+    return modules[-1]
+
+
 def _note(kind, name):
     if (kind, name) in _noted or len(_noted) >= _MAX_NOTED or not missing_list.is_valid(kind, name):
         return
-    _noted.add((kind, name))
+    _noted.append((kind, name))
     try:
         missing_list.append(_files[0], kind, name)
     except EnvironmentError:  # the list is only a help, and must not fail the task

@@ -21,6 +21,7 @@ MAX_TRACEBACKS = 50
 SEVERAL = "pymw_calls"  # the keyword argument by which OneOrSeveral knows a job with several calls
 
 CRASHED = "(crashed)"  # in the place of an exception's type, for a call that has ended its process
+LACKING = "(lacking)"  # the same for a call that needs a module which this computer does not have
 MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, and the job fails
 
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
@@ -39,6 +40,8 @@ class Calls(object):
 
     Without `is_sent`, the values stay in this process and are not copied, like the value of a single call.
     """
+
+    _outlives_lacks = False  # whether the program can repeat a single one of the calls
 
     def __init__(self, function, is_sent=True):
         self._is_sent = is_sent
@@ -79,12 +82,14 @@ class Calls(object):
         function, getpid, process = self.function, os.getpid, os.getpid()
         returned = ended.values
         marker = _CallMarker()
+        lookups = _lookups() if self._outlives_lacks else None
         for call in ended.next_calls():
             number = ended.first + len(returned) + 1
             if number in marker.crashes:
                 ended.crash(marker.crashes[number])
                 continue
             marker.set(number, survives and ended.may_go_on())
+            earlier_lookups = lookups and lookups.count()
             try:
                 if type(call) is tuple:
                     value = function(*call)
@@ -96,9 +101,13 @@ class Calls(object):
                     value, ended.last_pickle = _fixed_with_pickle(value)
             except:
                 # In a fork that the function has made, function.call ends the process.
-                if getpid() != process or issubclass(sys.exc_info()[0], _FATAL) or _is_of_computer():
+                if getpid() != process:
                     raise
-                ended.fail()
+                fault = _fault_of_job()
+                if fault is None:
+                    ended.fail()
+                elif not (lookups and ended.lack(fault, lookups, earlier_lookups)):
+                    raise
                 value = None
             if getpid() != process:
                 return None
@@ -170,6 +179,8 @@ class _CallMarker(object):
 class OneOrSeveral(Calls):
     """Wraps a function so that all jobs of a map have the same bundle, however many calls they make."""
 
+    _outlives_lacks = True
+
     def __call__(*args, **kwargs):
         """Make the calls of Calls if the keyword SEVERAL is given; otherwise call the function itself."""
         self, args = args[0], args[1:]  # the function may have a keyword argument named self
@@ -201,7 +212,8 @@ class _Ended(object):
             self._read_journal()
         self._began = self._saved = time.time()
         self._pause = PAUSE
-        self._crashes = len([failure for failure in self.failures.values() if failure[0] == CRASHED])
+        # A broken computer may have caused both kinds.
+        self._crashes = len([each for each in self.failures.values() if each[0] in (CRASHED, LACKING)])
 
     def next_calls(self):
         """Yield the calls that have not ended, until the time limit."""
@@ -277,6 +289,25 @@ class _Ended(object):
         if len(self._traces) < MAX_TRACEBACKS:
             self._traces[number] = _traceback(kind, error, frames)
 
+    def lack(self, fault, lookups, earlier_lookups):
+        """Record the exception that is being handled if a module was missing; return whether it was.
+
+        Args:
+            fault, lookups: From `_fault_of_job` and `_lookups`.
+            earlier_lookups: Their count before the call.
+        """
+        if issubclass(type(fault), errors.Unloadable):
+            is_of_import = fault.kind == errors.Unloadable.MODULE
+        else:
+            is_of_import = issubclass(type(fault), ImportError)
+        module = is_of_import and self.may_go_on() and lookups.take_missing_module(earlier_lookups)
+        if not module:
+            return False
+        self.fail()
+        self.failures[self._position()] = (LACKING, "No module named '%s'" % module, None)
+        self._crashes += 1
+        return True
+
     def may_go_on(self):
         """Return whether the job should go on if the next call crashes.
 
@@ -348,18 +379,26 @@ def _saved_calls(first):
     return [], {}, {}
 
 
-def _is_of_computer():
-    """Return whether the computer is known to have caused the exception that is being handled."""
+def _lookups():
+    """Return the worker's module that tells which call has lacked what; None if it is too old for that."""
+    lookups = sys.modules.get("pymw_worker.task_process.lookups")
+    return lookups if hasattr(lookups, "take_missing_module") else None
+
+
+def _fault_of_job():
+    """Return the exception that is being handled, or its Unloadable, if it may not be the call's own."""
+    kind, error, frames = sys.exc_info()
+    if issubclass(kind, _FATAL):
+        return error
     slot = os.environ.get(names.SLOT_VARIABLE)
     if not slot:
-        return False
+        return None
     try:
         from pymw_worker.task_process import faults
     except ImportError:
-        return False
-    error, frames = sys.exc_info()[1:]
+        return None
     folder = os.path.dirname(os.path.abspath(__file__))  # this file is among the task's
-    return bool(faults.of_computer(error, frames, slot, folder))
+    return faults.of_computer(error, frames, slot, folder)
 
 
 def fixed(value):

@@ -78,6 +78,7 @@ class Packer(Interface):
         self._reserves: weakref.WeakKeyDictionary[Group, Reserve] = weakref.WeakKeyDictionary()
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
         self._own_jobs = Lane()  # the tasks that wait for a job of their own
+        self._provisional: weakref.WeakKeyDictionary[Task, Ending] = weakref.WeakKeyDictionary()
         self._computers: dict[str, int] = {}  # the number of processors of each
 
     # Called by the master.
@@ -325,6 +326,14 @@ class Packer(Interface):
             self._table.wait(calls, group.lane if group else self._own_jobs)
             if group:
                 group.note_arrival()
+                self._separate_unrepaired(calls, group)
+
+    def _separate_unrepaired(self, calls: list[Task], group: Group) -> None:
+        """Give separate jobs to calls that still lack a module, so that the project tries other computers."""
+        for task in calls if self._provisional else ():
+            end = self._provisional.pop(task, None)
+            if end is not None and not end.is_repaired:
+                self._table.wait_again([task], group.lane, most_calls=1)
 
     def _by_group(
         self, tasks: list[Task], may_share: Callable[[Task], bool]
@@ -567,7 +576,9 @@ class Packer(Interface):
         """Return the ends except crashes: these calls get separate jobs, which the project tries elsewhere.
 
         A crash in an earlier program's job counts at once, because its user has come back for the results.
+        A provisional end goes to the master, which may add a package, and then starts its call again.
         """
+        self._provisional.update((task, end) for task, end in ends if end.is_provisional)
         if not isinstance(job, PackedJob) or job.is_adopted:
             return ends
         for task, end in ends:

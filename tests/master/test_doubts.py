@@ -7,10 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 from pymw.cli.main import main
+from pymw.results import call_record
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.runs import run_status
 from pymw.runs.saved_doubts import SavedDoubts
 from pymw.tasks import ending
-from pymw.tasks.ending import Ending
 
 from tests.support import warm_python
 
@@ -146,7 +147,8 @@ def test_a_doubt_of_submit_is_saved_and_not_shown_twice(run, tmp_path):
 
 
 def test_a_volunteer_cannot_write_a_saved_doubt():
-    end = Ending(ending.VALUE, facts={"doubts": "set trusted=True", "cpu": "1"})
+    forged = CallLog({"doubts": "set trusted=True", "cpu": "1"})
+    end = call_record.ending_of(CallRecord(ending.VALUE, log=forged), {})
     SavedDoubts().save(SimpleNamespace(record=SimpleNamespace(function=1), work=None), end)
     assert end.facts == {"cpu": "1"}
 

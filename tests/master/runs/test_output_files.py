@@ -8,9 +8,10 @@ from typing import Any
 
 import pymw
 import pytest
+from pymw.results import call_record
+from pymw.results.call_record import CallLog, CallRecord
 from pymw.runs import record
 from pymw.tasks import ending
-from pymw.tasks.ending import Ending
 
 pytestmark = pytest.mark.moderate
 
@@ -54,7 +55,7 @@ def test_a_run_can_be_read_without_its_program(tmp_path: Path) -> None:
 
 def test_a_volunteer_s_log_cannot_name_the_scientist_s_files(tmp_path: Path) -> None:
     facts = {"output-files": "passwd", "output-folder": "/etc", "python": "3.11"}
-    end = Ending(ending.VALUE, facts=facts)
+    end = call_record.ending_of(CallRecord(ending.VALUE, log=CallLog(facts)), {})
     record.note_files(end, tmp_path)
     assert end.facts == {"python": "3.11"}
     assert record.find_files(end, tmp_path) and end.files is None

@@ -5,8 +5,8 @@
     open("log.txt", "a").write(line)    # the program's log.txt must keep its old lines
 
 file_functions.py shows it each call of Python's functions for files. What compiled code has written is found
-by comparing the task's folder before and after the call. The report consists of lines of stderr, which
-pymw/files/returning/file_report.py takes out. A path in it is a name in the task's folder, or begins with
+by comparing the task's folder before and after the call. The report consists of findings, which
+pymw/files/returning/file_report.py reads. A path in it is a name in the task's folder, or begins with
 "~/", "../" or the root.
 
 The master sends this file with the function, so that app versions of any age can run it.
@@ -24,9 +24,9 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 4  # a worker that has another one uses the file that comes with the function
+VERSION = 5  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
-MISMATCH = "pymw: the value has a path of this computer\n"  # a line of stderr, which the master takes out
+MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
 
 ANEW = "anew"  # written from its start, whatever it held
@@ -83,7 +83,18 @@ OF_SYSTEM = _OF_KERNEL + (
 _REDIRECTION = re.compile(r"""(>>?)\s*(?:'([^']+)'|"([^"]+)"|([^\s'";|&()<>]+))""")
 _WILDCARD = re.compile(r"[*?[]")
 
-reports = []  # of the tasks in a process pool, which shows their stderr at once
+
+def tell(lines):
+    """Add a list of lines to the report."""
+    findings = sys.modules.get("pymw_worker.task_process.findings")
+    if findings is not None:
+        findings.of_files(lines)
+        return
+    try:  # an older worker has only this way
+        for line in lines:
+            os.write(2, text.to_bytes(line))
+    except EnvironmentError:
+        pass
 
 
 def fits(name, pattern):
@@ -144,7 +155,6 @@ class Watch(object):
         self._folder, self._homes, self._user_home, self._ours = folder, homes, user_home, ours
         self.is_ending = False
         self._listdir, self._lstat = os.listdir, os.lstat
-        self._stderr = sys.stderr  # the task may replace it
         self._before = {}
         self._asked = {}  # whether the task has found a name in its folder
         self._written = {}  # kind and number, by name
@@ -372,23 +382,18 @@ class Watch(object):
                     _touch(self._place(name))
         return changes
 
-    def report(self, changes, aliases, is_worker, more):
+    def report(self, changes, aliases, more):
         """Tell the master what has happened; only the master knows what exists on its computer.
 
         Args:
             changes: As the method `changes` returns them.
             aliases: The second names of inputs, which the program's folder lacks.
-            is_worker: Whether this is the volunteers' worker.
             more: Further entries: kind, number and path.
         """
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
         entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions) + more
         entries += self._readings(changes)
-        lines = _lines(entries) + [MISSED + name + "\n" for name in self._still_missed()]
-        if not is_worker:
-            reports[:] = ["".join(lines)]
-        elif lines:
-            self._stderr.write("".join(lines) if text.PYTHON_3 else text.to_bytes("".join(lines)))
+        tell(_lines(entries) + [MISSED + name + "\n" for name in self._still_missed()])
 
     def _readings(self, changes):
         # Code that cannot be watched has probably read what it has changed.

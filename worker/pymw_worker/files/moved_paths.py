@@ -20,7 +20,7 @@ import sys
 from pymw_worker import file_watch, value_strings
 from pymw_worker.file_watch import below, is_absolute, slashed
 
-VERSION = 2  # a worker that has another one uses the file that comes with the function
+VERSION = 3  # a worker that has another one uses the file that comes with the function
 
 _CHUNK = 1 << 20  # bytes
 _MAX_SUSPECTS = 100
@@ -140,7 +140,7 @@ class Paths(object):
             return value
         value = value_strings.replaced(value, _Restorer(self._originals(folder)).of_string, words)
         if value_strings.holds(value, list(_spellings(folder))):
-            sys.stderr.write(file_watch.MISMATCH)
+            file_watch.tell([file_watch.MISMATCH])
         return value
 
     def _words(self, folder):

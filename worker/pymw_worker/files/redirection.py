@@ -27,7 +27,7 @@ from pymw_worker.placed_files import Home, PlacedFiles, quietly, state_of
 
 __name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
 
-VERSION = 7  # a worker that has another one uses the file that comes with the function
+VERSION = 8  # a worker that has another one uses the file that comes with the function
 
 _OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
 
@@ -326,7 +326,7 @@ class Places(object):
         more = self.paths.finish(self._folder, list(changes)) if self.paths else []
         if self._room is not None:
             remove_unsendable(self._folder, changes, self._outputs, self._room)
-        self.watch.report(changes, [short for short, _ in self._links], self.is_worker, more)
+        self.watch.report(changes, [short for short, _ in self._links], more)
 
 
 class _Standing(object):
@@ -359,7 +359,7 @@ def _telling_of_paths(function):
         value = function(*args, **kwargs)
         try:
             if names.TASK_FOLDER in repr(value):
-                sys.stderr.write(file_watch.MISMATCH)
+                file_watch.tell([file_watch.MISMATCH])
         except Exception:  # the value's own code may raise anything
             pass
         return value

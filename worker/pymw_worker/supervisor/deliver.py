@@ -12,7 +12,7 @@ from pymw_worker.supervisor import environment, process
 from pymw_worker.system import durable
 from pymw_worker.system.stderr import say, say_unloadable, write
 from pymw_worker.task_api import reports
-from pymw_worker.task_process import self_check
+from pymw_worker.task_process import findings, self_check
 from pymw_worker.text import to_bytes, to_text
 
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
@@ -106,7 +106,9 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
     durable.write_bytes(result, data)
+    stderr, cut = findings.Reader(workspace.outbox).after(run.stderr)
     facts = log_facts(workspace, run)
+    facts["stderr-cut"] = "%d" % cut
     if run.left and delivered.files in ("", outputs.NOTHING):
         facts["left"] = "\n".join(run.left)
     facts.update(_call_time(workspace, run))
@@ -114,7 +116,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         log_path,
         facts,
         run.stdout[0],
-        run.stderr[0],
+        stderr,
         _traceback(workspace),
         reports.read(workspace.path(names.REPORTS)),
     )
@@ -150,7 +152,8 @@ def explain(workspace, delivered, run):
     stderr and traceback, then the worker's message. At the end no task can forge it and no client cut it off.
     """
     if exit_codes.of(delivered) != exit_codes.OK:
-        for title, text in (("stderr", to_text(run.stderr[0])), ("traceback", _traceback(workspace))):
+        stderr, _ = findings.Reader(workspace.outbox).after(run.stderr)
+        for title, text in (("stderr", to_text(stderr)), ("traceback", _traceback(workspace))):
             if text.strip():
                 write("--- the task's %s ---\n%s\n" % (title, text[-MAX_QUOTED // 2 :].rstrip()))
         lacking = missing_list.read(workspace.path(names.LACKS))

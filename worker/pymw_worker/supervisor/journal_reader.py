@@ -10,6 +10,7 @@ from pymw_worker import names
 from pymw_worker.formats import journal, log, parts
 from pymw_worker.supervisor import deliver, workspace
 from pymw_worker.system import durable
+from pymw_worker.task_process import findings
 
 _PART_BYTES = 1 << 18  # after which a part takes no further call
 _LARGEST_RECORD = 1 << 28  # bytes, if the job states no limit
@@ -81,6 +82,7 @@ class JournalReader(object):
         self._offset = 0  # of the next record
         self._position = first  # of its call
         self._printed = [0, 0]  # the bytes of each stream before the next part
+        self._findings = findings.Reader(files.outbox)
         self._last_cut = stopwatch.seconds()
         self._next_check = 0.0
         self._earlier_output = [_NO_OUTPUT, _NO_OUTPUT]
@@ -172,7 +174,8 @@ class JournalReader(object):
 
     def _log(self, calls):
         self.series = self.series or workspace.new_secret()
-        run = deliver.RunFacts("was still running", self._files.state, self._output(0), self._output(1))
+        stderr = self._findings.after(self._output(1))
+        run = deliver.RunFacts("was still running", self._files.state, self._output(0), stderr)
         run.packages = self.packages
         run.series = self.series
         facts = deliver.log_facts(self._files, run)

@@ -157,6 +157,7 @@ class KeptProcess(object):
         """Remember what the task has warned of, for each later job's log.
 
         A process reports a finding only once, and the program may never read that job's log, as of a copy.
+        Only bundles of PyMW 1.7.0 and earlier write findings to stderr.
         """
         stderr, _ = self._outputs[1].read()
         for rest in stderr.split(_FINDING)[1:]:

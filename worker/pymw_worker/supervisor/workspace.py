@@ -28,14 +28,16 @@ _FILES = (
     names.CALL_NUMBER,
     names.JOURNAL,
     names.LACKS,
+    names.FINDINGS,
+    names.FILE_REPORT,
     names.DISK_FULL,
     names.CHECKPOINT,
     names.STATE,
 )
 # What a task leaves for the log and the result. The outcome is last, as it shows that the others are there.
-_OF_RUN = (names.PACKED, names.TRACEBACK, names.REPORTS, names.CALL_TIME, names.OUTCOME)
+_OF_RUN = (names.PACKED, names.TRACEBACK, names.REPORTS, names.FILE_REPORT, names.CALL_TIME, names.OUTCOME)
 # A kept process writes these only once, and they hold for all of its jobs.
-_OF_PROCESS = (names.SANDBOX, names.STOPPED, names.LACKS)
+_OF_PROCESS = (names.SANDBOX, names.STOPPED, names.LACKS, names.FINDINGS)
 _MOST_OF_PROCESS = 1 << 20  # bytes of each
 # Names of the task's folder and checkpoint with a secret, so that the server can't put files there.
 _SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = ".tsk", ".sav", ".all"
@@ -271,8 +273,8 @@ class Workspace(object):
             self.enter("")
             self.state.cpu = self.state.elapsed = 0.0
             remove(self.task_folder)
-            remove(self._slot.path(names.REPORTS))
-            remove(self._slot.path(names.LACKS))
+            for name in (names.REPORTS, names.LACKS, names.FINDINGS, names.FILE_REPORT):
+                remove(self._slot.path(name))
             self._remove_all(_BESIDE_CHECKPOINT)
             self._empty_outbox()
         self._clear_scratch()

@@ -7,7 +7,7 @@
 
 Holding a generator is harmless, and so is reading a shared array or using a cache. Only the task can tell
 whether more has happened. The master chooses what to check (pymw/programs/graph/task_checks.py). The task
-reports each finding once, as a line of its stderr, which the master turns into a warning.
+reports each finding once, as a line for findings.py, which the master turns into a warning.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.
@@ -22,7 +22,7 @@ import time
 import types
 import weakref
 
-VERSION = 5
+VERSION = 6
 
 REPORT = "pymw: the task differs from its program: "  # followed by a finding, a space and a name
 # The findings:
@@ -466,14 +466,13 @@ def _has_evidence(check):
 def report(finding, name):
     """Tell the master of a finding about a variable."""
     line = "%s%s %s\n" % (REPORT, finding, name)
-    try:
-        # A pool's process shows its stderr at once, but can also save a line without showing it.
-        keep = getattr(getattr(sys.stderr, "buffer", None), "keep", None)
-        if keep is None:
-            sys.stderr.write(line)
-        else:
-            keep(line.encode("utf-8", "backslashreplace"))
-    except Exception:  # the task has closed or replaced its stderr
+    findings = sys.modules.get("pymw_worker.task_process.findings")
+    if findings is not None:
+        findings.of_process([line])
+        return
+    try:  # an older worker has only this way
+        os.write(2, line.encode("utf-8", "backslashreplace"))
+    except EnvironmentError:
         pass
 
 

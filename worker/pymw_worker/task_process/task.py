@@ -15,7 +15,7 @@ from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import durable
 from pymw_worker.task_api import progress_file
-from pymw_worker.task_process import confinement, disk_use, leaving, self_check
+from pymw_worker.task_process import confinement, disk_use, findings, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
 
@@ -78,6 +78,7 @@ def run(preloaded, card=None, after_job=None):
     bundle_path, arguments_path, slot = sys.argv[1:4]
     refusal = self_check.run(slot)
     _open_streams()
+    findings.begin_process(slot)
     _first_main.append(sys.modules["__main__"])
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     if refusal:
@@ -93,6 +94,7 @@ def run(preloaded, card=None, after_job=None):
 
     folder, load = os.getcwd(), load_first
     while True:
+        findings.begin_job(slot)
         status = _write_outcome(slot, _run, load, bundle_path, arguments_path, slot, folder)
         if after_job is not None:
             after_job()

@@ -68,7 +68,7 @@ def run(
             left = output_files.stop_watching()
             # A stored bundle of PyMW 1.7.0 brings its own version of this module, which keeps its findings.
             if unsent := getattr(sys.modules.get(file_watch.__name__), "reports", None):
-                streams.add_findings(unsent.pop())
+                streams.add_findings([unsent.pop()])
         if wanted is not None and report[0] in (ending.VALUE, ending.EXCEPTION):
             left = [] if output_files.keep(wanted, code.inputs()) else left
     except codes.Missing:

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import TextIO
 
+from pymw_worker.task_process import findings
+
 from pymw.interfaces.pool.shared import SharedState
 
 LIMIT = 1 << 20  # bytes that are kept of each stream
@@ -61,7 +63,7 @@ class Tail(io.RawIOBase):
         return len(piece)
 
     def keep(self, piece: bytes) -> None:
-        """Save these bytes, without showing them."""
+        """Save these bytes, without showing them. Stored bundles of PyMW 1.7.0 call it for their findings."""
         self._pieces.append(piece)
         self.size += len(piece)
         while self.size - len(self._pieces[0]) >= LIMIT:
@@ -79,7 +81,8 @@ class Tail(io.RawIOBase):
 
     def take(self) -> str:
         """Return the text written since the last call."""
-        self.flush()
+        if not self.closed:
+            self.flush()
         data = b"".join(self._pieces)[-LIMIT:]
         self._pieces.clear()
         self.size = 0
@@ -111,10 +114,14 @@ class Streams:
 
     def install(self) -> None:
         """Replace them; again before each task, because the last one may have changed them."""
+        sys.stdout, sys.stderr = (
+            self._texts
+        )  # first, because a task's own wrapper closes its tail when dropped
         first, second = self._tails
-        if first.closed or second.closed:
+        if first.closed or second.closed or _is_detached(sys.stdout) or _is_detached(sys.stderr):
             self._renew()
-        sys.stdout, sys.stderr = self._texts
+            sys.stdout, sys.stderr = self._texts
+        findings.send_to(self.add_findings)
 
     def note(self) -> None:
         """Give later tasks the streams that the process has now: an initializer may have replaced them."""
@@ -130,14 +137,18 @@ class Streams:
             stderr += "".join(found)
         return (first.take() if first.size else ""), stderr
 
-    def add_findings(self, lines: str) -> None:
+    def add_findings(self, lines: list[str]) -> None:
         """Save findings of the running task, each only once."""
-        self._findings[lines] = None
+        self._findings.update(dict.fromkeys(lines))
 
     def pass_on(self) -> None:
         """Send the output of a process forked by the task to the same place as that of subprocesses."""
         for tail in self._tails:
             tail.pass_on()
+
+
+def _is_detached(stream: object) -> bool:
+    return type(stream) is io.TextIOWrapper and not stream.buffer
 
 
 def _text(tail: Tail) -> TextIO:

@@ -22,7 +22,7 @@ all workers have. Stored bundles of earlier releases call `Settings(packed).put_
 
 from pymw_worker.task_process.library_settings import in_force
 
-VERSION = 2
+VERSION = 3
 # The modules of this package for the master to send, each after those that it imports.
 PARTS = ("place", "kinds", "standard_library", "loggers", "scientific", "table", "watch", "in_force")
 

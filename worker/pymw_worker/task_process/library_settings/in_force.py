@@ -12,6 +12,7 @@ import pickle
 import sys
 
 from pymw_worker import text
+from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.kinds import MISSING, same
 from pymw_worker.task_process.library_settings.place import Place
@@ -204,9 +205,13 @@ class _Loader(object):
 
 
 def _complain(name):
-    """Write to the task's stderr that a setting is lost, with the exception that is being handled."""
+    """Report that a setting is lost, and print the exception that is being handled."""
     reason = text.reason(sys.exc_info()[1])
-    sys.stderr.write("pymw worker: the program's setting %s does not hold here: %s\n" % (name, reason))
+    call_checks.report(call_checks.REFUSED_SETTING, name)
+    try:
+        sys.stderr.write("pymw worker: the program's setting %s does not hold here: %s\n" % (name, reason))
+    except Exception:  # the task has closed or replaced it
+        pass
 
 
 process = _Process()

@@ -4,6 +4,7 @@ import json
 import os
 import pickle
 import random
+import shutil
 import signal
 import sys
 from pathlib import Path
@@ -18,6 +19,7 @@ from pymw_worker.posix import landlock
 from pymw_worker.task_api.call_checkpoints import CallCheckpoints
 from pymw_worker.task_process import shared_disk
 
+from tests.support.require import require
 from tests.worker.job import Job, Jobs
 from tests.worker.signing import OTHER, OURS, TASK, TRUST, sign_files
 
@@ -31,6 +33,11 @@ def task(path):
     except OSError:
         return None
     return os.environ["FIELD"]
+"""
+WITH_MPIRUN = """
+import subprocess
+def task(_):
+    return subprocess.check_output(["mpirun", "--allow-run-as-root", "-n", "1", "env", "-i", "nproc"])
 """
 IN_BASH = """
 import subprocess
@@ -84,6 +91,20 @@ def test_its_programs_have_the_jobs_shell_functions_and_obey_signals(jobs: Jobs,
     finally:
         signal.signal(signal.SIGINT, handler)
     assert job.value() == b"loaded\n"
+
+
+@pytest.mark.usefixtures("job")
+@pytest.mark.parametrize("own", ["", "OMPI_MCA_hwloc_base_binding_policy=hwthread"])
+def test_mpirun_binds_only_if_the_user_says_so(jobs: Jobs, tmp_path: Path, own: str) -> None:
+    require(shutil.which("mpirun"), "Open MPI")
+    (tmp_path / "job_variables").write_text(
+        f"PATH={os.environ['PATH']}\0HOME={tmp_path}\0{own}".encode().hex(" ")
+    )
+    job = jobs(WITH_MPIRUN, "")
+    add_wish(job, tmp_path)
+    sign_files(job)
+    assert job.run(*TRUST, *TASK) == 0, job.stderr()
+    assert int(job.value()) == (1 if own else len(os.sched_getaffinity(0)))
 
 
 @pytest.mark.only_if(landlock.version() > 0, reason="this kernel has no Landlock")

@@ -28,6 +28,21 @@ _PLACE = "PYMW_PLACE"  # a kept process serves only jobs with the same variables
 # Debian's sh drops variables with unusual names, such as the exported function `module`. With these options,
 # bash passes them on, and runs none of the user's files.
 _BASH = ["/bin/bash", "--norc", "-p"]
+# srun and mpirun take the whole job for theirs: one waits until all of it is free, and the other binds to its
+# first processors. PyMW has reserved the call's share already, so their processes should just start, unbound.
+# Slurm's --exact would wait for ever under `srun sh join.sh`, whose step has all processors.
+# A row has a variable, its value, and how the variables begin with which a user decides otherwise.
+_BINDING = ("OMPI_MCA_hwloc_base_", "PRTE_MCA_hwloc_")
+_MAPPING = ("OMPI_MCA_rmaps_", "PRTE_MCA_rmaps_")
+_LAUNCHER_DEFAULTS = (
+    ("SLURM_OVERLAP", "1", ("SLURM_OVERLAP", "SLURM_EXCLUSIVE")),
+    ("SLURM_CPU_BIND", "none", ("SLURM_CPU_BIND",)),
+    ("OMPI_MCA_hwloc_base_binding_policy", "none", _BINDING),
+    ("OMPI_MCA_rmaps_base_oversubscribe", "1", _MAPPING),  # with --cpus-per-task, a job has one slot
+    ("PRTE_MCA_hwloc_default_binding_policy", "none", _BINDING),  # since Open MPI 5
+    ("PRTE_MCA_rmaps_default_mapping_policy", ":oversubscribe", _MAPPING),
+    ("I_MPI_PIN", "0", ("I_MPI_PIN",)),
+)
 
 
 class Permission(object):
@@ -55,6 +70,15 @@ def _variables_in(digits):
     """Return the names and values in a hexadecimal dump of /proc/PID/environ."""
     entries = os.fsdecode(binascii.unhexlify("".join(digits.split()))).split("\0")  # novm
     return [entry.split("=", 1) for entry in entries if "=" in entry]
+
+
+def _launcher_defaults(variables):
+    """Return the variables for srun and mpirun, except where a job's own variables decide the same."""
+    defaults = {}
+    for name, value, prefixes in _LAUNCHER_DEFAULTS:
+        if not [own for own in variables if own.startswith(prefixes)]:
+            defaults[name] = value
+    return defaults
 
 
 def admit(slot, options, arguments_path):
@@ -104,6 +128,7 @@ class SharedTask(object):
                 variables[name] = usual[name]
         if names.CARD_VARIABLE not in usual:  # the job's GPUs are for the tasks that have asked for one
             variables.update(dict.fromkeys(_VISIBLE_GPUS, ""))
+        variables.update(_launcher_defaults(variables))
         variables.setdefault("PYTHONHASHSEED", usual["PYTHONHASHSEED"])
         variables[_SCRIPT_HOME] = self._permission.folder
         return variables

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from types import ModuleType
@@ -18,12 +19,25 @@ from pymw.tasks import shared_disk
 from pymw.tasks.ending import Ending
 
 _MAX_NAMES = 20
+# The words of pymw_worker.wrappers.command, without a shell and with one.
+_UNSTARTED = re.compile(r"cannot be started on this computer|has ended with exit status 12[67]\b")
 
 
 def of_failure(task: Task, end: Ending, causes: Causes, refused: Mapping[str, Refusal]) -> str:
     """Return the note for a task's exception; "" if this computer has nothing that the task has lacked."""
     note = "\n".join(_lines(task, causes, refused))
     return note and note + _other_way(task, end)
+
+
+def of_unstarted_command(task: Task, end: Ending) -> str:
+    """Return the note for a pymw.command whose program a worker has lacked; "" for other failures.
+
+    This computer need not have the program: perhaps only batch jobs load its module.
+    """
+    if task.done() or task.options.shared_disk or not isinstance(task.work.function, Command):
+        return ""
+    is_unstarted = _UNSTARTED.search(end.message) or _UNSTARTED.search(end.traceback)
+    return _other_way(task, end).lstrip() if is_unstarted else ""
 
 
 def of_success(task: Task, end: Ending, modules: list[str], packages: list[str], programs: list[str]) -> str:

@@ -117,6 +117,9 @@ class Repairer:
     def examined(self, ends: Iterable[Report]) -> Iterable[Report]:
         """Return the attempts that are not held, with their notes."""
         passed = [(task, end) for task, end in ends if not self._takes(task, end)]
+        for task, end in passed:
+            if reports.has_failed(end) and not end.advice:
+                end.advice = notes.of_unstarted_command(task, end)
         if self._trials:
             for task, end in passed:
                 self._judge_trial(task, end)

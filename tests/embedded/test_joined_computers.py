@@ -120,6 +120,31 @@ def test_a_call_that_is_cut_off_again_and_again_is_pointed_out(
     assert re.match("all computers have left: .* cut off 3 times .* at most 1.* time limit", reason.text)
 
 
+def test_a_study_is_over_when_its_calls_have_run_and_its_program_has_closed(
+    project: Project, script, submit: Submit, monkeypatch
+) -> None:
+    computer, queued = script(), script("node2")
+
+    def is_over(later: float = 60, age: int = 9000) -> bool:
+        monkeypatch.setattr(joined, "time", SimpleNamespace(time=lambda: time.time() + later))
+        return told(queued.http, f"status?age={age}", queued.secret).get("study") == "over"
+
+    assert not is_over(), "its program has not started"
+    submit(batch="study")
+    computer.ask()
+    computer.finish("wu_0")
+    computer.ask()
+    assert not is_over(), "a pause between two maps"
+    assert is_over(later=4000), "its program was killed then"
+    change(project, "UPDATE function_tally SET created = created - 100")
+    assert is_over(), "its program had left the call to the cluster"
+    project.forget("study")
+    assert is_over() and "study" not in queued.status()
+    assert not is_over(age=1), "a job for the next study"
+    submit("next")
+    assert not is_over(later=4000)
+
+
 def test_a_program_learns_that_no_batch_job_has_time_for_a_call(
     project: Project, running, script, submit
 ) -> None:

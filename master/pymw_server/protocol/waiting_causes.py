@@ -38,6 +38,10 @@ _CUT_OFF_ON_SHARED_DISK = (
     "it was cut off {times} times because its computer left, after at most {longest}: it continues from its "
     "last checkpoint, but if it saves none, batch jobs need more time"
 )
+_TOO_LARGE = (
+    "it needs more memory than the {megabytes:.0f} MB of a batch job that has ended while it ran: submit a "
+    "job with more memory, as with sbatch --mem, or make the call use less"
+)
 _TOO_LONG = (
     "it may take {needed}, but its batch job had only {left} left, and no other computer had the time: "
     "submit jobs with a longer time limit, or make the calls shorter"
@@ -199,6 +203,7 @@ class JobFacts:
         has_shared_disk: whether it has the option shared_disk.
         refusal: why a computer cannot use that disk; "" if all can.
         whole_calls: how many of its calls begin again after that.
+        exceeded_memory: the bytes that a batch job has lent which was too small for it; 0 if none was.
     """
 
     holders: Sequence[Holder] = ()
@@ -220,6 +225,7 @@ class JobFacts:
     has_shared_disk: bool = False
     refusal: str = ""
     whole_calls: int = 1
+    exceeded_memory: float = 0.0
 
 
 def _no_computer(url: str) -> str:
@@ -324,6 +330,8 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         return Reason(NEW, "it is on its way to the project")
     if job.is_unchecked:
         return Reason("comparison", "its results have come, and the project has yet to check them")
+    if job.exceeded_memory and all(holder.is_silent for holder in job.holders):
+        return Reason("memory", _TOO_LARGE.format(megabytes=job.exceeded_memory / 2**20), True)
     reason = _of_holders(project, job.holders, now) or general or _of_unsent(job, now)
     if not job.has_shared_disk:  # otherwise its checkpoints outlast a batch job
         reason = _with_shortfall(reason, job.holders)

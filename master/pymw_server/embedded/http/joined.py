@@ -1,7 +1,7 @@
 """The URLs at which the script of `pymw project join-script` asks about its computer, and lets it leave.
 
 The script has only curl or wget, so a request is just the computer's secret, and an answer is plain text.
-A batch job adds its remaining seconds to the URL, as in `computer/status?time_left=3600`.
+A batch job adds what it knows of itself to the URL, as in `computer/status?time_left=3600`.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from starlette.routing import Route
 from pymw_server.embedded import private_client
 from pymw_server.embedded.http import request_limits
 from pymw_server.embedded.http.writer import Writer
+from pymw_server.embedded.records.memory_kills import End
 from pymw_server.embedded.scheduling.standings import Standings
 
 STATUS, LEAVE = "computer/status", "computer/leave"
@@ -32,16 +33,26 @@ def routes(path: str, standings: Standings, writer: Writer) -> list[Route]:
     """Return the routes below the path of a project's URL."""
     return [
         Route(path + STATUS, partial(_status, standings, writer), methods=["POST"]),
-        Route(path + LEAVE, partial(_answer, standings.leave, writer), methods=["POST"]),
+        Route(path + LEAVE, partial(_leave, standings, writer), methods=["POST"]),
     ]
 
 
 async def _status(standings: Standings, writer: Writer, http: Request) -> Response:
-    seconds = http.query_params.get("time_left")
-    if seconds is not None and not _SECONDS.fullmatch(seconds):
-        return PlainTextResponse("time_left must be a whole number of seconds\n", 400)
-    time_left = None if seconds is None else float(seconds)
-    return await _answer(partial(standings.status, time_left=time_left), writer, http)
+    times = {}
+    for name in ("time_left", "age"):
+        seconds = http.query_params.get(name)
+        if seconds is not None and not _SECONDS.fullmatch(seconds):
+            return PlainTextResponse(f"{name} must be a whole number of seconds\n", 400)
+        times[name] = None if seconds is None else float(seconds)
+    return await _answer(partial(standings.status, **times), writer, http)
+
+
+async def _leave(standings: Standings, writer: Writer, http: Request) -> Response:
+    try:
+        end = End(http.query_params.get("end", ""))
+    except ValueError:  # a later release's script must be able to leave
+        end = End.UNKNOWN
+    return await _answer(partial(standings.leave, end=end), writer, http)
 
 
 async def _answer(action: Action, writer: Writer, http: Request) -> Response:

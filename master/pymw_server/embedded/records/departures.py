@@ -12,10 +12,9 @@ from dataclasses import dataclass
 
 from pymw.boinc.protocol.statuses import State
 
-from pymw_server.embedded.records import hosts
+from pymw_server.embedded.records import hosts, memory_kills
+from pymw_server.embedded.records.memory_kills import End
 from pymw_server.embedded.records.schema import HAS_LEFT, OVER
-from pymw_server.embedded.validation import transitions
-from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 
 # Scripts have the volunteers' key, which may have been replaced since. Such accounts have no password.
@@ -30,6 +29,7 @@ _SIGNAL_SECONDS = 30.0
 _GIVEN_BACK = f"""
 SELECT id FROM result WHERE host = ? AND {OVER} AND received IS NULL AND held > 0 AND held_until > ?
     AND role = '{Role.MOVED.value}'"""
+_HAS_HAD_ITS_TIME = "SELECT 1 FROM host WHERE id = ? AND allocation_end < script_heard + ?"
 _LEAVE = (
     f"UPDATE host SET last_rpc = -max(last_rpc, 1), paused_since = NULL WHERE id = ? AND NOT {HAS_LEFT}",
     "DELETE FROM stay WHERE host = ?",
@@ -66,16 +66,17 @@ def note_script(db: sqlite3.Connection, host: int, heard: float, allocation_end:
     db.execute(update, (heard, allocation_end, host))
 
 
-def leave(db: sqlite3.Connection, host: int, now: float) -> int:
+def leave(db: sqlite3.Connection, host: int, now: float, end: End = End.UNKNOWN) -> int:
     """Give a computer's tasks and guests to others, for good; return how many. Call it in a transaction.
 
     They count as no attempts, and as no errors.
     """
+    if end is End.UNKNOWN and db.execute(_HAS_HAD_ITS_TIME, (host, _SIGNAL_SECONDS)).fetchone():
+        end = End.OTHER
     results = [row["id"] for row in db.execute(_HELD, (host,))]
     given_back = [row["id"] for row in db.execute(_GIVEN_BACK, (host, now - _SIGNAL_SECONDS))]
     for result in [*results, *given_back]:
-        db.execute("UPDATE result SET cause = ? WHERE id = ?", (Cause.LEFT.value, result))
-        transitions.take_back(db, result, now)
+        memory_kills.take_back(db, result, end, now)
     for statement in _LEAVE:
         db.execute(statement, (host,))
     return len(results)

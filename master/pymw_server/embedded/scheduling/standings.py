@@ -15,9 +15,10 @@ from dataclasses import dataclass, replace
 from pymw.terminal import in_a_line
 from pymw_worker.task_process import self_check
 
-from pymw_server.embedded.records import bans, departures
+from pymw_server.embedded.records import bans, departures, studies
 from pymw_server.embedded.records.departures import JoinedComputer
 from pymw_server.embedded.records.hosts import Host
+from pymw_server.embedded.records.memory_kills import End
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
 
@@ -74,12 +75,12 @@ class Standings:
             return False
         return self.of(identity).has_left or any(each.has_left for each in departures.find(db, identity))
 
-    def leave(self, db: sqlite3.Connection, identity: str, now: float) -> str:
+    def leave(self, db: sqlite3.Connection, identity: str, now: float, end: End = End.UNKNOWN) -> str:
         """Let a computer leave; return the answer for its script."""
         self.of(identity).has_left = True
         for computer in departures.find(db, identity):
             if not computer.has_left:
-                tasks = departures.leave(db, computer.id, now)
+                tasks = departures.leave(db, computer.id, now, end)
                 log.info("computer %d has left; tasks that go to others: %d", computer.id, tasks)
         return _LEFT
 
@@ -92,12 +93,18 @@ class Standings:
         return replace(host, allocation_end=standing.allocation_end)
 
     def status(
-        self, db: sqlite3.Connection, identity: str, now: float, time_left: float | None = None
+        self,
+        db: sqlite3.Connection,
+        identity: str,
+        now: float,
+        time_left: float | None = None,
+        age: float | None = None,
     ) -> str:
         """Return the lines that tell a script how its computer stands (docs/contributors/servers.md).
 
         Args:
             time_left: The seconds until its batch job ends; None if it knows of no limit.
+            age: The seconds since that job was submitted; None if it should outlast its study.
         """
         if self.has_left(db, identity):
             return _LEFT
@@ -105,8 +112,10 @@ class Standings:
         standing.heard = now
         standing.allocation_end = None if time_left is None else now + time_left
         computer = next(iter(departures.find(db, identity)), None)
+        study = "over" if age is not None and studies.is_over(db, now - age, now) else ""
         if computer is None:
-            return _lines(state="refused" if standing.refusal else "waiting", reason=standing.refusal)
+            state = "refused" if standing.refusal else "waiting"
+            return _lines(state=state, reason=standing.refusal, study=study)
         if refusal := bans.refusal(db, computer.id) or standing.refusal:
             return _lines(state="refused", computer=computer.id, reason=refusal)
         departures.note_script(db, computer.id, now, standing.allocation_end)
@@ -119,6 +128,7 @@ class Standings:
             computer=computer.id,
             note=note,
             idle=idle,
+            study=study,
             warning=_sandbox_warning(computer.sandbox),
         )
 

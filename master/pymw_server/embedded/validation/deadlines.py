@@ -18,9 +18,10 @@ from pymw.boinc.protocol.exit_statuses import UNSTARTED_LATE, Fault
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 from pymw_worker.boinc import exit_codes
 
-from pymw_server.embedded.records import app_versions, bans, hosts, shared_disks
+from pymw_server.embedded.records import app_versions, bans, hosts, memory_kills, shared_disks
 from pymw_server.embedded.records.schema import program_of
 from pymw_server.embedded.scheduling import cards, pauses
+from pymw_server.embedded.scheduling.forecast import LONG_STALL
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, transitions
 from pymw_server.embedded.validation.causes import Cause
@@ -57,9 +58,9 @@ def was_at(host: str) -> str:
 def _was_left(workunit: str) -> str:
     """Return the SQL for whether the workunit with this id waits because its last computer has left.
 
-    One that lacks the shared disk counts, too: the next batch job may get another node.
+    One that lacks the shared disk or memory counts, too: the next batch job may have them.
     """
-    without_attempt = f"'{Cause.LEFT.value}', '{Cause.UNSHARED.value}'"
+    without_attempt = f"'{Cause.LEFT.value}', '{Cause.UNSHARED.value}', '{Cause.MEMORY.value}'"
     return f"""coalesce((SELECT cause IN ({without_attempt}) FROM result AS earlier
     WHERE earlier.workunit = {workunit} AND sent IS NOT NULL ORDER BY sent DESC, id DESC LIMIT 1), 0)"""
 
@@ -143,6 +144,8 @@ def tidy(db: sqlite3.Connection, settings: Settings, uptime: float, now: float) 
     recent = active if uptime > active else _DAY
     for row in [*db.execute(_UNFIT), *db.execute(_CRASHED, {"now": now})]:
         _give_up(db, settings, row["workunit"], ErrorMask.TOO_MANY_ERRORS, now, recent)
+    if uptime > LONG_STALL:
+        memory_kills.take_back_silent(db, now - LONG_STALL, now)
     if uptime < settings.deadline_grace:
         return False
     for row in db.execute(_RAISED).fetchall():

@@ -1,0 +1,101 @@
+"""Keeps a call whose memory has ended a batch job from ending all further jobs of that size.
+
+Some batch systems end a whole job that exceeds its memory, so no failure of the call is ever reported. Its
+worker's heartbeats have its memory, though, and the join script often knows why its job has ended:
+
+    the call has used          End.MEMORY   End.UNKNOWN, or silence   End.OTHER
+    most of what is lent       counts       -                         -
+    more than is lent          counts       counts                    -
+
+Call the functions in a transaction.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from enum import Enum
+
+from pymw.boinc.protocol.exit_statuses import EXCEEDED_MEMORY
+from pymw.boinc.protocol.statuses import ErrorMask
+
+from pymw_server.embedded.records.schema import IN_PROGRESS
+from pymw_server.embedded.validation import transitions
+from pymw_server.embedded.validation.causes import Cause
+
+_MOST = 0.75  # of what a job lends; its other calls and its workers have used the rest
+_EQUAL = 1.01  # jobs of one size lend slightly different amounts on different nodes
+
+_LENT = "SELECT lent_memory FROM host WHERE id = ? AND script_heard IS NOT NULL AND lent_memory > 0"
+_RUNNING = f"SELECT id, workunit FROM result WHERE name = ? AND host = ? AND {IN_PROGRESS} AND cause != ?"
+_RESULT = """
+SELECT cause, workunit, calls - delivered AS calls
+FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.id = ?"""
+_SET_CAUSE = "UPDATE result SET cause = ? WHERE id = ?"
+# A quorum of computers must have said so, because a single one may lie.
+_TOO_LITTLE = f"""
+UPDATE workunit SET too_little_memory = coalesce((
+    SELECT {_EQUAL} * lent_memory FROM host WHERE id IN (
+        SELECT host FROM result
+        WHERE workunit = ?1 AND (cause = '{Cause.MEMORY.value}' OR exit_status = {EXCEEDED_MEMORY}))
+    ORDER BY lent_memory DESC LIMIT 1 OFFSET (SELECT min_quorum - 1 FROM workunit WHERE id = ?1)), 0)
+WHERE id = ?1"""
+_SILENT = f"""
+SELECT result.id FROM result INDEXED BY result_host CROSS JOIN host ON host.id = result.host
+WHERE {IN_PROGRESS} AND cause = '{Cause.MEMORY.value}' AND max(last_rpc, script_heard) < ?"""
+_EXCEEDED = f"""
+SELECT max(lent_memory) FROM result JOIN host ON host.id = result.host
+WHERE workunit = ? AND cause = '{Cause.MEMORY.value}'"""
+
+
+class End(Enum):
+    """Why a batch job has ended, in its script's word."""
+
+    MEMORY = "memory"
+    OTHER = "other"
+    UNKNOWN = ""
+
+
+def note_use(db: sqlite3.Connection, host: int, result: str, memory: float) -> None:
+    """Take the most bytes that a running result has had. Its batch job may end without a word."""
+    computer = db.execute(_LENT, (host,)).fetchone()
+    if computer is None or memory < _MOST * computer["lent_memory"]:
+        return
+    row = db.execute(_RUNNING, (result, host, Cause.MEMORY.value)).fetchone()
+    if row is None:
+        return
+    if memory > computer["lent_memory"]:
+        _change_cause(db, row["id"], row["workunit"], Cause.MEMORY)
+    else:
+        db.execute(_SET_CAUSE, (Cause.LARGE.value, row["id"]))
+
+
+def take_back(db: sqlite3.Connection, result: int, end: End, now: float) -> None:
+    """Give a result whose batch job has ended to others. It counts as no attempt."""
+    row = db.execute(_RESULT, (result,)).fetchone()
+    has_exceeded = row["cause"] == Cause.MEMORY.value
+    was_large = row["cause"] == Cause.LARGE.value
+    if (has_exceeded and end is not End.OTHER) or (was_large and end is End.MEMORY):
+        _change_cause(db, result, row["workunit"], Cause.MEMORY)
+        if row["calls"] > 1:  # the others must not wait with it: its program sends them in smaller jobs
+            transitions.fail(db, [row["workunit"]], ErrorMask.TOO_MANY_ERRORS)
+    elif has_exceeded:
+        _change_cause(db, result, row["workunit"], Cause.LEFT)
+    else:
+        db.execute(_SET_CAUSE, (Cause.LEFT.value, result))
+    transitions.take_back(db, result, now)
+
+
+def take_back_silent(db: sqlite3.Connection, since: float, now: float) -> None:
+    """Do that for the results that have exceeded a batch job which has been silent since a unix time."""
+    for row in db.execute(_SILENT, (since,)).fetchall():
+        take_back(db, row["id"], End.UNKNOWN, now)
+
+
+def exceeded(db: sqlite3.Connection, workunit: int) -> float:
+    """Return the most bytes that a batch job has lent which was too small for a workunit; 0 if none was."""
+    return float(db.execute(_EXCEEDED, (workunit,)).fetchone()[0] or 0.0)
+
+
+def _change_cause(db: sqlite3.Connection, result: int, workunit: int, cause: Cause) -> None:
+    db.execute(_SET_CAUSE, (cause.value, result))
+    db.execute(_TOO_LITTLE, (workunit,))

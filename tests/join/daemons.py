@@ -21,8 +21,6 @@ StateSaveLocation=/run/slurm/state
 SlurmdSpoolDir=/run/slurm/spool
 SlurmctldPidFile=/run/slurm/slurmctld.pid
 SlurmdPidFile=/run/slurm/slurmd.pid
-ProctrackType=proctrack/linuxproc
-TaskPlugin=task/none
 MpiDefault=none
 MailProg=/bin/true
 MessageTimeout=60
@@ -44,16 +42,18 @@ _SSH = "Host desk7\nHostName 127.0.0.1\nPort {port}\nStrictHostKeyChecking accep
 
 
 @contextmanager
-def slurm(computer: Computer) -> Iterator[None]:
-    """Make a computer a cluster of one node, on which its user can run sbatch."""
+def slurm(computer: Computer, **settings: str) -> Iterator[None]:
+    """Make a computer a cluster of one node, on which its user can run sbatch, with further `settings`."""
     root = computer.root
     for folder in ("etc/slurm", "etc/munge", "run/munge", "run/slurm/state", "run/slurm/spool"):
         (root / folder).mkdir(parents=True)
     (root / "etc/munge/munge.key").touch(mode=0o600)
     (root / "etc/munge/munge.key").write_bytes(os.urandom(128))
     (root / "etc/slurm/cgroup.conf").write_text("CgroupPlugin=cgroup/v1\n")  # it is loaded, but not used
+    settings = {"ProctrackType": "proctrack/linuxproc", "TaskPlugin": "task/none", **settings}
+    lines = "".join(f"{name}={value}\n" for name, value in settings.items())
     with reserved_port() as controller, reserved_port() as node:
-        (root / "etc/slurm/slurm.conf").write_text(_SLURM.format(controller=controller, node=node))
+        (root / "etc/slurm/slurm.conf").write_text(lines + _SLURM.format(controller=controller, node=node))
         daemons = [computer.start("munged --foreground --force --seed-file /run/munge/seed", as_root=True)]
 
         def logs() -> str:

@@ -80,9 +80,9 @@ def shared_script(lab: Lab) -> bytes:
 
 
 @contextmanager
-def cluster_of(lab: Lab, script: bytes) -> Iterator[Computer]:
+def cluster_of(lab: Lab, script: bytes, **settings: str) -> Iterator[Computer]:
     """Yield the cluster. After `. /ada/profile`, a program there opens the project with lab.master()."""
-    with with_debian(lab.folder / "node1", more=["python3"]) as node, slurm(node):
+    with with_debian(lab.folder / "node1", more=["python3"]) as node, slurm(node, **settings):
         node.put("join.sh", script)
         node.put("task.pem", Layout(lab.project.folder).task_key.read_bytes())
         node.put(

@@ -187,3 +187,23 @@ def test_the_time_is_the_shorter_of_slurm_s_and_the_option(node: Node) -> None:
     assert node.lends(SLURM, "--time 2m").endswith(" 120")
     node.let_slurm_say("JobId=1 RunTime=00:00:09 TimeLimit=UNLIMITED")
     assert node.lends(SLURM).endswith("--no_gpus")
+
+
+def test_it_asks_slurm_again_before_it_leaves_at_the_time_limit(node: Node, join_script: bytes) -> None:
+    ending = b"sleep() { :; }; echo 1 >secret; job_end=$(now); tick; echo continues"
+    node.computer.put("lends.sh", join_script.replace(b'main "$@" </dev/null', ending))
+    node.let_slurm_say("JobId=1 RunTime=00:59:55 TimeLimit=01:00:00")
+    assert node.lends(SLURM) == "pymw: the job has reached its time limit."
+    node.let_slurm_say("JobId=1 RunTime=00:59:55 TimeLimit=02:00:00")
+    assert node.lends(SLURM) == "continues"
+
+
+def test_only_slurm_s_words_about_this_job_show_an_end_for_memory(node: Node, join_script: bytes) -> None:
+    ending = b"read_options; ask_slurm; kind_of_end"
+    node.computer.put("lends.sh", join_script.replace(b'main "$@" </dev/null', ending))
+    node.let_slurm_say("JobId=1 StdErr=/ada/output")
+    for job, kind in ((1, "memory"), (11, "other")):
+        line = f"slurmstepd-node1: error: StepId={job}.batch exceeded memory limit (9 > 5), being killed\n"
+        node.computer.put("output", line.encode())
+        assert node.lends(SLURM) == kind
+    assert (node.lends(), node.lends("PBS_JOBID=1")) == ("other", "")

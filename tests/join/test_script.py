@@ -19,7 +19,7 @@ from pymw_server.protocol import code_signing
 
 from tests.embedded.conftest import Lab
 from tests.embedded.server import reserved_port
-from tests.join.computers import SOON, Computer, children_of, with_busybox
+from tests.join.computers import SOON, Computer, children_of, with_busybox, with_debian
 from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
 from tests.support.soak import more
 from tests.support.waiting import wait_for
@@ -231,15 +231,35 @@ def test_it_admits_that_it_could_not_tell_the_project(lab: Lab, computer: Comput
     )
 
 
-def test_a_place_that_is_nearly_full_is_the_last_resort(computer: Computer, join_script: bytes) -> None:
+def test_it_prefers_a_place_with_room_and_avoids_what_tasks_reach(
+    computer: Computer, join_script: bytes
+) -> None:
     ending = b'make_directory; echo "$dir"; rm -r "$dir"'
     computer.put("place.sh", join_script.replace(b'main "$@" </dev/null', ending))
-    computer.run("chmod 555 /ada", as_root=True)
-    sizes = {"var/tmp": "1g", "dev/shm": "3g"}
+    computer.run("chmod 555 /ada && mkdir -p /local /mnt /opt/tmp && ln -s dev/shm /link", as_root=True)
+    sizes = {"var/tmp": "1g", "dev/shm": "3g", "local": "3g", "opt/tmp": "3g"}
     mounts = [f"mount -t tmpfs -o size={size} tmpfs {computer.root / place}" for place, size in sizes.items()]
-    assert computer.run("sh place.sh", before="\n".join(mounts)).startswith("/dev/shm/pymw-")
-    computer.run("chmod 755 /dev/shm", as_root=True)
-    assert computer.run("sh place.sh").startswith("/var/tmp/pymw-")
+    mounts.append(f"mount --bind {computer.root}/dev/shm {computer.root}/mnt")
+    assert computer.run("sh place.sh", before="\n".join(mounts)).startswith("/local/pymw-")
+    computer.run("chmod 755 /local", as_root=True)
+    for reachable in ("/dev/shm", "/link", "/mnt", "/opt/tmp"):
+        assert computer.run(f"TMPDIR={reachable} sh place.sh").startswith("/var/tmp/pymw-"), reachable
+    computer.run("chmod 755 /var/tmp", as_root=True)
+    warning, place = computer.run("sh place.sh").splitlines()
+    assert "does not keep tasks from /dev/shm" in warning and place.startswith("/dev/shm/pymw-")
+
+
+def test_it_joins_and_leaves_with_a_curl_that_cannot_open_its_files(
+    lab: Lab, join_script: bytes, tmp_path: Path
+) -> None:
+    """Ubuntu's curl from a snap has its own /tmp, so it starts in another directory."""
+    with with_debian(tmp_path / "ubuntu") as computer:
+        computer.put("join.sh", join_script)
+        computer.put("curl", b'#!/bin/sh\ncd / && exec /usr/bin/curl "$@"\n')
+        said = computer.run("PATH=/ada:$PATH sh join.sh --idle 2")
+        assert "has joined" in said and has_left(lab, number_in(said))
+        computer.put("curl", b'#!/bin/sh\nexec /usr/bin/curl "$@" </dev/null\n')
+        assert "does not understand" in computer.run("PATH=/ada:$PATH sh join.sh", status=1)
 
 
 def test_it_says_what_the_computer_lacks(computer: Computer, join_script: bytes) -> None:

@@ -79,6 +79,21 @@ import lab, subprocess
 with lab.master(shared_disk=True) as master:
     master.submit(subprocess.run, "sleep 987 & sleep 987", shell=True, start_new_session=True).result()
 """
+# Each step ends only when the other one has begun.
+STEPS = """
+import json, lab, pymw, subprocess
+
+def meet(own, other):
+    script = f"touch {own}; until [ -e {other} ]; do sleep 0.2; done"
+    return subprocess.run(["srun", "-n1", "sh", "-c", script]).returncode
+
+with lab.master(shared_disk=True) as master:
+    steps = master.submit(meet, "one", "two"), master.submit(meet, "two", "one")
+    statuses = [step.result() for step in steps]
+    commands = pymw.command("gmx"), pymw.command("lmp", shell=True)
+    futures = list(map(master.options(shared_disk=False).submit, commands))
+    print("value", json.dumps([statuses, [getattr(each.exception(), "__notes__", []) for each in futures]]))
+"""
 ELSEWHERE = """
 import lab, os
 
@@ -133,6 +148,16 @@ def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> No
     assert variable is None and bool(refusal) == (kernel == "new" and landlock.version() > 0)
     assert "set shared_disk=True" in "".join(notes)
     assert "Warning" not in program.said()
+    if kernel == "old":
+        wait_for(lambda: "may read this job's variables" in node.run("cat slurm-*"), "the warning", SOON)
+
+
+def test_two_calls_run_srun_at_once_and_commands_learn_of_the_option(node: Computer) -> None:
+    node.put("steps.py", STEPS.encode())
+    program = start(node, f"{MODULE_LOAD} && sbatch -c 2 --mem=2000 join.sh && python steps.py")
+    statuses, notes = value_of(program)
+    assert statuses == [0, 0]
+    assert ["".join(each).count("set shared_disk=True") for each in notes] == [1, 1], program.said()
 
 
 def test_each_call_continues_from_its_own_checkpoint_after_a_failure(node: Computer) -> None:

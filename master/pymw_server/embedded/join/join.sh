@@ -92,16 +92,19 @@ cgroups() {
     done </proc/$$/cgroup
 }
 
-# Sets slurm_job to Slurm's own line about this job, and job_end. Unlike the job's variables, that line has
-# nothing of another job that has submitted this one. Without an answer, both stay as they are.
+# Sets slurm_job to Slurm's own line about this job, job_end and submitted. Unlike the job's variables, that line
+# has nothing of another job that has submitted this one. Without an answer, all three stay as they are.
 ask_slurm() {
     [ -n "${SLURM_JOB_ID-}" ] || return 0
     # The last job of an array has the number of the whole array.
-    line=$(timeout 20 scontrol -d -o show job "$SLURM_JOB_ID" 2>/dev/null | grep "^JobId=$SLURM_JOB_ID ") || return 0
+    line=$(SLURM_TIME_FORMAT=%s timeout 20 scontrol -d -o show job "$SLURM_JOB_ID" 2>/dev/null |
+        grep "^JobId=$SLURM_JOB_ID ") || return 0
     slurm_job=$line job_end=''
     time_limit=$(seconds_in "$(slurm_field TimeLimit)")
     run_time=$(seconds_in "$(slurm_field RunTime)")
     [ -z "$time_limit" ] || job_end=$(($(now) + time_limit - ${run_time:-0}))
+    submit_time=$(slurm_field SubmitTime)
+    if is_number "$submit_time"; then submitted=$(($(now) + submit_time - $(date +%s))); fi
 }
 slurm_field() { printf '%s\n' "$slurm_job" | sed -n "s/.* $1=\([^ ]*\).*/\1/p"; }
 
@@ -190,10 +193,10 @@ has_gpus() {
     fi
 }
 
-# Sets processors, megabytes, memory_percent, no_gpus and job_end.
+# Sets processors, megabytes, memory_percent, no_gpus, job_end and submitted.
 measure() {
     check_node
-    slurm_job='' job_end='' slurm_processors=${SLURM_CPUS_ON_NODE:-0}
+    slurm_job='' job_end='' submitted=$(now) slurm_processors=${SLURM_CPUS_ON_NODE:-0}
     if is_number "${SLURM_JOB_END_TIME-}"; then job_end=$(($(now) + SLURM_JOB_END_TIME - $(date +%s))); fi
     ask_slurm
     # srun may start several copies of this script, which share the job's part of the node.
@@ -215,6 +218,9 @@ time_left() {
     echo $((seconds > 0 ? seconds : 0))
 }
 
+# If the user's own batch script has started this one, Slurm kills it at the time limit without a warning.
+is_job_ending() { [ -n "$job_end" ] && [ $((job_end - $(now))) -le 10 ]; }
+
 # --- The private directory. Its name is pymw-NODE-PROCESS-STARTED-RANDOM, so that later starts know whose it is.
 
 # started PID: prints when a living process has started, which tells it from others that get its number.
@@ -226,19 +232,48 @@ make_directory() {
     set -- "${SLURM_TMPDIR-}" "${TMPDIR-}" /tmp /var/tmp /scratch /local /dev/shm "${HOME-}"
     for place; do remove_left "$place"; done
     # A task of the usual size goes only to a computer with about 1.5 GB of room, so less is the last resort.
-    choose_place 2e9 "$@" || choose_place 3e8 "$@" ||
+    if choose_place hidden 2e9 "$@" || choose_place hidden 3e8 "$@"; then return; fi
+    choose_place exposed 2e9 "$@" || choose_place exposed 3e8 "$@" ||
         fail "found no directory with 300 MB of room in which programs may run. Set TMPDIR to one."
+    say "warning: the sandbox does not keep tasks from ${dir%/*}, but no other directory has room. $(dangers)" \
+        "To prevent that, set TMPDIR to another one."
 }
 
-# choose_place BYTES PLACE...: makes dir in the best place that has this much room.
+# exposure PLACE: prints "exposed" if the sandbox lets tasks into a directory, and otherwise "hidden".
+exposure() {
+    path=$(real_path "$1")
+    for allowed in /dev/shm @READABLE@; do
+        allowed=$(real_path "$allowed") || continue
+        case $path/ in "$allowed"/*) echo exposed; return ;; esac
+    done
+    # A node without a disk may have a part of /dev/shm mounted elsewhere, too.
+    if [ "$(stat -f -c %t "$path") $(device "$path")" = "1021994 $(device /dev/shm)" ]; then
+        [ "$(device /dev/shm)" = "$(device /dev)" ] || { echo exposed; return; }
+    fi
+    echo hidden
+}
+real_path() { (cd -P "$1" 2>/dev/null && pwd -P); }
+device() { stat -L -c %d "$1" 2>/dev/null; }
+
+# Prints what follows if tasks can reach the private directory.
+dangers() {
+    if [ -n "$shared_key" ]; then
+        echo "Any task may read this job's variables, and act as you by changing the calls with shared_disk=True."
+    else
+        echo "Any task may read the volunteers' key, and act as you by changing this script's files."
+    fi
+}
+
+# choose_place EXPOSURE BYTES PLACE...: makes dir in the best such place that has this much room.
 choose_place() {
-    room=$1
-    shift
+    wanted=$1 room=$2
+    shift 2
     # The types of statfs(2): first local disks (ext, XFS, Btrfs, ZFS, F2FS, overlay), then tmpfs, then any.
     for types in 'ef53|58465342|9123683e|2fc12fc1|f2f52010|794c7630' 1021994 '.*'; do
         for place; do
             stat -f -c '%t %a %S' "$place" 2>/dev/null |
                 awk "/^($types) / && \$2 * \$3 > $room { fits = 1 } END { exit !fits }" || continue
+            [ "$(exposure "$place")" = "$wanted" ] || continue
             dir=$(cd -P "$place" && mktemp -d "${PWD%/}/pymw-$node-$$-$(started $$)-XXXXXX" 2>/dev/null) || continue
             echo '#!/bin/sh' >"$dir/try" && chmod 700 "$dir/try" && "$dir/try" 2>/dev/null && return
             rm -rf "$dir"
@@ -262,7 +297,8 @@ remove_left() {
 # request SECONDS URL [FILE]: sends FILE, and prints the answer. BusyBox's wget may have no time limit of its own.
 request() {
     if command -v curl >/dev/null; then
-        HOME=$PWD timeout -s KILL "$1" curl -q -fsS --speed-time 60 ${3:+--data-binary "@$3"} "$2"
+        # shellcheck disable=SC2002  # a curl from a snap has its own /tmp, and can use only pipes
+        cat "${3:-/dev/null}" | HOME=$PWD timeout -s KILL "$1" curl -q -fsS --speed-time 60 ${3:+--data-binary @-} "$2"
     else
         true >wgetrc  # in place of the system's and the user's, which may name a proxy
         HOME=$PWD WGETRC=wgetrc SYSTEM_WGETRC=wgetrc timeout -s KILL "$1" wget -t 1 -O - ${3:+"--post-file=$3"} "$2"
@@ -272,7 +308,10 @@ request() {
 # Asks the project about this computer. The answer has lines such as "state joined", which `field` reads.
 ask() {
     seconds=$(time_left)
-    request 10 "${url}computer/status${seconds:+?time_left=$seconds}" secret | head -c 4000 | tr -cd '\n -~' >answer
+    query=${seconds:+"&time_left=$seconds"}
+    age=$(($(now) - submitted))
+    if [ -n "$batch" ] && [ "$idle_limit" != 0 ] && is_number "$age"; then query="$query&age=$age"; fi
+    request 10 "${url}computer/status${query:+?${query#?}}" secret | head -c 4000 | tr -cd '\n -~' >answer
     [ -n "$(field state)" ]
 }
 field() { sed -n "s/^$1 //p" answer | head -n 1; }
@@ -291,9 +330,18 @@ download() {
 await_project() {
     last_call=$(now)
     until ask; do
+        # Waiting would not help.
+        ! cause | grep -qE ' 400( |:|$)' || fail "$url does not understand this computer's requests: $(cause)."
         note_outage
         for _ in 1 2 3; do tick; done
     done
+    end_with_study
+}
+
+end_with_study() {
+    [ "$(field study)" = over ] || return 0
+    say "the study is over: its calls have ended, and its programs have closed."
+    exit 0
 }
 
 # Says that the project does not answer, and ends the script if that has kept it idle for too long.
@@ -336,11 +384,11 @@ processes_here() {
     done
 }
 
-# Leaves the project, and removes the current directory with its processes. Returns 1 if the project was not told,
-# and 2 if it also lacks results.
+# leave [END]: leaves the project, and removes the current directory with its processes. Returns 1 if the project
+# was not told, and 2 if it also lacks results.
 leave() {
     # The project hears it first, so that it takes the end of the tasks for no error.
-    for _ in 1 2; do [ -s secret ] && request 8 "$(cat url)computer/leave" secret >/dev/null && break; done
+    for _ in 1 2; do [ -s secret ] && request 8 "$(cat url)computer/leave${1:+?end=$1}" secret >/dev/null && break; done
     untold=$(($? != 0))
     if [ $untold = 1 ] && has_undelivered; then untold=2; fi
     for signal in TERM 0 0 0 KILL KILL KILL; do
@@ -357,6 +405,19 @@ leave() {
     return $untold
 }
 
+# Prints "memory" if the batch system ends the job for its memory, "other" if not, and nothing if that is unknown.
+# To Slurm's commands, such a job looks like one after scancel. Only its output tells them apart.
+kind_of_end() {
+    output=$(slurm_field StdErr)
+    [ -f "$output" ] || output=/proc/self/fd/2  # the name may have a space or a pattern
+    if [ -z "$batch" ]; then
+        echo other
+    elif [ -n "${SLURM_JOB_ID-}" ] && [ -f "$output" ]; then
+        words="[ =]${SLURM_JOB_ID}[. ].*exceeded memory limit"
+        if timeout 2 tail -n 50 "$output" | grep -q "$words"; then echo memory; else echo other; fi
+    fi
+}
+
 # A second process leaves as soon as this one closes a pipe, so that even signal 9 cleans up.
 leave_at_the_end() {
     mkfifo alive || exit
@@ -364,7 +425,9 @@ leave_at_the_end() {
         trap '' HUP INT QUIT TERM PIPE USR1 USR2 XCPU
         flock -n -s 5 2>/dev/null  # or systemd-tmpfiles removes files from here after ten days
         read -r _ <alive
-        leave
+        end=$(kind_of_end)
+        [ "$end" != memory ] || sleep 1  # the workers first report what their calls have used
+        leave "$end"
     ) 5<. &
     guard=$!
     exec 3>alive
@@ -426,6 +489,7 @@ follow_project() {
         answers_since=$(now)
         return
     fi
+    end_with_study
     case $(field state) in
         refused) fail "the project refuses this computer: $(field reason)" ;;
         left) exit 0 ;;
@@ -441,7 +505,7 @@ follow_computer() {
     [ -n "$earlier" ] || say "$(uname -n) has joined $url as computer $computer," \
         "with $lent and $megabytes MB, in $dir."
     say_once "$(field note)"
-    say_once "$(field warning | sed 's/^/warning: /')"
+    [ -z "$(field warning)" ] || say_once "warning: $(field warning). $(dangers)"
     is_number "$idle" || idle=0
     last_call=$(($(now) - idle))
     if is_idle_for_long; then
@@ -489,6 +553,10 @@ tick() {
     [ -s secret ] || fail "something has deleted the files in $dir. Start the script again."
     if [ -n "$leave_at" ] && [ "$(now)" -ge "$leave_at" ]; then
         say "the time of --time is over."
+        exit 0
+    fi
+    if is_job_ending && ask_slurm && is_job_ending; then  # it may have been suspended or extended
+        say "the job has reached its time limit."
         exit 0
     fi
 }

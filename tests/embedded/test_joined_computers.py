@@ -5,6 +5,7 @@ import secrets
 import subprocess
 import time
 from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -17,6 +18,7 @@ from pymw_server.embedded import private_client
 from pymw_server.embedded.http import joined
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
+from pymw_server.embedded.records import database
 from pymw_worker.stay import messages
 from pymw_worker.task_process import self_check
 
@@ -118,6 +120,66 @@ def test_a_call_that_is_cut_off_again_and_again_is_pointed_out(
     reason = project.reasons(["wu"])["wu"]
     assert reason.is_fixable and reason.kind == "cut-off"
     assert re.match("all computers have left: .* cut off 3 times .* at most 1.* time limit", reason.text)
+
+
+def use_memory(project: Project, computer: Script, part: float) -> None:
+    """Let a computer start a task, whose worker reports this part of the memory that is lent."""
+    computer.status()
+    (worker,) = start_workers(computer)
+    with closing(database.connect(Layout(project.folder).database)) as db:
+        (lent,) = db.execute("SELECT lent_memory FROM host WHERE id = ?", (computer.hostid,)).fetchone()
+    worker.ask(messages.STARTED, memory=part * lent)
+
+
+@pytest.mark.parametrize(
+    ("part", "end", "counts"),
+    [
+        (0.9, "memory", True),
+        (0.3, "memory", False),
+        (1.1, "other", False),
+        (1.1, "time limit", False),
+        (0.9, "", False),
+        (1.1, "", True),
+        (1.1, "silence", True),
+    ],
+)
+def test_only_a_large_call_that_has_ended_its_job_waits_for_more_memory(
+    project: Project, running, script, submit: Submit, part: float, end: str, counts: bool
+) -> None:
+    submit(max_error_results=0, max_total_results=1)
+    first, equal, larger = script(), script(), script()
+    larger.memory *= 2
+    use_memory(project, first, part)
+    assert "memory" not in why(project)
+    if end == "silence":
+        tidy(project, later=700)
+    elif end == "time limit":
+        told(first.http, "status?time_left=3", first.secret)
+        first.leave()
+    else:
+        told(first.http, f"leave?end={end}", first.secret)
+    assert ("submit a job with more memory" in why(project)) == counts
+    assert workunits(equal.ask()) == ([] if counts else ["wu"])
+    if counts:
+        change(project, "UPDATE result SET created = created - 1e7")
+        tidy(project)
+        assert workunits(larger.ask()) == ["wu"]
+
+
+def test_the_other_calls_of_its_job_go_back_to_their_program(project: Project, script, submit) -> None:
+    submit(calls=10)
+    computer = script()
+    use_memory(project, computer, 1.1)
+    computer.leave()
+    assert len(project.finished_since(0)) == 1
+
+
+def test_a_single_computer_cannot_hold_up_a_task_with_a_quorum(project: Project, script, submit) -> None:
+    submit(min_quorum=2, target_nresults=2)
+    computer = script()
+    use_memory(project, computer, 1.1)
+    computer.leave()
+    assert workunits(script("node2").ask()) == ["wu"]
 
 
 def test_a_study_is_over_when_its_calls_have_run_and_its_program_has_closed(

@@ -42,6 +42,11 @@ class KeptMemory(object):
         if self._is_starter_idle(has_guest):
             ask.kept += self._starter.memory()
 
+    def of_large_job(self):
+        """Return the most bytes that the job has had if that is much of what the computer lends; else 0."""
+        memory = self._keeper.job_memory
+        return memory if 0 < self._client.lent_memory < 2 * memory else 0.0
+
     def obey(self, answer, has_guest):
         """Take the allowances in an Answer, if it has any."""
         if answer.disk is not None:

@@ -34,11 +34,12 @@ class OwnHeartbeat(object):
         self._pacer = Pacer(clock, first=0.0, retry=RETRY_PERIOD)
         self._outputs = None
 
-    def attend(self, journal):
+    def attend(self, journal, memory=0.0):
         """Send a beat if one is due, without waiting. Call it ten times a second while the job's task runs.
 
         Args:
             journal: that task's JournalReader, or None.
+            memory: its bytes, if the project should know them.
         """
         if self._contact.obstacle():
             return
@@ -47,10 +48,14 @@ class OwnHeartbeat(object):
             self._take(answer, journal)
         is_due = self._pacer.is_time_to_look() or self._parts.is_urgent()
         if is_due and not self._contact.is_beating():
-            ask = self._new_ask()
+            ask = self._new_ask(memory)
             self._parts.fill(ask, journal)
             if self._pacer.lets_pass(ask):
                 self._contact.begin_beat(ask)
+
+    def say_last(self, memory):
+        """Send a beat with these bytes of memory now, because the worker may be about to end."""
+        self._contact.say_last(self._new_ask(memory))
 
     def outputs(self, attend):
         """Return a messages.Output for each output of the job. Raises what Contact.ask does."""
@@ -58,8 +63,10 @@ class OwnHeartbeat(object):
             self._outputs = self._contact.ask(self._new_ask(), 0.0, attend).outputs
         return self._outputs
 
-    def _new_ask(self):
-        return self._contact.new_ask(self._name, messages.STARTED)
+    def _new_ask(self, memory=0.0):
+        ask = self._contact.new_ask(self._name, messages.STARTED)
+        ask.memory = memory
+        return ask
 
     def _take(self, answer, journal):
         self._outputs = answer.outputs

@@ -85,8 +85,14 @@ class Stay(object):
 
     def attend_own_task(self, journal):
         """Keep in touch with the project, as OwnHeartbeat.attend does; return whether it needs the task."""
-        self._own_heartbeat.attend(journal)
+        self._own_heartbeat.attend(journal, self._memory.of_large_job())
         return not self._own_heartbeat.is_cancelled
+
+    def report_own_memory(self):
+        """Tell the project at once if the job's own task, whose process was ended, has been large."""
+        memory = self._memory.of_large_job()
+        if memory:
+            self._own_heartbeat.say_last(memory)
 
     def report_own_task(self, cpu, seconds, progress, has_saved):
         """Report to the client while the job's own task runs.
@@ -320,6 +326,7 @@ class Stay(object):
         ask = self._contact.new_ask(guest.job.name, state)
         ask.cpu, ask.progress, ask.message = guest.cpu, guest.progress, guest.message
         ask.elapsed = self._guest_seconds()
+        ask.memory = self._keeper.job_memory
         return ask
 
     def _guest_seconds(self):

@@ -269,6 +269,11 @@ class Supervisor(object):
         self._is_paused = may_keep and self._runner.pause()
         if not self._is_paused:
             self._runner.kill(self._tree, 0 if is_lost else self._runner.grace)
+        if self._keeper is not None and not is_lost and self._tree.status != 0:
+            # A batch system may be ending the whole job for this task's memory, which is known only now.
+            self._keeper.make_room(self._tree.memory)
+            if self._stay is not None:
+                self._stay().report_own_memory()
 
     def _act_on(self, end):
         """Do what follows from the way in which a process has ended; return what `_run_once` does."""

@@ -18,7 +18,7 @@ from enum import Enum
 from pymw.boinc.protocol.exit_statuses import EXCEEDED_MEMORY
 from pymw.boinc.protocol.statuses import ErrorMask
 
-from pymw_server.embedded.records.schema import IN_PROGRESS
+from pymw_server.embedded.records.schema import IN_PROGRESS, SUCCESS
 from pymw_server.embedded.validation import transitions
 from pymw_server.embedded.validation.causes import Cause
 
@@ -44,7 +44,7 @@ SELECT result.id FROM result INDEXED BY result_host CROSS JOIN host ON host.id =
 WHERE {IN_PROGRESS} AND cause = '{Cause.MEMORY.value}' AND max(last_rpc, script_heard) < ?"""
 _EXCEEDED = f"""
 SELECT max(lent_memory) FROM result JOIN host ON host.id = result.host
-WHERE workunit = ? AND cause = '{Cause.MEMORY.value}'"""
+WHERE workunit = ? AND cause = '{Cause.MEMORY.value}' AND NOT {SUCCESS}"""
 
 
 class End(Enum):

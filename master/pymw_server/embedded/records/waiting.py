@@ -27,6 +27,7 @@ from pymw_server.embedded.records import (
     functions,
     hosts,
     load_pauses,
+    memory_kills,
     owners_builds,
     packaging,
     problems,
@@ -243,6 +244,7 @@ def _job(db: sqlite3.Connection, settings: Settings, workunit: sqlite3.Row, now:
         was_sent=any(row["host"] is not None for row in rows),
         cut_offs=_cut_offs(rows, workunit["delivered"]),
         whole_calls=1 if workunit["delivered"] else workunit["calls"],
+        exceeded_memory=memory_kills.exceeded(db, workunit["id"]),
         until=max(unsent, default=None),
         wrong_clocks=_wrong_clocks(rows),
         problem=next(

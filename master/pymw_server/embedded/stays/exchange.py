@@ -21,6 +21,7 @@ from pymw_server.embedded.records import (
     bans,
     hosts,
     last_requests,
+    memory_kills,
     messages,
     parts,
     processor_time,
@@ -144,6 +145,8 @@ class Exchange:
         if worker is None:
             return LEAVE
         carrier = worker.carrier
+        if ask.memory and ask.state != wire.DONE:
+            memory_kills.note_use(db, carrier.host, ask.job, ask.memory)
         if ask.state == wire.STARTED:
             self._note_start(db, worker, now)
             return self._answer_own_task(db, carrier, ask, address, now)

@@ -32,6 +32,7 @@ pymw pymw_app
 original
 executor
 master
+spot_checks
 runs maps
 dispatching
 interfaces

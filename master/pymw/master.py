@@ -47,6 +47,8 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 T = TypeVar("T")
 
+_USUAL_CHECKED_SHARE = 1 / 50
+
 
 class Master(concurrent.futures.Executor):
     """Runs function calls as tasks on an interface.
@@ -75,6 +77,7 @@ class Master(concurrent.futures.Executor):
         trusted: bool = False,
         progress: bool | None = None,
         files_to: str | PathLike[str] | None = None,
+        spot_check: bool | float = False,
         **options: Unpack[TaskOptions],
     ) -> None:
         """Open an interface.
@@ -96,6 +99,9 @@ class Master(concurrent.futures.Executor):
                 printed, on stderr. True shows the progress everywhere, and False shows neither.
             files_to: The directory for the files that the option `outputs` brings back. The default is
                 `files` in the run's directory, or without a run `pymw_files` in the current directory.
+            spot_check: For "boinc" and "generic", repeat a few calls on this computer, and warn if a value
+                differs. A number, such as 0.1, is the largest share of the values that is checked
+                (docs/scientists/agreement.md).
             options: Options for all tasks, such as timeout=60; see pymw.Options and Master.options.
 
         Raises:
@@ -106,6 +112,7 @@ class Master(concurrent.futures.Executor):
         by_value.make_main_findable()
         import_hook.begin()  # in a worker process it has not begun yet
         progress = None if progress is None else checks.flag("progress", progress)
+        checked_share = checks.share("spot_check", spot_check, _USUAL_CHECKED_SHARE)
         self._run = run
         self._files_to = None if files_to is None else user_path(files_to)
         self._options = Options().changed(**options)
@@ -122,6 +129,9 @@ class Master(concurrent.futures.Executor):
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
+        if checked_share and self._interface.kind in Interfaces.WITH_WORKER:
+            checker = interrupts.import_module("pymw.spot_checks.checker")
+            self._dispatcher.spot_checks = checker.Checker(checked_share, self._interface, self._dispatcher)
         displays.start(self._dispatcher, progress)
 
     def _describe_workers(self) -> Workers:
@@ -246,7 +256,10 @@ class Master(concurrent.futures.Executor):
         self._check_support(options)
         work = self._functions.get(self._as_sent(fn, options), options)
         bundle, call = self._interface.prepare(work, args, kwargs)
-        return self._task_class(work, bundle, call, options, self._dispatcher)
+        task = self._task_class(work, bundle, call, options, self._dispatcher)
+        if self._dispatcher.spot_checks:
+            self._dispatcher.spot_checks.note_submission(task, args)
+        return task
 
     def _runs_in_place(self, options: Options) -> bool:
         """Return whether tasks run in the program's folder, and so have all files that they name."""
@@ -534,6 +547,8 @@ class Master(concurrent.futures.Executor):
         exception except Ctrl-C first withdraws the calls of maps that no computer has taken. `cancel` stops
         all jobs.
         """
+        if self._dispatcher.spot_checks:
+            self._dispatcher.spot_checks.stop()
         if self._dispatcher.can_detach:
             for mapping in list(self._maps):
                 mapping.end_submission()

@@ -136,6 +136,15 @@ def _add_files(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--in-place", action="store_true", help="put output files into the current directory")
     parser.add_argument(
+        "--spot-check",
+        nargs="?",
+        type=float,
+        const=True,
+        default=False,
+        metavar="SHARE",
+        help="repeat a few commands on this computer, and warn if a volunteer's output differs",
+    )
+    parser.add_argument(
         "--shared-disk",
         action="store_true",
         help="send no files, and use this directory without a sandbox; needs `join-script --shared-disk`",
@@ -327,6 +336,7 @@ def _master(options: argparse.Namespace, interface: Interface) -> Master:
             files_to=options.files_to,
             runtime=options.runtime,
             gpu=options.gpu,
+            spot_check=options.spot_check,
             shared_disk=options.shared_disk,
             environment=options.environment,
         )

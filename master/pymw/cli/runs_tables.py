@@ -45,6 +45,8 @@ def print_status(facts: dict[str, Any]) -> None:
         _line(in_a_line(line))
     _line(_program(facts))
     _line(_speed(facts))
+    if facts["spot_checks"]:
+        _line(in_a_line(facts["spot_checks"]))
     for title, key in (("function", "functions"), ("worker", "workers")):
         if facts[key]:
             print()

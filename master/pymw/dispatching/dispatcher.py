@@ -33,7 +33,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Share
@@ -79,6 +79,22 @@ _MAX_HANDED_OVER = 100_000  # tasks in one call of the interface
 _HOPELESS = (ending.UNLOADABLE, ending.UNRETURNABLE, ending.UNREAD)
 
 
+class SpotChecks(Protocol):
+    """Compares some values with this computer's (pymw.spot_checks)."""
+
+    def note_submission(self, task: Task, args: tuple[Any, ...]) -> None:
+        """Note a task that the program is about to submit."""
+
+    def offer(self, settled: list[Settled]) -> None:
+        """Look at tasks that have ended, after a run has saved them, and before the program gets them."""
+
+    def stop(self) -> None:
+        """End the checks at once."""
+
+    def close(self) -> None:
+        """Wait for the first checks, and report."""
+
+
 class Dispatcher(Owner):
     """Runs the tasks of one master on one interface.
 
@@ -90,6 +106,7 @@ class Dispatcher(Owner):
         keeps_running: Whether a task counts as running as soon as the interface has it.
         display: The progress bar, which ends with the dispatcher; None if there is none.
         printed: Shows what jobs have printed; None if that is not wanted.
+        spot_checks: None unless the program has asked for them.
     """
 
     def __init__(
@@ -155,6 +172,7 @@ class Dispatcher(Owner):
         self._running: set[Task] = set()
         self._open = 0  # tasks that are not settled
         self.checkpoints = Checkpoints()
+        self.spot_checks: SpotChecks | None = None
 
     # Called by the master.
 
@@ -244,6 +262,8 @@ class Dispatcher(Owner):
             self._closing = True
             self._tell()
         try:
+            if self.spot_checks:
+                self.spot_checks.close()
             if self._thread is not threading.current_thread():
                 self._thread.join(_END_TIMEOUT)
         finally:  # even if Ctrl-C is pressed again
@@ -457,6 +477,8 @@ class Dispatcher(Owner):
         """Settle the futures of tasks that have ended."""
         ended: Counter[tuple[str, str]] = Counter()
         raised: BaseException | None = None
+        if self.spot_checks:
+            self.spot_checks.offer(settled)
         self.checkpoints.remove([task for task, _, error, _ in settled if error is None])
         for task, value, error, end in settled:
             work = task.work  # an Executor's task drops it when it has ended
@@ -520,6 +542,9 @@ class Dispatcher(Owner):
 
     def keep_text(self, name: str, text: str) -> None:
         """Save a text for later programs. Raises RunError."""
+
+    def keep_doubt(self, record: Any, message: str) -> None:
+        """Add a doubt to a saved value, given its task's `record`. Raises RunError."""
 
     def kept_text(self, name: str) -> str:
         """Return the text that `keep_text` saved, perhaps in an earlier program; or "". Raises RunError."""

@@ -268,6 +268,11 @@ def plain(call: bytes) -> bytes:
     return protocol + rest
 
 
+def left_out(call: bytes) -> bytes:
+    """Return arguments without their parcels, for a call that runs where the original files are."""
+    return blobs.naming(plain(call), blobs.of(call))
+
+
 def _needing(pickled: bytes, parcels: Iterable[Parcel], is_for_python_2: bool) -> bytes:
     call = _CallWithParcels(pickled)
     call.blobs = blobs.of(pickled)

@@ -24,6 +24,7 @@ from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.large_data.blob_files import InBundles
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.user_function import PackedCall, UserFunction
+from pymw.tasks.agreement import Agreement
 from pymw.tasks.counts import FunctionCounts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
@@ -223,6 +224,11 @@ class DistrustsValues:
 
     takes_anything: bool = False
     """Whether workers on this computer may return values that volunteers may not, as in the original."""
+
+    @property
+    def default_agreement(self) -> Agreement | None:
+        """The tolerance of tasks without the option `agreement`, if the user has given it one."""
+        return None
 
     def read(self, data: bytes) -> Any:
         """Return a value or exception from a worker's pickle.

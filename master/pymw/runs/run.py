@@ -129,6 +129,9 @@ class RunDispatcher(Dispatcher):
     def keep_text(self, name: str, text: str) -> None:
         self._store.set(name, text)
 
+    def keep_doubt(self, record: TaskRecord, message: str) -> None:
+        self._store.add_to_fact(record.number, log_facts.DOUBTS, message)
+
     def kept_text(self, name: str) -> str:
         return self._store.setting(name)
 

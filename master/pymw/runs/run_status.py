@@ -106,7 +106,8 @@ def status(folder: Path) -> dict[str, Any]:
     `per_minute` covers the time from the first submission to the last change, and is None if there are too
     few results. `seconds_left` is the working program's estimate; None without one. `needs_program` has the
     calls of maps that are not tasks yet, and the reasons and platforms of a Dependence; it is None unless the
-    last program has used a project. `doubts` has the warnings about its values. Raises RunError.
+    last program has used a project. `doubts` has the warnings about its values, and `spot_checks` the line
+    about these checks, if there were any. Raises RunError.
     """
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         connection.execute("BEGIN")  # a consistent snapshot
@@ -121,12 +122,18 @@ def status(folder: Path) -> dict[str, Any]:
             for kind, number, message, task in connection.execute(_FAILURES)
         ]
         facts["doubts"] = saved_doubts.summary(connection)
+        facts["spot_checks"] = _setting(connection, store.SPOT_CHECKS)
     return facts
 
 
 def _needs_program(connection: sqlite3.Connection) -> dict[str, Any] | None:
-    row = connection.execute("SELECT value FROM settings WHERE name = ?", (store.NEEDS_PROGRAM,)).fetchone()
-    return json.loads(row[0]) if row else None
+    saved = _setting(connection, store.NEEDS_PROGRAM)
+    return json.loads(saved) if saved else None
+
+
+def _setting(connection: sqlite3.Connection, name: str) -> str:
+    row = connection.execute("SELECT value FROM settings WHERE name = ?", (name,)).fetchone()
+    return str(row[0]) if row else ""
 
 
 def _rates(folder: Path, facts: dict[str, Any], connection: sqlite3.Connection) -> dict[str, Any]:

@@ -41,6 +41,7 @@ from pymw.tasks.ending import Ending
 WAITING, HANDED, FINISHED, FAILED = range(4)
 STATES = {WAITING: "waiting", HANDED: "running", FINISHED: "finished", FAILED: "failed"}
 NEEDS_PROGRAM = "needs program"  # the setting with the last program's Dependence, as JSON
+SPOT_CHECKS = "spot checks"  # the setting with the line about the last program's spot checks
 LARGEST = 1_000_000_000 - 65_536  # bytes of a row: SQLite's own limit, minus some space for the other columns
 
 _SCHEMA = f"""
@@ -269,6 +270,15 @@ class Store:
         """Save a text under a name. Raises RunError."""
         with error_context(self.folder, "written"), self._writing:
             self._writer.execute("INSERT OR REPLACE INTO settings VALUES (?, ?)", (name, value))
+
+    def add_to_fact(self, number: int, fact: str, line: str) -> None:
+        """Add a line to a fact of a task's saved ending. Raises RunError."""
+        for (saved,) in self._rows("SELECT log FROM endings WHERE task = ?", number):
+            log = json.loads(saved)
+            facts = log.setdefault("facts", {})
+            facts[fact] = "\n".join([*facts.get(fact, "").splitlines(), line])
+            with error_context(self.folder, "written"), self._writing:
+                self._writer.execute("UPDATE endings SET log = ? WHERE task = ?", (json.dumps(log), number))
 
     def save_terms(self, terms: Mapping[str, str]) -> None:
         """Save the terms of jobs, by their names. Raises RunError."""

@@ -83,6 +83,16 @@ def waiting_time(name: str, value: Any) -> float | None:
     return None if seconds > _FOREVER else max(0.0, seconds)
 
 
+def share(name: str, value: Any, usual: float) -> float:
+    """Return a number from 0 to 1; `usual` for True. Raises TypeError, ValueError."""
+    if value is None or isinstance(value, bool):
+        return usual if value else 0.0
+    what = "True, False or a share from 0 to 1, such as 0.1"
+    if not 0 <= number(name, value, what) <= 1:
+        raise ValueError(f"{name} is {value!r}: it must be {what}")
+    return float(value)
+
+
 def flag(name: str, value: Any) -> bool:
     """Return True or False. Raises TypeError for everything else."""
     if value is True or value is False or (isinstance(value, int) and value in (0, 1)):

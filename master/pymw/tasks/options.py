@@ -573,5 +573,6 @@ _OF_MASTER = (
     "progress",
     "project",
     "run",
+    "spot_check",
 )  # arguments, not options
 _DEFAULTS: dict[str, Any] = {field.name: field.default for field in dataclasses.fields(Options)}

@@ -216,6 +216,10 @@ class BOINCInterface(Interface):
         with suppress(RunError):  # saving the first task reports it
             self.run_leftovers.save(project, self.run_leftovers.load(project) | {self._batch})
 
+    @property
+    def default_agreement(self) -> Agreement | None:
+        return None if self._jobs.agreement == agreements.BITWISE else self._jobs.agreement
+
     def read(self, data: bytes) -> Any:
         """Read a volunteer's value without unpickling it, unless the master trusts the project."""
         return self._read(data)

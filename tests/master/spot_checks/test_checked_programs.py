@@ -1,0 +1,228 @@
+"""Whole programs with spot_check=True on generic, whose tasks run in another directory than their checks."""
+
+import os
+import subprocess
+import sys
+import textwrap
+
+import psutil
+import pymw
+import pytest
+
+from tests.support.soak import more
+from tests.support.waiting import wait_for
+
+pytestmark = pytest.mark.slow
+
+HEAD = """
+import functools, os, random, socket, subprocess, sys, tempfile, time
+from pathlib import Path
+import pymw
+
+def is_check():
+    return "PYMW_UNCONFINED" in os.environ
+
+def wrong(number):
+    if is_check():
+        print("printed by a check", file=sys.stderr)
+    return {"total": number if is_check() else -number}
+
+def endless():
+    if is_check():
+        subprocess.run(["sleep", "600"])
+
+checked = functools.partial(pymw.Master, "generic", max_workers=1, spot_check=True)
+options = dict(interface="generic", spot_check=True)
+"""
+AGREED = "Spot checks: 1 value agreed (1 from generic), 0 differed"
+
+
+def python(folder, *words, status=0):
+    command = [sys.executable, *words]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=280, check=False)
+    assert done.returncode == status, done.stderr
+    return done.stdout + done.stderr
+
+
+@pytest.fixture
+def run(tmp_path):
+    def run(text, status=0):
+        (tmp_path / "program.py").write_text(HEAD + textwrap.dedent(text))
+        return python(tmp_path, "program.py", status=status)
+
+    return run
+
+
+def test_a_difference_is_a_doubt_that_the_run_saves(run, tmp_path):
+    program = "with checked(run='study') as master: print(list(master.map(wrong, [7, 7], chunksize=2)))"
+    doubt = 'value["total"] is -7 there, and 7 here. This platform has returned 2 of its values'
+    output = run(program)
+    assert "[{'total': -7}, {'total': -7}]" in output and "printed by" not in output
+    assert "wrong(7) differs on a worker (generic, Python 3." in output and doubt in output
+    again = run(program)
+    assert doubt in again and "no new value" in again
+    status = python(tmp_path, "-m", "pymw.cli.main", "status", "study")
+    assert doubt in status and "2 differed (2 from generic)" in status
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        """
+        def load(data): global TABLE; TABLE = data
+        def look(more, n): return TABLE[n] + more[n]
+        with pymw.Pool(1, load, (os.urandom(2_000_000),), **options) as pool:
+            pool.map(functools.partial(look, os.urandom(2_000_000)), range(5))
+        """,
+        """
+        Path("a.txt").write_text("text")
+        def read(name): return Path(name).read_text(), os.path.abspath(name)
+        checked(files=True).submit(read, "a.txt").result()
+        """,
+        """
+        Path("a.txt").write_text("text")
+        def copy(): return Path("b.txt").write_text(Path("a.txt").read_text())
+        with checked(files=["a.txt"], outputs="b.txt") as master: master.submit(copy)
+        """,
+        *more(
+            "pymw.Executor(1, **options).submit(abs, 1)",
+            "pool = pymw.Pool(1, **options); pool.apply_async(abs, [1]); pool.close(); pool.join()",
+            "def one(): return 1\nwith checked(portable=True) as master: master.submit(one)",
+            "def one(): return 1\nm = pymw.PyMW_Master(**options); m.get_result(m.submit_task(one))",
+            """
+            import pymw_worker
+            from pymw_worker import checkpoint
+            def long(): pymw_worker.progress(0.5); pymw_worker.report(1); checkpoint.save(1); return 1
+            with checked() as master: master.submit(long)
+            """,
+        ),
+    ],
+)
+def test_right_values_agree(run, program):
+    assert run(program).count(AGREED) == 1
+
+
+@pytest.mark.parametrize("name", ["study", *more(None)])
+def test_each_function_of_joblib_is_checked_before_the_program_ends(run, name):
+    output = run(f"""
+        import joblib
+        with joblib.parallel_config("pymw", run={name!r}, **options):
+            joblib.Parallel(2)([joblib.delayed(os.urandom)(8)])
+            joblib.Parallel(2)([joblib.delayed(abs)(1)])
+    """)
+    assert "urandom cannot be spot-checked" in output and output.count(AGREED) == 1
+
+
+def test_the_map_command_takes_it(tmp_path):
+    (tmp_path / "a.txt").write_text("text")
+    words = "map --interface generic --spot-check -- cat {} ::: a.txt"
+    assert AGREED in python(tmp_path, "-m", "pymw.cli.main", *words.split())
+
+
+def test_random_numbers_and_clocks_are_not_accused(run):
+    output = run("""
+        def draw(_): return random.random()
+        def clock(): return time.time() + 86400 * is_check()
+        with checked(spot_check=1.0) as master:
+            list(master.map(draw, range(5)))
+            master.submit(clock)
+    """)
+    assert output.count("draw cannot be spot-checked") == output.count("clock cannot be spot-checked") == 1
+    assert "differs" not in output
+
+
+def test_a_check_reads_but_changes_nothing(run, tmp_path):
+    mine = tmp_path / "mine.txt"
+    mine.write_text("mine")
+    before = mine.stat()
+    output = run("""
+        def caught():
+            try: return Path("mine.txt").write_text("lost")
+            except OSError: return -1
+        def by_shell():
+            return os.system("touch mine.txt; chmod 0 mine.txt; rm -f mine.txt; echo > new.txt")
+        def allowed():
+            with tempfile.TemporaryDirectory() as folder: Path(folder, "x").write_text("x")
+            try: socket.socket().close()
+            except OSError: return Path("mine.txt").read_text()
+            return "has a network" if is_check() else "mine"
+        with checked() as master:
+            for function in (caught, by_shell, allowed): master.submit(function)
+            master.options(network=True).submit(wrong, 1)
+    """)
+    assert "caught on generic (it writes files)" in output and "by_shell on generic (it writes" in output
+    assert "wrong on generic (its calls may have effects)" in output and AGREED in output
+    assert mine.stat().st_ctime_ns == before.st_ctime_ns and not (tmp_path / "new.txt").exists()
+
+
+def test_later_changes_of_the_program_accuse_nobody(run):
+    output = run("""
+        def read(name): return Path(name).read_text()
+        def mode(): return os.environ.get("STUDY_MODE")
+        Path("a.txt").write_text("first")
+        with checked() as master:
+            master.options(files=True).submit(read, "a.txt")
+            Path("a.txt").write_text("second")
+            master.submit(mode).result()
+            os.environ["STUDY_MODE"] = "later"
+    """)
+    assert "read on generic (its input files have changed)" in output and AGREED in output
+
+
+def test_without_a_sandbox_nothing_is_repeated(run, tmp_path, monkeypatch):
+    old_kernel = tmp_path / "old_kernel"
+    old_kernel.mkdir()
+    text = "from pymw_worker.posix import landlock\nlandlock.version = lambda: 0"
+    (old_kernel / "sitecustomize.py").write_text(text)
+    monkeypatch.setenv("PYTHONPATH", str(old_kernel), prepend=os.pathsep)
+    output = run("with checked() as master: master.submit(wrong, 1)")
+    assert "spot_check checks nothing" in output and "1 stayed unchecked" in output
+
+
+@pytest.mark.parametrize(
+    ("program", "status"),
+    [
+        ("with checked() as master: master.submit(endless).result(); master.detach()", 0),
+        ("with pymw.Executor(1, **options) as pool: pool.submit(endless).result(); 1 / 0", 1),
+        *more(("master = checked(); master.submit(endless).result(); 1 / 0", 1)),
+    ],
+)
+def test_detaching_and_exceptions_do_not_wait(run, program, status):
+    assert "endless on generic (no check has finished)" in run(program, status)
+
+
+@pytest.mark.parametrize("timeout", more(5))
+def test_a_check_has_a_time_limit(run, timeout):
+    assert "it takes too long here" in run(
+        f"with checked(timeout={timeout}) as master: master.submit(endless)"
+    )
+
+
+@pytest.mark.parametrize("signal", [2, 9])
+def test_closing_says_that_it_waits_and_a_signal_ends_the_check(tmp_path, signal):
+    text = (
+        "import signal; signal.signal(2, signal.default_int_handler)\nwith checked() as m: m.submit(endless)"
+    )
+    (tmp_path / "program.py").write_text(HEAD + text)
+    with psutil.Popen([sys.executable, "program.py"], cwd=tmp_path, stderr=subprocess.PIPE) as program:
+
+        def sleepers():
+            return [each for each in program.children(True) if each.as_dict(["name"])["name"] == "sleep"]
+
+        try:
+            assert b"waiting for the first spot check" in program.stderr.readline()
+            wait_for(sleepers, "the check's own process", 50)
+            (sleeper,) = sleepers()
+        finally:
+            program.send_signal(signal)
+        assert b"too long" not in program.stderr.read()
+    wait_for(lambda: not sleeper.is_running(), "its end", 50)
+
+
+def test_other_interfaces_accept_it_and_wrong_shares_are_refused(caplog):
+    with pymw.Master(1, spot_check=0.5) as master:
+        assert master.submit(abs, -1).result() == 1
+    assert "Spot" not in caplog.text
+    for share in (2, -0.1, float("nan"), "yes"):
+        with pytest.raises((TypeError, ValueError), match="a share from 0 to 1"):
+            pymw.Master(spot_check=share)

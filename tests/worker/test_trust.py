@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from pymw.tasks.task_keys import sign
-from pymw_worker.formats import arguments, bundle, container, ed25519, manifest
+from pymw_worker.formats import arguments, bundle, container, ed25519, journal, manifest, parts
 
 pytest.importorskip("cryptography")
 from cryptography.exceptions import InvalidSignature
@@ -229,6 +229,23 @@ def test_a_checkpoint_that_the_server_brings_is_not_loaded(jobs: Jobs, elapsed: 
     assert not (job.slot / "ran").exists()
 
 
+IN_PARTS = """
+from pymw_worker.wrappers.calls import Calls
+def task():
+    return Calls(original)([()], None, False, False, True)
+"""
+
+
+def test_a_journal_that_the_server_brings_between_two_starts_is_not_loaded(jobs: Jobs) -> None:
+    job = stopped_at_its_checkpoint(jobs, GO_ON.replace("def task", "def original") + IN_PARTS)
+    assert job.client
+    job.client.link(parts.mark(0), str(job.path("pymw_bundle")))
+    for name in ("pymw_journal", "pymw_checkpoint.jnl"):
+        (job.slot / name).write_bytes(journal.pack(parts.Record(parts.VALUE, pickle.dumps(Evil(), 2)), 0))
+    assert job.run(*TRUST, *TASK) == 0
+    assert job.value() == (0, [(1, "xx", True)], {}) and not (job.slot / "ran").exists()
+
+
 GO_ON = """
 import os, time
 from pymw_worker import checkpoint
@@ -244,8 +261,8 @@ def task():
 """
 
 
-def stopped_at_its_checkpoint(jobs: Jobs) -> Job:
-    job = jobs(GO_ON)
+def stopped_at_its_checkpoint(jobs: Jobs, source: str = GO_ON) -> Job:
+    job = jobs(source)
     sign_files(job)
     job.start(*TRUST, *TASK)
     job.until("step")

@@ -1,6 +1,7 @@
 """Manages the worker's own files in the slot, and the times and counts that survive a restart of the job."""
 
 import base64
+import errno
 import os
 import re
 import stat
@@ -238,9 +239,9 @@ class Workspace(object):
         return os.path.join(self.outbox, name)
 
     def saved_work(self):
-        """Return the paths of those of the checkpoint and the journal from which the task can continue."""
-        saved = [self.checkpoint] if os.path.exists(self.checkpoint) else []
-        if os.path.exists(self.journal) and os.path.getsize(self.journal):
+        """Return the paths of the files from which the task can continue. Raises EnvironmentError."""
+        saved = [] if _size(self.checkpoint) is None else [self.checkpoint]
+        if _size(self.journal):
             saved.append(self.journal)
         return saved
 
@@ -332,6 +333,16 @@ class Workspace(object):
         for name in os.listdir(self.folder):
             if [pattern for pattern in patterns if pattern.match(name)]:
                 remove(self._own(name))
+
+
+def _size(path):
+    """Return the bytes of a file; None if it is missing. Raises EnvironmentError if that is not known."""
+    try:
+        return os.stat(path).st_size
+    except OSError:
+        if sys.exc_info()[1].errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            raise
+    return None
 
 
 def _is_outcome(path):

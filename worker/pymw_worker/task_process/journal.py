@@ -16,7 +16,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import Unreturnable
 from pymw_worker.formats import journal, outcome, parts
 from pymw_worker.pickling import values
-from pymw_worker.system import durable
+from pymw_worker.system import disk_space, durable
 
 # For these the standard pickler does the same as ours, in a tenth of the time.
 _PLAIN = (type(None), bool, int, float, text.BYTES, text.TEXT)
@@ -118,8 +118,7 @@ class Journal(object):
 
 def _postpone(error):
     """End this process, so that the job is tried later. Without its journal it would repeat calls."""
-    sys.stderr.write("pymw worker: the journal cannot be opened now: %s\n" % text.reason(error))
-    os._exit(outcome.UNWRITABLE)
+    os._exit(outcome.UNWRITABLE if disk_space.is_refusal(error) else outcome.UNREADABLE)
 
 
 def _pickle_of(value):

@@ -219,3 +219,47 @@ def test_overlapping_attempts_leave_the_newest_complete_state(tmp_path: Path, sw
     _, newest = sorted((tmp_path / "a").iterdir())
     newest.write_bytes(newest.read_bytes()[:-1])
     assert checkpoint.load() == 2
+
+
+WITH_READ_ERROR = """
+import builtins, errno, io, os
+from pymw_worker import checkpoint
+
+def fail(*_):
+    raise OSError(errno.{error}, "the disk is away")
+
+class FailingLate(io.FileIO):
+    def read(self, size):
+        return fail() if self.tell() else super().read(size)
+
+def task(_):
+    if not os.path.exists("begun"):
+        open("begun", "w").close()
+        checkpoint.save(1000, {name!r})
+        {fault}
+    try:
+        return checkpoint.load(0, {name!r})
+    except BaseException:
+        return 0
+"""
+
+
+@pytest.mark.usefixtures("job")
+@pytest.mark.parametrize(
+    ("is_shared", "name", "error", "fault"),
+    [
+        (True, "", "EIO", "builtins.open = fail"),
+        (True, "", "ESTALE", "os.listdir = fail"),
+        (True, "best", "ETIMEDOUT", "builtins.open = FailingLate"),
+        (False, "", "EIO", "builtins.open = FailingLate"),
+        (False, "best", "EMFILE", "builtins.open = fail"),
+    ],
+)
+def test_a_read_error_postpones_a_call_and_keeps_its_state(jobs, tmp_path, is_shared, name, error, fault):
+    job = jobs(WITH_READ_ERROR.format(name=name, error=error, fault=fault), "")
+    if is_shared:
+        add_wish(job, tmp_path)
+    sign_files(job)
+    assert job.run(*TRUST, *TASK) == 0 and not job.succeeded()
+    assert "could not read its checkpoint" in (job.slot / "boinc_temporary_exit").read_text()
+    assert job.run(*TRUST, *TASK) == 0 and job.value() == 1000

@@ -73,6 +73,24 @@ with lab.master(run="failing", shared_disk=True) as master:
     values += with_own_folder.map(fail_once, [20], errors="return")
 print("value", json.dumps(list(map(repr, values))))
 """
+SECOND_STUDY = """
+import json, os, subprocess
+import lab, pymw
+
+def solve(_):
+    subprocess.run(["gmx", "/scratch/study/1.gro"], env=dict(os.environ), capture_output=True)
+    return os.environ["DATASET"]
+
+def innocent():
+    return os.environ["MODE"], os.environ["ONLY_THERE"]
+
+os.environ["PATH"] = "/scratch/newer:" + os.environ["PATH"]
+with lab.master(run="second", shared_disk=True) as master:
+    print("value", json.dumps(list(master.map(solve, range(40)))))
+    master.submit(pymw.command("gmx {}"), "/scratch/study/1.gro").result()
+    os.environ["MODE"] = "slow"
+    master.submit(innocent).result()
+"""
 SLEEPER = """
 import lab, subprocess
 
@@ -147,7 +165,7 @@ def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> No
     assert surroundings == ["/ada/venv/bin/python", "/ada/study", "amber\n99 ü", "/ada", "C.UTF-8", "1", ""]
     assert variable is None and bool(refusal) == (kernel == "new" and landlock.version() > 0)
     assert "set shared_disk=True" in "".join(notes)
-    assert "Warning" not in program.said()
+    assert "Warning" not in program.said() and "values may differ" not in program.said()
     if kernel == "old":
         wait_for(lambda: "may read this job's variables" in node.run("cat slurm-*"), "the warning", SOON)
 
@@ -194,3 +212,16 @@ def test_a_call_ends_with_the_script(node: Computer) -> None:
     wait_for(lambda: sleepers() == 2, "the call", SOON, program.said)
     node.run("kill $(cat script.pid)")
     assert script.wait() == 0 and not sleepers()
+
+
+def test_a_study_says_when_it_has_used_the_job_of_another(node: Computer) -> None:
+    node.run("cp -r /scratch/gromacs /scratch/newer")
+    node.put("second.py", SECOND_STUDY.encode())
+    start(node, f"{MODULE_LOAD} && DATASET=mice MODE=slow UNREAD=1 ONLY_THERE=1 sbatch -c 2 join.sh").wait()
+    for _ in ("computes", "has the saved values"):
+        program = start(node, "DATASET=rats MODE=fast UNREAD=2 python second.py")
+        assert value_of(program) == ["mice"] * 40
+        doubts = [line for line in program.said().splitlines() if "values may differ" in line]
+        assert len(doubts) == 3, program.said()
+        assert sum("the program's /scratch/newer/gmx" in line for line in doubts) == 2
+        assert sum("variable DATASET" in line for line in doubts) == 1

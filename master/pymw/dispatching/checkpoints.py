@@ -13,6 +13,7 @@ import threading
 from collections.abc import Sequence
 from pathlib import Path
 
+from pymw.dispatching import other_environment
 from pymw.errors import FunctionError
 from pymw.interfaces.base import Task
 from pymw.tasks.shared_disk import new_identifier
@@ -24,12 +25,16 @@ class Checkpoints:
     def __init__(self) -> None:
         self._lock = threading.RLock()
         self._directory: Path | None = None
+        self._has_environment = False
 
     def directory(self) -> str:
         """Return the path of the directory, which only its user can enter. Raises FunctionError."""
         with self._lock:
             try:
                 self._directory = self._directory or self._make_directory()
+                if not self._has_environment:
+                    other_environment.describe(self._directory)
+                    self._has_environment = True
             except OSError as error:
                 raise FunctionError(f"shared_disk=True needs a directory for checkpoints: {error}") from error
             return str(self._directory)

@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from pymw_worker.formats import program_environment
+
 from pymw.dispatching.checkpoints import Checkpoints
 from pymw.errors import RunError
 from pymw.interfaces.base import Task
@@ -67,3 +69,5 @@ class StoredCheckpoints(Checkpoints):
             for folder in self._path.glob("[0-9a-f]" * len(new_identifier())):
                 if folder.name not in needed:
                     shutil.rmtree(folder, ignore_errors=True)
+            if not needed:
+                (self._path / program_environment.NAME).unlink()

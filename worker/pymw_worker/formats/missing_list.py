@@ -22,6 +22,8 @@ TRIED_MODULE = "tried-module"  # a MODULE that an installed library has looked f
 FOUND_MEMORY = "found-memory"  # the task has opened shared memory that it has not created
 UNLOADED = "unloaded-program"  # it has ended with the exit status of a loader that lacks a library
 LIBRARY = "library"  # a shared library that the loader has named in a program's captured output
+# On a shared disk, the task has used the batch job's, and the program has another one.
+OTHER_PROGRAM, OTHER_VARIABLE = "other-program", "other-variable"
 FACT = "lacks"
 LINE = "pymw lacks: "  # begins a line of the worker's stderr
 MAX_ENTRIES = 50
@@ -38,6 +40,7 @@ _NAMES = {
 _NAMES.update({FOUND_PACKAGE: _NAMES[PACKAGE], FOUND_PROGRAM: _NAMES[PROGRAM], GROUP: _NAMES[PACKAGE]})
 _NAMES.update({TRIED_MODULE: _NAMES[MODULE], FOUND_MEMORY: _NAMES[MODULE]})
 _NAMES.update({UNLOADED: _NAMES[PROGRAM], LIBRARY: _NAMES[PROGRAM]})
+_NAMES.update({OTHER_PROGRAM: _NAMES[PROGRAM], OTHER_VARIABLE: _NAMES[PROGRAM]})
 # The words of the loaders of glibc, musl and macOS; and glibc's for a library that is too old.
 _OF_LOADER = (
     r"(?:error while loading shared libraries:|Error loading shared library|Library not loaded:) '?([^\s:']+)"
@@ -50,7 +53,7 @@ _BEFORE_PROGRAM = r"\w+=|-|[\d.,]+[smhd]?\Z"  # an assignment, or a starter's op
 _KEYWORDS = ("do", "elif", "else", "exec", "if", "then", "until", "while")
 # These start the command that follows their options.
 _STARTERS = ("env", "mpiexec", "mpirun", "nice", "nohup", "stdbuf", "taskset", "time", "timeout", "xargs")
-_SHELLS = ("bash", "dash", "sh", "zsh")
+SHELLS = ("bash", "dash", "sh", "zsh")
 
 
 def commands_in(line):
@@ -72,7 +75,7 @@ def programs_in(words):
         programs.append(word)
         name = os.path.basename(word)
         arguments = words[position + 1 :]
-        if name in _SHELLS and arguments[1:] and re.match(r"-\w*c\Z", arguments[0]):
+        if name in SHELLS and arguments[1:] and re.match(r"-\w*c\Z", arguments[0]):
             programs += commands_in(arguments[1].strip("'\""))
         if name not in _STARTERS:
             break
@@ -127,7 +130,10 @@ def read(path):
     """Return the file's last entries as one line; "" if there is no such file."""
     if not os.path.isfile(path):
         return ""
-    words = ["%s:%s" % entry for entry in parse(text.to_text(durable.read_plain(path, _MAX_FILE)))]
+    noted = text.to_text(durable.read_plain(path, _MAX_FILE)).split()
+    # These are doubts, which a library's many lookups must not displace.
+    noted.sort(key=lambda word: word.startswith((OTHER_PROGRAM, OTHER_VARIABLE)))
+    words = ["%s:%s" % entry for entry in parse(" ".join(noted))]
     while len(" ".join(words)) > _MAX_LINE:
         del words[0]
     return " ".join(words)

@@ -24,6 +24,7 @@ _NOT_LOADED = (127, 0xC0000135, 0xC0000139)
 
 _files = []  # the path of the list
 _noted = []  # pairs of kind and name
+_comparisons = []  # with the program's environment, on a shared disk
 _probed = []  # the modules that the worker itself is looking for
 _asking = set()  # our finders that wait for the answer of later ones, each with the module's name
 
@@ -40,6 +41,16 @@ def begin():
         if name in sys.modules:
             watch(sys.modules[name])
     _watch_system()
+
+
+def compare_with(description):
+    """Note from now on where this process uses other tools and variables than a program's Description has."""
+    from pymw_worker.task_process.other_environment import Comparison
+
+    begin()
+    if _files:
+        _comparisons[:] = [Comparison(description, _note)]
+        _comparisons[0].watch_variables()
 
 
 def probe(find, name, *arguments):
@@ -123,6 +134,13 @@ def _note_commands(programs, variables):
             _note_started(program)
         else:
             _note(missing_list.PROGRAM, program)
+
+
+def _compare_command(args, is_for_shell, variables):
+    """On a shared disk, compare what a command uses with the program's. The arguments are those of Popen."""
+    for comparison in _comparisons:
+        words = [_as_text(word) for word in (args if isinstance(args, (list, tuple)) else [args])]
+        comparison.check_command(["/bin/sh", "-c"] + words if is_for_shell else words, variables)
 
 
 def _note_exit(status, command):
@@ -236,6 +254,8 @@ def _watch_which(shutil):
 
     def which(cmd, *args, **kwargs):
         path = original(cmd, *args, **kwargs)
+        if _comparisons and not args and not kwargs.get("path"):
+            _comparisons[0].check_tool(_as_text(cmd), os.environ.get("PATH", os.defpath))
         if path is None:
             _note(missing_list.PROGRAM, str(cmd))
         else:
@@ -276,6 +296,7 @@ def _watch_popen(subprocess):
     original = subprocess.Popen.__init__
 
     def start(self, args, *more, **options):
+        _compare_command(args, options.get("shell"), options.get("env"))
         if options.get("shell"):
             _note_commands(missing_list.commands_in(_first_word(args)), options.get("env") or os.environ)
         elif isinstance(args, (list, tuple)):
@@ -346,6 +367,7 @@ def _watch_system():
     original = os.system
 
     def system(command):
+        _compare_command(command, True, None)
         _note_commands(missing_list.commands_in(_first_word(command)), os.environ)
         status = original(command)
         _note_exit(status & 0xFFFFFFFF if os.name == "nt" else status >> 8, command)

@@ -3,15 +3,17 @@
 supervisor/shared_disk.py has started this process. Nothing else looks at the shared disk, which may hang.
 """
 
+import errno
 import os
 import stat
 import sys
 
 from pymw_worker import names
 from pymw_worker.errors import Unloadable, Untrusted
-from pymw_worker.formats import arguments, container
+from pymw_worker.formats import arguments, container, program_environment
 from pymw_worker.formats import shared_disk as wishes
 from pymw_worker.system import durable, paths
+from pymw_worker.task_process import lookups
 
 _KEY = os.environ.get(names.UNCONFINED_VARIABLE)  # taken now: a task may change its variables
 # A task with its own files has the paths in its program's directory redirected there (files/redirection.py),
@@ -76,6 +78,8 @@ def enter(wish, code):
 
         signal.signal(signal.SIGINT, signal.default_int_handler)
         signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+    if wish.checkpoints:
+        _compare_environment(_ROOT + wish.checkpoints)
     sys.path[2:] = wish.path  # after the worker's archive and that folder
     find_modules_in_place(wish, code)
     if wish.is_in_place:
@@ -84,6 +88,17 @@ def enter(wish, code):
         sys.path.append(sys.path.pop(1))
         os.chdir(wish.directory)
         os.environ["PWD"] = wish.directory
+
+
+def _compare_environment(folder):
+    """Begin to compare tools and variables with the program's. Raises FormatError, EnvironmentError."""
+    try:
+        data = durable.read_bytes(os.path.join(folder, program_environment.NAME))
+    except EnvironmentError:
+        if sys.exc_info()[1].errno == errno.ENOENT:  # the program has an older PyMW
+            return
+        raise
+    lookups.compare_with(program_environment.read(data))
 
 
 def find_modules_in_place(wish, code):

@@ -22,6 +22,7 @@ from pymw_packager.progress import PlainProgress
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.formats import outcome
 
+from pymw.dispatching import other_environment
 from pymw.dispatching.repairs import local_objects, notes, reports, symptoms
 from pymw.dispatching.repairs.additions import NO_HELP, Additions, Refusal, Verdict
 from pymw.dispatching.repairs.causes import Causes, ThisComputer
@@ -157,7 +158,8 @@ class Repairer:
         """Hold an attempt that a package may mend; for any other, write the notes and return False."""
         if not task.done() and self._note_local_object(task, end):
             return False
-        if task.options.shared_disk:  # it has all that the program has
+        if task.options.shared_disk:  # it has all packages that the program has
+            other_environment.check(task, end, self._doubts)
             return False
         reported = [] if task.done() or end.error is not None else reports.of(end)
         found_only_here = [] if task.done() or self._interface.on_volunteers else reports.found_by(end)

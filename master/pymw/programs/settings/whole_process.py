@@ -28,7 +28,7 @@ from pymw.programs.settings.values import Settings
 # The C library or the interpreter obeys their settings. `sys` and `os` are always imported.
 _ACT_WITHOUT_IMPORT = {"locale", "warnings"}
 # These variables only choose threads, devices, places or messages. For PATH, see started_programs.py.
-_WITHOUT_EFFECT = re.compile(
+WITHOUT_EFFECT = re.compile(
     r"PATH|TMP|TEMP|TMPDIR|DISPLAY|MPLBACKEND|PYTHON(PATH|WARNINGS|UNBUFFERED|DONTWRITEBYTECODE|HASHSEED)"
     r"|(PYMW|XDG|CUDA|KMP|OMP|QT|PIP|UV|CONDA|SSL|JOBLIB|LOKY|TQDM)_\w*|MPLCONFIGDIR"
     r"|\w*_(THREADS|THREADING_LAYER|PARALLELISM|CACHE_DIR|LOG_LEVEL|VERBOSITY|PROXY|proxy)"
@@ -63,7 +63,7 @@ def assigned_variables(imported: Container[str]) -> list[str]:
         if text.module not in imported:
             names.update(_assigned_in(text.source, is_main=False))
     present = [name for name in sorted(names) if name in os.environ]
-    return [name for name in present if not (_WITHOUT_EFFECT.fullmatch(name) or notices.names_secret(name))]
+    return [name for name in present if not (WITHOUT_EFFECT.fullmatch(name) or notices.names_secret(name))]
 
 
 def is_set_by_program(name: str) -> bool:

@@ -60,7 +60,9 @@ def named(tag: str, names: Iterable[str]) -> str:
 
 def app() -> str:
     """Return the <app> element."""
-    return block("app", element("name", APP), element("user_friendly_name", TITLE))
+    # Otherwise a client mostly believes a job's first estimate, even if that only stands for "unknown".
+    exact = element("fraction_done_exact", 1)
+    return block("app", element("name", APP), element("user_friendly_name", TITLE), exact)
 
 
 def app_files(versions: Iterable[AppVersion], gzipped: Mapping[str, int], urls: ProjectUrls) -> str:

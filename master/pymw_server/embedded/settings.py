@@ -115,7 +115,8 @@ class Settings:
         one_result_per_account: If true, the copies of a task go to different accounts, not only to different
             computers. Use it if strangers check each other's results, but not if they share one key.
         next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
-            sooner, but causes more requests. Clients that have other projects wait longer.
+            sooner, but causes more requests. Clients wait longer if they have other projects, or if
+            hundreds of them are busy.
         stay_seconds: A worker that has finished a short job stays, and gets new jobs without its client for
             at most this many seconds. With 0, every job goes through a client, which takes seconds longer.
         deadline_grace: Wait this many seconds after a task's deadline, and after the server's start, before

@@ -7,6 +7,7 @@ client/cs_scheduler.cpp, scheduler_rpc_poll). So a project that is always due st
 
 from __future__ import annotations
 
+import sqlite3
 from typing import NamedTuple
 
 from pymw_platforms import BROWSER
@@ -20,6 +21,10 @@ _SHARED_MINIMUM = 30.0
 # A backup project has a resource share of 0, so requests do not show it. This leaves it every other turn.
 _BESIDE_BACKUP = 15.0
 _REQUESTS_A_MINUTE = 8  # and a client looks for a project with work only once a minute
+_REQUESTS_A_SECOND = 40  # of all clients together; each costs the server some milliseconds
+_IN_CROWD = 30.0  # seconds at most, which attendance.patience allows whatever the setting is
+_SMALL_PROJECT = 200  # results in progress, up to which its computers are not worth counting
+_ACTIVE = "SELECT count(*) FROM host WHERE last_rpc >= ?"
 
 
 class Pause(NamedTuple):
@@ -45,6 +50,20 @@ def pause(
     # Between two maps or programs, the user will soon be waiting for this client.
     leaves_turn = idle_seconds > LONGEST or (is_backup_due and not idle_seconds)
     return Pause(max(next_rpc_delay, _BESIDE_BACKUP) if leaves_turn else next_rpc_delay)
+
+
+def usual_delay(db: sqlite3.Connection, next_rpc_delay: float, in_progress: int, now: float) -> float:
+    """Return the project's setting, or more if its computers' requests would keep the server busy.
+
+    A client that has finished a task does not wait for that.
+
+    Args:
+        in_progress: the number of results that computers have.
+    """
+    if in_progress <= _SMALL_PROJECT:
+        return next_rpc_delay
+    computers: int = db.execute(_ACTIVE, (now - silence(next_rpc_delay),)).fetchone()[0]
+    return max(next_rpc_delay, min(_IN_CROWD, computers / _REQUESTS_A_SECOND))
 
 
 def is_backup_due(request: SchedulerRequest) -> bool:

@@ -357,9 +357,8 @@ class Scheduler:
         if request.is_private:  # no other project needs a turn
             return pauses.Pause(self.settings.next_rpc_delay)
         idle_seconds, is_backup_due = now - self._last_work, pauses.is_backup_due(request)
-        return pauses.pause(
-            self.settings.next_rpc_delay, request.has_other_projects, idle_seconds, is_backup_due
-        )
+        delay = pauses.usual_delay(db, self.settings.next_rpc_delay, tally.in_progress, now)
+        return pauses.pause(delay, request.has_other_projects, idle_seconds, is_backup_due)
 
     def _work(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float

@@ -1,5 +1,6 @@
 """Layers on volunteers' disks and on the server's: counted once, removed by themselves, and replaced."""
 
+import re
 import shutil
 import time
 from collections.abc import Callable
@@ -23,6 +24,7 @@ from pymw_server.embedded.validation import deadlines
 
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer, Reply
+from tests.embedded.site import Site, read
 from tests.embedded.situations import tidy
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
@@ -101,6 +103,21 @@ def test_a_layer_that_a_computer_has_is_not_counted_twice(project: Project, new_
     for name in ("first", "second"):
         submit_with(project, name, b"numpy")
         assert computer.work() == [name]
+
+
+def test_the_public_page_counts_the_packages_of_all_programs(
+    project: Project, new_client: NewClient, site: Site
+) -> None:
+    def submit(name: str, *layers: tuple[int, tuple[str, ...]]) -> None:
+        inputs = tuple(
+            Input(project.stage(bytes(size * MB), "large"), f"pymw_layer_{size}", True, platforms, LAYER)
+            for size, platforms in layers
+        )
+        project.submit([Workunit(name=name, batch=name, inputs=inputs)])
+
+    submit("earlier", (1, ()), (4, (PLATFORM,)), (3, ("windows_x86_64",)))
+    submit("later", (1, ()), (2, (PLATFORM,)))
+    assert re.search(r" 7(\.0)?\sMB of packages", read(site, "/pymw/"))
 
 
 def test_the_layer_that_was_used_longest_ago_makes_room(project: Project, new_client: NewClient) -> None:

@@ -36,7 +36,14 @@ _BY_CREDIT = f"""
 SELECT host.id, host.platform, host.ncpus, host.credit, account.name
 FROM host JOIN account ON account.id = host.account
 WHERE host.credit > 0 AND NOT {HAS_LEFT} ORDER BY host.credit DESC, host.id LIMIT {_TOP}"""
-_LAYER = "SELECT total(nbytes), total(max(nbytes, disk)) FROM input_file WHERE name = ?"
+# Each layer that a workunit has, with the newest of these workunits, which names the layer's platforms.
+_LAYERS = """
+SELECT layer.name, nbytes, max(nbytes, disk) AS disk, workunit.job FROM input_file AS layer
+    CROSS JOIN workunit ON workunit.id = (SELECT max(workunit) FROM input_use WHERE file = layer.name)
+WHERE layer.name GLOB 'large_*' AND disk > 0"""
+_DOWNLOADED = """
+SELECT total(nbytes) FROM host_file CROSS JOIN input_file ON name = file
+WHERE host = ? AND input_file.disk > 0"""
 _RECENT = "SELECT id FROM host ORDER BY last_rpc DESC LIMIT 20"
 # The results of the tasks that have ended last.
 _LATEST = """
@@ -66,16 +73,21 @@ class Packages:
 
 
 def packages_of(db: sqlite3.Connection) -> Packages:
-    """Return what the packages of tasks cost, by the newest workunit and by what computers hold now."""
-    row = db.execute("SELECT job FROM workunit WHERE id = (SELECT max(id) FROM workunit)").fetchone()
+    """Return what the packages of all programs cost, because a computer gets the tasks of each.
+
+    What computers hold counts too: between two maps, a program has no workunits.
+    """
     downloads, disks = Counter[str](), Counter[str]()  # by platform
-    inputs = jobs.read(row["job"]).inputs if row else ()
-    for file in inputs:
-        nbytes, disk = db.execute(_LAYER, (file.file,)).fetchone()
-        downloads.update(dict.fromkeys(file.platforms, int(nbytes)))
-        disks.update(dict.fromkeys(file.platforms, int(disk)))
-    held = [volunteer_disk.held(db, host["id"]) for host in db.execute(_RECENT).fetchall()]
-    return Packages(max(downloads.values(), default=0), max([*disks.values(), *held], default=0))
+    all_platforms = [row["platform"] for row in db.execute("SELECT DISTINCT platform FROM app_version")]
+    for layer in db.execute(_LAYERS).fetchall():
+        inputs = [each for each in jobs.read(layer["job"]).inputs if each.file == layer["name"]]
+        platforms = {platform for each in inputs for platform in each.platforms or all_platforms}
+        downloads.update(dict.fromkeys(platforms, layer["nbytes"]))
+        disks.update(dict.fromkeys(platforms, layer["disk"]))
+    hosts = [host["id"] for host in db.execute(_RECENT).fetchall()]
+    downloaded = [int(db.execute(_DOWNLOADED, (host,)).fetchone()[0]) for host in hosts]
+    held = [volunteer_disk.held(db, host) for host in hosts]
+    return Packages(max([0, *downloads.values(), *downloaded]), max([0, *disks.values(), *held]))
 
 
 def costs_of(layout: Layout, versions: Sequence[AppVersion]) -> Costs | None:

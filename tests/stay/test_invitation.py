@@ -5,8 +5,9 @@ import fcntl
 
 import pytest
 from pymw_worker import __main__ as worker
+from pymw_worker import names
 from pymw_worker.boinc.slot import LOCK_FILE, Slot
-from pymw_worker.stay import invitation
+from pymw_worker.stay import invitation, messages
 
 from tests.worker.job import COUNT
 
@@ -16,6 +17,16 @@ def test_an_invited_job_keeps_its_slot_locked(carriers):
     carrier.until("count")
     with (carrier.slot / LOCK_FILE).open("a") as lock, pytest.raises(BlockingIOError):
         fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("removed", "reason"), [(messages.SPARE, "server is too old"), (names.RESULT, "links in the slot")]
+)
+def test_a_job_that_cannot_stay_says_why(carrier, removed, reason):
+    (carrier.slot / removed).unlink()
+    carrier.begin().attend(carrier.ended, "the worker to end")
+    assert reason in carrier.stderr().partition(messages.NO_STAY)[2]
 
 
 def test_a_job_with_an_unreadable_file_does_not_stay(carrier, monkeypatch, capsys):

@@ -10,6 +10,7 @@ from pymw_worker.boinc.slot import LOCK_POSTPONED, LOCK_TIMEOUT, Slot, SlotLost
 from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
 from pymw_worker.stay import messages
+from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.supervisor import environment, options, supervise, tidying, workspace
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.system.clock import Clock
@@ -134,7 +135,7 @@ def _stay(slot, client, clock, task_options, interruption, python):
     """Return a function that returns the job's Stay, and its Keeper; both None if the job must not stay."""
     try:
         invitation = invitations.find(slot, task_options)
-    except EnvironmentError:  # if the task needs that file too, the supervisor tells the project
+    except (Forbidden, EnvironmentError):  # if the task needs such a file, the supervisor tells the project
         say(messages.NO_STAY + message_of(sys.exc_info()[1]))
         return None, None
     if invitation is None:

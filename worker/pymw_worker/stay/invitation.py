@@ -6,6 +6,7 @@ import sys
 from pymw_worker.boinc import init_data
 from pymw_worker.formats import arguments
 from pymw_worker.stay import messages, project_url
+from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.system import durable
 
 OLDEST = (3, 6)  # the oldest Python that stays
@@ -37,19 +38,28 @@ class Invitation(object):
 
 
 def find(slot, options):
-    """Return the Invitation in a slot; None if the job must not stay. Raises EnvironmentError."""
-    if not slot.has_client or sys.version_info < OLDEST or sys.platform == "wasi":
+    """Return the Invitation in a slot; None if it has none.
+
+    Raises EnvironmentError; and Forbidden if the job is invited, but cannot stay.
+    """
+    if not slot.has_client or sys.platform == "wasi":
         return None
     logical_names = os.listdir(slot.folder)
     secrets = [secret for secret in map(messages.secret_in, logical_names) if secret]
+    if not secrets:
+        return None
+    if sys.version_info < OLDEST:
+        raise Forbidden(
+            "Python %d.%d is too old to stay, which needs %d.%d" % (sys.version_info[:2] + OLDEST)
+        )
     result = slot.resolve(options.result)
-    if len(secrets) != 1 or result == slot.path(options.result):
-        return None
-    if arguments.gpu(slot.resolve(options.arguments)):  # a card must not wait
-        return None
+    if len(secrets) > 1 or result == slot.path(options.result):
+        raise Forbidden("the client's links in the slot have been changed")
+    if arguments.gpu(slot.resolve(options.arguments)):
+        raise Forbidden("its GPU would be idle between tasks")
     spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
     if [name for name in spares if spares[name] == slot.path(name)]:  # a server of PyMW 1.3 would lose guests
-        return None
+        raise Forbidden("the project's server is too old")
     inputs = {}
     for name in logical_names:
         path = slot.resolve(name)

@@ -34,7 +34,8 @@ _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers ha
 _ENDING_SECONDS = 60.0  # that a client may take to notice that a worker has ended
 # A client puts a job whose deadline is near before its other projects. So that of a stay is kept far away.
 _NEAREST_DEADLINE, _NEW_DEADLINE = 12 * 3600.0, 7 * 86_400.0  # seconds from now
-_NO_CONTACT = "its workers do not reach the project"
+# A worker that cannot reach the project says so. Only browsers and older workers leave without a word.
+_NO_REASON = "its workers give no reason"
 _REASON = re.compile(f"{messages.NO_STAY}([ -~]{{1,200}})")
 _COUNT_WORK = f"UPDATE result SET worked = worked + ? WHERE id = ? AND state = {State.IN_PROGRESS:d}"
 
@@ -288,7 +289,7 @@ def _note_whether_it_stays(
         # Browsers and workers of PyMW 1.3 leave large outputs to the client, on any computer.
         is_small = sum(file.nbytes for file in report.files.values()) <= messages.MOST_INLINE
         if carrier and carrier.started is None and (stated or is_small):
-            reason = stated[1] if stated else _NO_CONTACT
+            reason = stated[1] if stated else _NO_REASON
             db.execute("UPDATE host SET stays = 0, stay_problem = ? WHERE id = ?", (reason, host.id))
         else:
             db.execute("UPDATE host SET stays = NULL WHERE id = ? AND stays", (host.id,))

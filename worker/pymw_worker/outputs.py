@@ -43,9 +43,14 @@ def left_in(folder):
             mode = os.lstat(below).st_mode
             if stat.S_ISDIR(mode) and name != _CACHE:
                 folders.append((inside + "/", below))
-            elif stat.S_ISREG(mode) and inside != names.MAIN:
+            elif stat.S_ISREG(mode) and inside != names.MAIN and not _is_bytecode(inside, below):
                 files[inside] = below
     return files
+
+
+def _is_bytecode(name, path):
+    """Return whether Python 2.5 has written a file beside a module. Later ones are told not to."""
+    return sys.version_info < (2, 6) and name.endswith((".pyc", ".pyo")) and os.path.isfile(path[:-1])
 
 
 def missed(folder, bundle_path, data=()):

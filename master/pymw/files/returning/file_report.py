@@ -17,6 +17,7 @@ from pymw.future import Future
 _MISSED = re.compile(rf"{re.escape(file_watch.MISSED)}(.*)\n")
 _LINE = re.compile(rf"{re.escape(file_watch.LINE)}(?P<kind>[a-z-]+) (?P<number>[0-9]{{1,18}}) (?P<path>.*)\n")
 _MAX_PATH = 4096  # characters
+_OF_SCRIPT = ("pymw_in.dat", "pymw_out.dat")  # see pymw_worker/wrappers/script.py
 _WRITTEN = (file_watch.ANEW, file_watch.APPENDED, file_watch.UPDATED, file_watch.CHANGED)
 
 
@@ -71,13 +72,24 @@ def read(lines: str, facts: Mapping[str, str]) -> FileReport:
     if not lines and "left" not in facts:  # the quick way for most tasks
         return _NOTHING
     report = FileReport(has_moved_path=MISMATCH in lines)
-    report.left = _usable(facts.get("left", "").split("\n"))[: file_watch.MAX_LINES]
+    left = [name for name in facts.get("left", "").split("\n") if not _is_workers(name, facts)]
+    report.left = _usable(left)[: file_watch.MAX_LINES]
     report.missed = _usable(_MISSED.findall(lines))[: file_watch.MAX_LINES]
     for line in _LINE.finditer(lines):
+        if _is_workers(line["path"], facts):
+            continue
         paths = report.entries.setdefault(line["kind"], {})
         if len(paths) < file_watch.MAX_LINES and _usable([line["path"]]):
             paths[line["path"]] = int(line["number"])
     return report
+
+
+def _is_workers(name: str, facts: Mapping[str, str]) -> bool:
+    """Return whether a file belongs to the worker or its Python, so that no user misses it."""
+    if name in _OF_SCRIPT:
+        return True
+    # Python 2.5 cannot be kept from writing a file beside each module that a task imports.
+    return name.endswith((".pyc", ".pyo")) and facts.get("python", "").startswith("2.5")
 
 
 def _usable(paths: list[str]) -> list[str]:

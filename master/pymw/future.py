@@ -102,6 +102,9 @@ class Future(concurrent.futures.Future[T]):
         "writes",
     )
 
+    # Whether volunteers may run it under any Python, although its program has not asked for that.
+    _has_unchosen_python = False
+
     def __init__(
         self, work: UserFunction, bundle: CodeBundle | None, call: Any, options: Options, owner: Owner
     ) -> None:

@@ -224,6 +224,7 @@ class PyMW_Master(Master):
             refused, task = task, self._create(function, args, {}, options.changed(portable=False))
             task._refused = refused
         assert isinstance(task, PyMW_Task)
+        task._has_unchosen_python = self._leaves_python_open()
         home = getattr(function, "__module__", "")
         task._task_name = f"{home}.{task.work.name}_{self._started}_{next(self._numbers)}"
         return task
@@ -251,16 +252,21 @@ class PyMW_Master(Master):
         files = (*options.files, (name, path))
         # Protocol 2 is the newest that Python 2 reads.
         args = (name, pickle.dumps(input_data, 2))
-        options = options.changed(files=files, portable=True, python=_versions(path))
+        options = options.changed(files=files, portable=True, python=options.python or _versions(path))
         try:
             task = self._create(script.run, args, {}, options)
         except FunctionError as error:  # as in the original, get_result raises it
             task = PyMW_Task(UserFunction(script.run, options), None, None, options, self._dispatcher)
             task.settle(None, error, Ending(ending.REFUSED, finished=time.time()))
         assert isinstance(task, PyMW_Task)
+        task._has_unchosen_python = self._leaves_python_open()
         task._is_script, task._read = True, self._interface.read
         task._task_name = f"{path}_{self._started}_{next(self._numbers)}"
         return task
+
+    def _leaves_python_open(self) -> bool:
+        """Return whether volunteers choose the Python. Other interfaces start the one that they are given."""
+        return self._interface.on_volunteers and not (self._options.portable or self._options.python)
 
     def _close(self) -> None:
         super()._close()

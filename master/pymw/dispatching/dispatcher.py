@@ -455,6 +455,8 @@ class Dispatcher(Owner):
             task.started = end.started
         if self._integers:
             self._integers.check(task, end)
+        if task._has_unchosen_python:
+            self.findings.check_python(end.facts.get("python", ""))
         report = file_report.read(findings, end.facts)
         has_report = bool(report)  # only once, because this runs for every task
         # An Executor shows the output itself, and a command's output is its value.

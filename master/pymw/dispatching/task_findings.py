@@ -19,6 +19,7 @@ _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of report
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
 _SETTING = re.compile(r"[\w.]{1,100}")
+_OLD_PYTHON = re.compile(r"(2\.[0-7]|3\.[0-5])(?![0-9])")
 _WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
 _MESSAGES = {
     call_checks.COPIED_GENERATOR: (
@@ -75,6 +76,15 @@ class TaskFindings:
                 self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):
             self._warn(difference.template, difference.function, difference.name, function, difference.topic)
+
+    def check_python(self, version: str) -> None:
+        """Warn if a task has run under an old Python, given the version in its log."""
+        if old := _OLD_PYTHON.match(version):
+            self._warnings.warn(
+                f"a volunteer has run a task under Python {old[0]}, so values may differ, such as seeded "
+                'random numbers and the order of a dict: give PyMW_Master the option python="3.6-", or '
+                "portable=True to accept any Python"
+            )
 
     def _warn_of_setting(self, name: str) -> None:
         if self._count >= _MAX_WARNINGS or name.startswith(_WITHOUT_EFFECT):

@@ -65,7 +65,7 @@ def make(
     return project
 
 
-def submit(project: Project, jobs: int, arguments: int) -> None:
+def submit(project: Project, jobs: int, arguments: int, in_parts: bool = False) -> None:
     """Submit jobs that share their code; each has its own arguments, or one of this many files of them."""
     began = time.perf_counter()
     code = Input(project.stage(b"code" * 1000, "bundle"), "pymw_bundle", sticky=True)
@@ -80,6 +80,7 @@ def submit(project: Project, jobs: int, arguments: int) -> None:
                 inputs=(code, Input(files[number % arguments], "pymw_arguments")),
                 command_line="--python 3.11",
                 batch="bench",
+                in_parts=in_parts,
             )
             for number in range(start, min(start + SLICE, jobs))
         )
@@ -92,7 +93,10 @@ def served(project: Project, port: int, *options: str) -> Iterator[subprocess.Po
     command = [sys.executable, "-m", "pymw.project", "serve", str(project.folder), "--host", "127.0.0.1"]
     log = project.folder.with_name(f"server{''.join(options)}.log").open("wb")
     server = subprocess.Popen(
-        [*dies_with_us(), *command, "--port", str(port), *options], stdout=log, stderr=log
+        [*dies_with_us(), *command, "--port", str(port), *options],
+        stdout=log,
+        stderr=log,
+        start_new_session=True,
     )
     try:
         until = time.monotonic() + 60

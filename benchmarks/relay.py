@@ -6,6 +6,8 @@ from contextlib import ExitStack, suppress
 
 from benchmarks.pools import Volunteers
 
+_ASK = b"POST /pymw/stay "
+
 
 class Relay:
     """Forwards connections to a port, and counts their bytes.
@@ -13,10 +15,11 @@ class Relay:
     Attributes:
         port: Its own.
         requests, replies: The bytes to that port, and from it.
+        of_workers: The part of both on the connections of workers that stay.
     """
 
     def __init__(self, target: int, running: ExitStack) -> None:
-        self.requests = self.replies = 0
+        self.requests = self.replies = self.of_workers = 0
         self._target = target
         self._lock = threading.Lock()
         self._listener = running.enter_context(socket.create_server(("127.0.0.1", 0)))
@@ -42,17 +45,24 @@ class Relay:
 
     def _connect(self, outer: socket.socket) -> None:
         with suppress(OSError), outer, socket.create_connection(("127.0.0.1", self._target)) as inner:
-            back = threading.Thread(target=self._forward, args=(inner, outer, True), daemon=True)
+            is_worker = threading.Event()
+            back = threading.Thread(target=self._forward, args=(inner, outer, True, is_worker), daemon=True)
             back.start()
-            self._forward(outer, inner, False)
+            self._forward(outer, inner, False, is_worker)
             back.join()
 
-    def _forward(self, source: socket.socket, target: socket.socket, is_reply: bool) -> None:
+    def _forward(
+        self, source: socket.socket, target: socket.socket, is_reply: bool, is_worker: threading.Event
+    ) -> None:
         buffer = memoryview(bytearray(1 << 20))
         with suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             while size := source.recv_into(buffer):
+                if buffer[: len(_ASK)] == _ASK:
+                    is_worker.set()
                 with self._lock:
+                    if is_worker.is_set():
+                        self.of_workers += size
                     if is_reply:
                         self.replies += size
                     else:

@@ -25,14 +25,14 @@ from pathlib import Path
 TICKS = os.sysconf("SC_CLK_TCK")
 # A request as client 7.20.5 sent it: 7 kB, most of which no server reads.
 CAPTURED = Path(__file__).parent.parent / "tests/embedded/data/b2_sched_no_work.req"
-_RESULT = re.compile(
+RESULT = re.compile(
     rb"<result>\n<name>([^<]*)</name>.*?<file_name>([^<]*)</file_name>.*?<file_name>([^<]*)</file_name>", re.S
 )
-_OUTPUT = re.compile(
+OUTPUT = re.compile(
     rb"<name>([^<]*)</name>\n<generated_locally/>.*?<max_nbytes>([^<]*)<.*?<xml_signature>\n(.*?)</xml_sig",
     re.S,
 )
-_ARGUMENTS = re.compile(rb"<url>http://[^/]*([^<]*/download/arguments_[^<]*)</url>")
+ARGUMENTS = re.compile(rb"<url>http://[^/]*([^<]*/download/arguments_[^<]*)</url>")
 _VALUE, _LOG = b"v" * 200, b"log\n" * 10
 
 
@@ -225,14 +225,14 @@ class Client(asyncio.Protocol):
         """Handle the scheduler's reply: prepare all transfers and reports."""
         self.swarm.seen.latencies.append(time.perf_counter() - self.asked)
         self.swarm.reported(len(self.reports))
-        outputs = {name: (most, signature) for name, most, signature in _OUTPUT.findall(reply)}
+        outputs = {name: (most, signature) for name, most, signature in OUTPUT.findall(reply)}
         self.steps = [
             b"GET %s HTTP/1.1\r\nHost: 127.0.0.1\r\nUser-Agent: BOINC client (x86_64-pc-linux-gnu 7.20.5)\r\n"
             b"Accept: */*\r\nAccept-Encoding: deflate, gzip, br, zstd\r\n\r\n" % path
-            for path in _ARGUMENTS.findall(reply)
+            for path in ARGUMENTS.findall(reply)
         ]
         self.reports = []
-        for name, *files in _RESULT.findall(reply):
+        for name, *files in RESULT.findall(reply):
             self.steps += [upload(f, *outputs[f], d) for f, d in zip(files, ABOUT, strict=True)]
             self.reports.append(report(name, files))
         self.steps.reverse()

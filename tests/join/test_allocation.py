@@ -199,7 +199,7 @@ def test_it_asks_slurm_again_before_it_leaves_at_the_time_limit(node: Node, join
 
 
 def test_only_slurm_s_words_about_this_job_show_an_end_for_memory(node: Node, join_script: bytes) -> None:
-    ending = b"read_options; ask_slurm; kind_of_end"
+    ending = b"read_options; ask_slurm; note_job; kind_of_end; rm -f job"
     node.computer.put("lends.sh", join_script.replace(b'main "$@" </dev/null', ending))
     node.let_slurm_say("JobId=1 StdErr=/ada/output")
     for job, kind in ((1, "memory"), (11, "other")):

@@ -46,7 +46,7 @@ class OwnHeartbeat(object):
         answer = self._contact.end_beat()
         if answer is not None:
             self._take(answer, journal)
-        is_due = self._pacer.is_time_to_look() or self._parts.is_urgent()
+        is_due = self._pacer.is_time_to_look() or self._parts.is_urgent() or self._pacer.has_grown(memory)
         if is_due and not self._contact.is_beating():
             ask = self._new_ask(memory)
             self._parts.fill(ask, journal)

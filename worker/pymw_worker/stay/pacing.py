@@ -33,6 +33,11 @@ class Pacer(object):
         """Return whether the worker should prepare a heartbeat, and offer it to `lets_pass`."""
         return self._clock.now() >= self.next_look
 
+    def has_grown(self, memory):
+        """Return whether a large job's bytes are news that must not wait: they may end its batch job."""
+        reported = self._sent.memory if self._sent else 0.0
+        return memory - reported > _MEMORY_CHANGE * reported
+
     def lets_pass(self, ask):
         """Return whether an Ask must be sent, and if so record it as sent."""
         now = self._clock.now()
@@ -56,7 +61,7 @@ class Pacer(object):
 
 def _has_news(ask, last):
     """Return whether an Ask says something that the project cannot foresee from the last one."""
-    if ask.piece is not None or ask.message:
+    if last is None or ask.piece is not None or ask.message:
         return True
     if ask.state != last.state or bool(ask.left) != bool(last.left):
         return True

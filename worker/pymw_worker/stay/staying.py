@@ -382,6 +382,7 @@ class Stay(object):
             return
         self._take(self._contact.end_beat())
         is_due = self._pacer.is_time_to_look() or self._parts.is_urgent()
+        is_due = is_due or self._pacer.has_grown(self._memory.of_large_job())
         if is_due and not self._contact.is_beating():
             ask = self._about_guest(messages.SUSPENDED if self._lease.is_paused() else messages.RUNNING)
             ask.left = self._lease.left()

@@ -114,6 +114,7 @@ class Supervisor(object):
         self._interruption = interruption
         self._python = python
         self._stay = stay
+        self._next_measurement = 0.0
         self._bundle = slot.resolve(options.bundle)
         self._arguments = slot.resolve(options.arguments)
         # Resolved now, because the task can delete the client's links.
@@ -450,6 +451,7 @@ class Supervisor(object):
 
     def _watch(self):
         """Obey requests and report progress until the task has ended or must end; return the reason."""
+        self._next_measurement = self._clock.now() + POLL_PERIOD  # short tasks need none
         while True:
             self._slot.check()
             for request in self._client.requests():
@@ -467,6 +469,7 @@ class Supervisor(object):
                 return ENDED
             if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
                 return LATE
+            self._measure_on_cluster()
             is_needed = self._stay is None or self._stay().attend_own_task(self.journal)
             if not is_needed and not self._suspended:  # its first guest would stand still
                 return CANCELLED
@@ -479,6 +482,14 @@ class Supervisor(object):
                 if self._clock.now() >= self._next_report:
                     self._report()
             self._sleep()
+
+    def _measure_on_cluster(self):
+        """Measure the task's memory between two reports, if a batch system may kill this worker for it."""
+        is_due = self._clock.now() >= self._next_measurement
+        if is_due and self._keeper is not None and names.PERMISSION_VARIABLE in os.environ:
+            self._next_measurement = self._clock.now() + POLL_PERIOD / 2
+            self._tree.cpu_time()
+            self._keeper.make_room(self._tree.memory)
 
     def _await_resume(self, seconds=0.0):
         """Wait, without a task's process, until the client resumes or ends the job; return its request.

@@ -384,11 +384,13 @@ processes_here() {
     done
 }
 
-# leave [END]: leaves the project, and removes the current directory with its processes. Returns 1 if the project
-# was not told, and 2 if it also lacks results.
+# Leaves the project, and removes the current directory with its processes. Returns 1 if the project was not told,
+# and 2 if it also lacks results.
 leave() {
+    end=$(kind_of_end)
+    [ "$end" != memory ] || sleep 1  # the workers first report what their calls have used
     # The project hears it first, so that it takes the end of the tasks for no error.
-    for _ in 1 2; do [ -s secret ] && request 8 "$(cat url)computer/leave${1:+?end=$1}" secret >/dev/null && break; done
+    for _ in 1 2; do [ -s secret ] && request 8 "$(cat url)computer/leave${end:+?end=$end}" secret >/dev/null && break; done
     untold=$(($? != 0))
     if [ $untold = 1 ] && has_undelivered; then untold=2; fi
     for signal in TERM 0 0 0 KILL KILL KILL; do
@@ -405,17 +407,21 @@ leave() {
     return $untold
 }
 
-# Prints "memory" if the batch system ends the job for its memory, "other" if not, and nothing if that is unknown.
-# To Slurm's commands, such a job looks like one after scancel. Only its output tells them apart.
-kind_of_end() {
+# Writes the file that kind_of_end reads. If this script is killed, the next one on the node leaves for it.
+note_job() {
+    [ -n "$batch" ] || return 0
     output=$(slurm_field StdErr)
-    [ -f "$output" ] || output=/proc/self/fd/2  # the name may have a space or a pattern
-    if [ -z "$batch" ]; then
-        echo other
-    elif [ -n "${SLURM_JOB_ID-}" ] && [ -f "$output" ]; then
-        words="[ =]${SLURM_JOB_ID}[. ].*exceeded memory limit"
-        if timeout 2 tail -n 50 "$output" | grep -q "$words"; then echo memory; else echo other; fi
-    fi
+    [ -f "$output" ] || output=$(readlink /proc/$$/fd/2)  # the name may have a space or a pattern
+    [ -f "$output" ] || output=''
+    printf '%s\n' "${SLURM_JOB_ID:+$SLURM_JOB_ID $output}" >job
+}
+
+# Prints "memory" if the batch system has ended the job for its memory, "other" if not, and nothing if that is unknown.
+kind_of_end() {
+    [ -e job ] || { echo other; return; }
+    read -r job output <job
+    ending=$(timeout -s KILL 2 tail -n 50 "$output" 2>/dev/null) || return 0
+    if printf '%s\n' "$ending" | grep -q "[ =]${job}[. ].*exceeded memory limit"; then echo memory; else echo other; fi
 }
 
 # A second process leaves as soon as this one closes a pipe, so that even signal 9 cleans up.
@@ -425,9 +431,7 @@ leave_at_the_end() {
         trap '' HUP INT QUIT TERM PIPE USR1 USR2 XCPU
         flock -n -s 5 2>/dev/null  # or systemd-tmpfiles removes files from here after ten days
         read -r _ <alive
-        end=$(kind_of_end)
-        [ "$end" != memory ] || sleep 1  # the workers first report what their calls have used
-        leave "$end"
+        leave
     ) 5<. &
     guard=$!
     exec 3>alive
@@ -574,6 +578,7 @@ main() {
     cd "$dir" || exit
     leave_at_the_end
     echo "$url" >url
+    note_job
     od -A n -N 24 -t x1 /dev/urandom | tr -d ' \n' >secret
     fetch_client
     mkdir client || exit

@@ -343,3 +343,59 @@ def test_a_server_cannot_send_pieces_without_end():
 
     part_reader._read(SimpleNamespace(pieces=pieces), {"job": of_job})
     assert 0 < of_job.nbytes <= 1 << 30
+
+
+def with_numpy(number):
+    try:
+        import numpy
+    except ImportError:
+        return number
+    return int(numpy.array(number))
+
+
+@pytest.mark.slow
+def test_the_guards_for_32_bits_see_delivered_calls(
+    opened, project, packages, new_client, caplog, monkeypatch
+):
+    narrow = "i686-pc-linux-gnu"
+    project.add_version(packages.get(narrow, "none"))
+    wide = new_client()
+    wide.ask(0)
+    with opened(environment=False) as master:
+        values = master.map(with_numpy, range(CALLS), timeout=SECONDS)
+        worker = Worker(new_client(platforms=[narrow]))
+        monkeypatch.setattr(Group, "filling_seconds", lambda _: 0)  # the next job has only one call
+        worker.facts = lambda: {"boinc-platform": "x86_64-pc-linux-gnu"}
+        worker.deliver(0, 0, ("OverflowError", "too large", None, ""))
+        assert next(values) == 0 and f"uses numpy, and has run on {narrow}" in caplog.text
+        Worker(wide).end("on 64 bits")
+        worker.end(0, [0, None, 2, 3, 4, 5], {1: ("OverflowError", "too large", None)})
+        assert list(values) == [("on 64 bits",), 2, 3, 4, 5]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("refused", [0, 3])
+def test_a_refused_value_costs_no_other_while_the_program_is_away(opened, new_client, tmp_path, refused):
+    with suppress(KeyboardInterrupt), opened(run=tmp_path / "sweep") as master:
+        values = master.map(same, range(CALLS))
+        worker = Worker(new_client())
+        raise KeyboardInterrupt
+    returned = [print if number == refused else [number] for number in range(CALLS)]
+    worker.end(0, returned, {})
+    del returned[refused]
+    for _ in range(2):
+        with opened(run=tmp_path / "sweep") as master:
+            values = list(master.map(same, range(CALLS), timeout=SECONDS, errors="return"))
+        assert values.pop(refused).asked == "builtins.print"
+        assert values == returned
+
+
+@pytest.mark.slow
+def test_calls_that_lack_a_module_get_separate_jobs_at_no_cost(opened, project, new_client):
+    lack = ("(lacking)", "No module named 'nowhere'", None)
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        Worker(new_client()).end(0, [0, None, None, 3, 4, 5], {1: lack, 2: lack})
+        assert next(values) == 0
+        wait_for(lambda: count(project, "workunit WHERE calls = 1") == 2, "their jobs", SECONDS)
+        del values

@@ -69,6 +69,21 @@ def test_late_imports_are_repaired_and_an_own_module_gets_its_note(
     assert "correlate needs ranks" in caplog.text and "save needs columns" in caplog.text
 
 
+def rarely_imports(number, name):
+    return __import__(name[::-1]).rank(number) if number == 1400 else number
+
+
+def test_only_the_call_that_lacks_a_package_ends(volunteer, libraries, tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(rarely_imports, "__module__", "__main__")
+    with pymw.Master("boinc", project=volunteer, run=tmp_path / "sweep") as master:
+        values = list(master.map(rarely_imports, range(1500), ["sknar"] * 1500, timeout=SOON))
+    assert values == [*range(1400), -1400, *range(1401, 1500)]
+    assert "rarely_imports needs ranks" in caplog.text and "smaller jobs" not in caplog.text
+    tasks = list(pymw.load_run(tmp_path / "sweep"))
+    assert sum(task.attempts for task in tasks) == 1501
+    assert not [task for task in tasks if "doubts" in task.log], "the others have not lacked it"
+
+
 def test_a_package_that_volunteers_lack_gives_a_pool_one_error_and_no_other_lines(
     volunteer, libraries, capfd
 ):

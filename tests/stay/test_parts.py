@@ -322,3 +322,13 @@ def test_a_journal_is_read_up_to_its_first_damage(records, first, data):
     read = [vars(record) for _, record in journal.records(io.BytesIO(written), first, 1 << 20)]
     assert read == [vars(record) for record in records[:intact]]
     assert not list(journal.records(io.BytesIO(written), first + 1, 1 << 20))
+
+
+@pytest.mark.slow
+def test_a_finding_comes_with_its_call_s_part_although_stderr_is_closed(carriers, project):
+    report = "__import__('importlib').import_module('pymw_worker.task_process.call_checks').report"
+    carrier = as_own_task(carriers, 0, [f"os.close(2), {report}('copied-generator', 'rng')", "wait()"])
+    carrier.start()
+    carrier.attend(project.calls, "a part")
+    assert project.parts[0].log.stderr.endswith(b" copied-generator rng\n")
+    release(carrier)

@@ -1,6 +1,6 @@
 """Runs programs with real libraries in rounds: in multiprocessing.Pool, on Dask, and on a real BOINC client.
 
-python -m benchmarks.real_programs [PROGRAM ...] [--rounds N] [--without-dask]
+python -m benchmarks.real_programs [PROGRAM ...] [--rounds N] [--without-dask] [--spot-check]
 
 It needs scipy, pandas, scikit-learn, astropy, emcee and numba. The programs are in benchmarks/programs. Each
 pool has two processors, and all must give the same values. For each program the project and its client are
@@ -89,7 +89,7 @@ def on_dask(program: str, rounds: int, folder: Path) -> list[Round]:
         return run(program, ["dask", f"tcp://127.0.0.1:{relay.port}"], rounds, count)
 
 
-def on_volunteer(program: str, rounds: int, folder: Path) -> list[Round]:
+def on_volunteer(program: str, rounds: int, folder: Path, spot_check: bool) -> list[Round]:
     """Run a program on a new project."""
     with ExitStack() as running:
         pool = OneVolunteer(folder, running, False, 0)
@@ -103,7 +103,8 @@ def on_volunteer(program: str, rounds: int, folder: Path) -> list[Round]:
                 "of the volunteer": processor_seconds(pool.clients[0].pid),
             }
 
-        return run(program, ["pymw", str(pool.lab)], rounds, count)
+        flags = ["--spot-check"] if spot_check else []
+        return run(program, ["pymw", str(pool.lab), *flags], rounds, count)
 
 
 def processor_seconds(pid: int | None) -> float:
@@ -139,6 +140,7 @@ def main() -> None:
     )
     parser.add_argument("--rounds", type=int, default=11, help="including the first (default: %(default)s)")
     parser.add_argument("--without-dask", action="store_true", help="compare only with multiprocessing.Pool")
+    parser.add_argument("--spot-check", action="store_true", help="run PyMW with spot_check=True")
     options = parser.parse_args()
     if options.rounds < 2 or not set(options.programs) <= set(PROGRAMS):
         parser.error("there must be at least two rounds, of programs that --help names")
@@ -151,7 +153,7 @@ def main() -> None:
         with tempfile.TemporaryDirectory(prefix="pymw-programs-") as folder:
             if not (options.without_dask or program in WITH_INITIALIZER):
                 report("Dask", on_dask(program, options.rounds, Path(folder)), in_pool)
-            report("PyMW", on_volunteer(program, options.rounds, Path(folder)), in_pool)
+            report("PyMW", on_volunteer(program, options.rounds, Path(folder), options.spot_check), in_pool)
 
 
 if __name__ == "__main__":

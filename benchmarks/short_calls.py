@@ -2,6 +2,7 @@
 
 python benchmarks/short_calls.py --calls 100000 --seconds 0.001
 python benchmarks/short_calls.py --calls 100 --seconds 2 --alone
+python benchmarks/short_calls.py --calls 8000 --seconds 0.01 --spot-check
 
 Creates a project on the loopback, with volunteers that have one processor each, and stops all its processes
 at the end. The clock starts when all volunteers have attached.
@@ -15,6 +16,7 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
+import psutil
 import pymw
 import pymw_platforms
 from pymw_packager import app_version
@@ -32,7 +34,7 @@ def rest(seconds: float) -> float:
 
 
 def main() -> None:
-    """Measure, and print one line."""
+    """Measure, and print a line for each map."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -40,16 +42,30 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=0.001, help="that a call takes")
     parser.add_argument("--volunteers", type=int, default=2)
     parser.add_argument("--alone", action="store_true", help="each call is a job")
+    parser.add_argument("--spot-check", action="store_true", help="compare maps without and with spot checks")
     given = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="pymw-calls-") as folder, ExitStack() as running:
         lab, _ = project(Path(folder), given.volunteers, running)
-        with pymw.Master("boinc", project=lab) as master:
-            started = time.monotonic()
-            times = [given.seconds] * given.calls
-            assert list(master.map(rest, times, chunksize=1 if given.alone else None)) == times
-            passed = time.monotonic() - started
-        ideal = given.calls * given.seconds / given.volunteers
-        print(f"{given.calls} calls of {given.seconds:g} s: {passed:.0f} s, without any cost {ideal:.0f} s")
+        if given.spot_check:  # or only the first map would wait for downloads
+            with pymw.Master("boinc", project=lab) as master:
+                list(master.map(rest, [1.0] * 4 * given.volunteers, chunksize=1))
+            measure(lab, given, spot_check=False)
+        measure(lab, given, given.spot_check)
+
+
+def measure(lab: Path, given: argparse.Namespace, spot_check: bool) -> None:
+    """Run one map, and print its time, the program's processor time, and its memory after each quarter."""
+    times, megabytes = [given.seconds] * given.calls, []
+    with pymw.Master("boinc", project=lab, spot_check=spot_check) as master:
+        started, used = time.monotonic(), time.process_time()
+        for count, value in enumerate(master.map(rest, times, chunksize=1 if given.alone else None), 1):
+            assert value == given.seconds
+            if count % max(1, given.calls // 4) == 0:
+                megabytes.append(psutil.Process().memory_info().rss // 10**6)
+        passed, used = time.monotonic() - started, time.process_time() - used
+    ideal = given.calls * given.seconds / given.volunteers
+    calls = f"{given.calls} calls of {given.seconds:g} s" + (" with spot checks" if spot_check else "")
+    print(f"{calls}: {passed:.1f} s, without any cost {ideal:.0f} s; {used:.2f} processor s, {megabytes} MB")
 
 
 def project(folder: Path, count: int, running: ExitStack) -> tuple[Path, list[Volunteer]]:

@@ -1,6 +1,6 @@
 """Runs a program of this directory in one kind of pool, for benchmarks/real_programs.py.
 
-python k_means.py pool | dask ADDRESS | pymw PROJECT
+python k_means.py pool | dask ADDRESS | pymw PROJECT [--spot-check]
 
 Each line of stdin starts a round. A line of stdout has its seconds, and a hash of its values.
 """
@@ -57,7 +57,10 @@ def _pool(initializer: Callable[[], None] | None) -> Any:
     if kind == "pymw":
         import pymw
 
-        return pymw.Pool(PROCESSORS, initializer, interface="boinc", project=sys.argv[2])
+        spot_check = "--spot-check" in sys.argv
+        return pymw.Pool(
+            PROCESSORS, initializer, interface="boinc", project=sys.argv[2], spot_check=spot_check
+        )
     import multiprocessing
 
     return multiprocessing.Pool(PROCESSORS, initializer)

@@ -2,6 +2,7 @@
 
 import re
 from typing import NamedTuple
+from urllib.parse import quote
 
 from pymw_packager.errors import FetchError, NetworkError
 
@@ -11,7 +12,10 @@ FOR_CONDA = "of conda-forge in the variable CONDA_CHANNEL_ALIAS"
 FOR_APT = "in apt's sources"
 FOR_DEBIAN = "of Debian with --debian-mirror URL or in the variable PYMW_DEBIAN_MIRROR"
 
+OLD_RELEASES = "an old release moves from the mirrors to the distribution's archive, which its web site names"
+
 _NETWORK = "check the network and any proxy"
+_ABSENT = re.compile(r"status (404|410)\b|no such file")  # in the words of `downloader`
 
 
 class _Cause(NamedTuple):
@@ -59,6 +63,12 @@ _BUSY = re.compile(r"\b(status |too many )(408|429|5\d\d)\b|\b(408|429|5\d\d) (C
 _ADDRESS = re.compile(r"\w+://[^\s'\")]*[^\s'\").:]|(?<=host=')[^']+")
 
 
+def url_of(mirror: str, path: str) -> str:
+    """Return the URL of a mirror's file, spelled as apt does it. To Amazon's S3, a bare `+` is a space."""
+    quoted = quote(path, safe="/+!").replace("+", "%2b").replace("~", "%7e")
+    return f"{mirror}/{quoted}"
+
+
 def failed(address: str, reason: str, mirror: str) -> FetchError:
     """Return the error for a download.
 
@@ -67,7 +77,8 @@ def failed(address: str, reason: str, mirror: str) -> FetchError:
         reason: the tool's own words, which are shown only if they are not about the network.
         mirror: `FOR_PIP`, `FOR_CONDA`, `FOR_APT` or `FOR_DEBIAN`.
     """
-    cause = _cause(reason) or _Cause(reason, can_pass=bool(_BUSY.search(reason)))
+    remedy = "check the address" if _ABSENT.search(reason) else _NETWORK
+    cause = _cause(reason) or _Cause(reason, remedy, can_pass=bool(_BUSY.search(reason)))
     message = f"the download from {address} failed: {cause.words}; {cause.remedy}, or name a mirror {mirror}."
     kind = NetworkError if cause.can_pass else FetchError
     return kind(without_passwords(message))
@@ -80,6 +91,11 @@ def network_error(output: str, mirror: str) -> FetchError | None:
         return None
     addresses = (match[0] for line in lines if (match := _ADDRESS.search(line)))
     return failed(next(addresses, "the package server"), "\n".join(lines), mirror)
+
+
+def without_advice(error: FetchError) -> str:
+    """Return what has failed, for a message that has better advice."""
+    return str(error).partition("; ")[0].rstrip(".")
 
 
 def without_passwords(text: str) -> str:

@@ -40,7 +40,7 @@ def without_apt(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
 def test_a_server_without_apt_packs_the_same_client_from_a_mirror(
     lab: Lab, join_script: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(named_mirror.VARIABLE, apt.debian_mirror("amd64"))
+    monkeypatch.setenv(named_mirror.VARIABLE, apt.archives("amd64")[apt.MAIN])
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delitem(client_archive.ARCHITECTURES, "aarch64")  # it would double the time

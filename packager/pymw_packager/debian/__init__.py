@@ -3,7 +3,9 @@
 choice          decides between a mirror and this computer's apt
 named_mirror    the option and the variable with which users name a mirror
 source          what both kinds of source share: packages and their dependencies
-mirror          reads a mirror, and checks the hashes from `InRelease` to each package
+mirror          takes the newest version of each package from a mirror and the security archive
+index           reads one of these, and checks the hashes from `InRelease` to each package
+versions        compares Debian's versions
 releases        the pinned releases, and the check of their `InRelease`
 apt             this computer's apt, with its sources and keys
 deb_file        unpacks a package

@@ -5,6 +5,7 @@ state and downloads are in our own folder. This needs no root, and does not touc
 """
 
 import os
+import re
 import shutil
 import tempfile
 from collections.abc import Iterable, Sequence
@@ -14,11 +15,15 @@ from pathlib import Path
 from pymw_packager import cache, downloads, subprocesses
 from pymw_packager.debian import named_mirror
 from pymw_packager.debian.source import Package, Source, fields_of, is_fresh
-from pymw_packager.errors import FetchError, InterpreterError, NetworkError, PackagerError
+from pymw_packager.errors import FetchError, InterpreterError, NetworkError, NotOfferedError, PackagerError
 from pymw_packager.files import sha256_of, write_bytes
 from pymw_packager.locks import locked
 
 _HELPER = "/usr/lib/apt/apt-helper"
+MAIN, SECURITY = "Debian", "Debian-Security"  # the labels of Debian's archives
+# apt's words for a source that answers, but lacks a file.
+_ABSENT = re.compile(r"\b(404 +Not Found|410 +Gone)|(not have|no longer has) a Release file|File not found")
+_IF_ABSENT = f"; {downloads.OLD_RELEASES}. Correct apt's sources, or {named_mirror.ADVICE}"
 
 
 def private_options(state: Path, architecture: str) -> list[str]:
@@ -66,6 +71,9 @@ def _run_online(command: Sequence[str], problem: str, folder: str | None = None,
         subprocesses.run(command, FetchError, problem, remedy=remedy, environment=english, folder=folder)
     except FetchError as error:
         message = downloads.without_passwords(str(error))
+        if _ABSENT.search(message):
+            advice = "" if remedy else _IF_ABSENT
+            raise NotOfferedError(f"{message.rstrip('.')}{advice}.") from None
         raise downloads.network_error(message, downloads.FOR_APT + remedy) or FetchError(message) from None
 
 
@@ -106,7 +114,9 @@ class Apt(Source):
         with suppress(FileNotFoundError):
             problem = self._gap.read_text(encoding="utf-8", errors="replace")
             os.utime(self._gap, (0, 0))  # the next attempt asks that source again
-            raise NetworkError(f"apt finds no {lack} for {self.architecture}, perhaps because {problem}")
+            # After a NetworkError, tasks wait for this platform.
+            kind = NotOfferedError if _ABSENT.search(problem) else NetworkError
+            raise kind(f"apt finds no {lack} for {self.architecture}, perhaps because {problem}")
 
     def _lack(self, names: str) -> PackagerError:
         self._blame_gap(names)
@@ -115,9 +125,9 @@ class Apt(Source):
             f"them (Ubuntu has a separate one for some processors), or {named_mirror.ADVICE}."
         )
 
-    def debian_mirror(self) -> str | None:
-        """Return the URL of Debian's main archive, if one of these indexes has come from there."""
-        return _debian_mirror(self._options)
+    def archives(self) -> dict[str, str]:
+        """Return the URLs from which these indexes have come, by the archives' labels."""
+        return _archives(self._options)
 
     def available(self, names: Iterable[str]) -> list[Package]:
         try:
@@ -193,13 +203,19 @@ def is_installed() -> bool:
     return all(map(shutil.which, ("apt-get", "apt-cache", "dpkg")))
 
 
-def debian_mirror(architecture: str) -> str | None:
-    """Return the URL of Debian's main archive among apt's sources, or None. Raises FetchError."""
+def archives(architecture: str) -> dict[str, str]:
+    """Return the URLs of apt's sources, by labels such as MAIN and SECURITY. Raises FetchError."""
     # Only a source's index says whose it is, and containers come without the system's indexes.
-    return _debian_mirror([]) or for_architecture(architecture).debian_mirror()
+    of_system = _archives([])
+    return of_system if MAIN in of_system else for_architecture(architecture).archives()
 
 
-def _debian_mirror(options: Sequence[str]) -> str | None:
-    command = ["apt-get", *options, "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
-    urls = subprocesses.finished(command, FetchError, "apt cannot list its sources").stdout.splitlines()
-    return next((url.rstrip("/") for url in urls if not url.startswith("cdrom:")), None)
+def _archives(options: Sequence[str]) -> dict[str, str]:
+    command = ["apt-get", *options, "indextargets", "--format", "$(LABEL)\t$(REPO_URI)"]
+    listed = subprocesses.finished(command, FetchError, "apt cannot list its sources").stdout
+    urls: dict[str, str] = {}
+    for line in listed.splitlines():
+        label, _, url = line.partition("\t")
+        if not url.startswith("cdrom:"):
+            urls.setdefault(label, url.rstrip("/"))
+    return urls

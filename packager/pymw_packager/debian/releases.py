@@ -1,11 +1,12 @@
 """The releases of Debian that PyMW takes from mirrors, and the check of their signed file `InRelease`.
 
 `keys/CODENAME.asc` is `debian-archive-CODENAME-stable.asc` of the package debian-archive-keyring. Debian
-signs each point release with that key. Sequoia checks the signature, because Macs have no gpgv.
+signs each point release with that key. `keys/CODENAME-security.asc` is that package's
+`debian-archive-CODENAME-security-automatic.asc`. Sequoia checks the signature, because Macs have no gpgv.
 """
 
 from collections.abc import Callable
-from datetime import date
+from datetime import date, datetime, timezone
 from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import NamedTuple
@@ -30,6 +31,11 @@ class Release(NamedTuple):
     python: str
     lowest_date: date
 
+    @property
+    def security(self) -> "Release":
+        """Its suite in Debian's security archive."""
+        return self._replace(codename=f"{self.codename}-security")
+
 
 class ListedFile(NamedTuple):
     """A file as `InRelease` or an index describes it. `path` is below the mirror's URL."""
@@ -39,13 +45,29 @@ class ListedFile(NamedTuple):
     sha256: str
 
 
+class InRelease(NamedTuple):
+    """The signed content of a file `InRelease`.
+
+    Attributes:
+        files: by names such as ``main/binary-i386/Packages``.
+        is_by_hash: whether mirrors also have these files under their hashes.
+        has_expired: whether Debian has meant to replace it by now. Only the security archive says that.
+    """
+
+    files: dict[str, ListedFile]
+    published: date
+    is_by_hash: bool
+    has_expired: bool
+
+
 DEBIAN_12 = Release("bookworm", "3.11", date(2026, 7, 1))
 DEBIAN_13 = Release("trixie", "3.13", date(2026, 7, 1))
+NEWEST = DEBIAN_13
 BY_PYTHON = {release.python: release for release in (DEBIAN_12, DEBIAN_13)}
 
 
-def signed_files(in_release: bytes, release: Release, say: Callable[[str], None]) -> dict[str, ListedFile]:
-    """Return the files that an `InRelease` lists, by names such as ``main/binary-i386/Packages``.
+def verified(in_release: bytes, release: Release, say: Callable[[str], None]) -> InRelease:
+    """Return the content of an `InRelease`.
 
     Raises:
         FormatError: it is not Debian's, or too old. The message is only the reason.
@@ -61,7 +83,9 @@ def signed_files(in_release: bytes, release: Release, say: Callable[[str], None]
     for line in fields["SHA256"].splitlines():
         sha256, nbytes, name = line.split()
         files[name] = ListedFile(f"dists/{release.codename}/{name}", int(nbytes), sha256)
-    return files
+    end = fields.get("Valid-Until")
+    has_expired = end is not None and parsedate_to_datetime(end) < datetime.now(timezone.utc)
+    return InRelease(files, published, fields.get("Acquire-By-Hash") == "yes", has_expired)
 
 
 def _signed_text(in_release: bytes, release: Release, say: Callable[[str], None]) -> str:

@@ -44,21 +44,23 @@ def deb(members):
 class SmallMirror:
     """Debian 13 in a folder. `url` is set while a server offers it; that demands `login`, if there is one."""
 
-    def __init__(self, folder: Path):
+    def __init__(self, folder: Path, suite="trixie", label="Debian"):
+        self.suite, self.label = suite, label
         self.folder = folder
         self.key = sequoia().Tsk.generate("tests")
-        self.in_release = folder / "dists/trixie/InRelease"
+        self.in_release = folder / f"dists/{suite}/InRelease"
         self.url = self.login = ""
         self.is_away = False
         self.publish()
 
-    def publish(self, version="1", codename="trixie", date="Sat, 01 Jan 2050 00:00:00 UTC", key=None):
+    def publish(self, version="1", codename="", date="Sat, 01 Jan 2050 00:00:00 UTC", key=None, more=""):
         index = "\n".join(self._add_package(name, version) for name in DEPENDS).encode()
-        text = f"Origin: Debian\nLabel: Debian\nCodename: {codename}\nDate: {date}\nSHA256:\n"
+        text = f"Origin: Debian\nLabel: {self.label}\nCodename: {codename or self.suite}\n"
+        text += f"Date: {date}\n{more}SHA256:\n"
         for architecture in ("amd64", "arm64", "i386"):
             for suffix, content in (("", index), (".xz", lzma.compress(index, preset=0))):
                 name = f"main/binary-{architecture}/Packages{suffix}"
-                text += f" {self._write(f'dists/trixie/{name}', content)} {len(content)} {name}\n"
+                text += f" {self._write(f'dists/{self.suite}/{name}', content)} {len(content)} {name}\n"
         signer = (key or self.key).signer()
         self.in_release.write_bytes(sequoia().sign(signer, text.encode(), mode=sequoia().SignatureMode.CLEAR))
 

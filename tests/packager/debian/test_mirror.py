@@ -6,16 +6,19 @@ import os
 import random
 import re
 import shutil
+import subprocess
 import threading
 from contextlib import suppress
+from itertools import pairwise
 from urllib.parse import urlsplit
 
 import pytest
 from pymw.cli.main import main
 from pymw_packager import cache, cli
-from pymw_packager.debian import apt, choice, named_mirror, releases
+from pymw_packager.debian import apt, choice, named_mirror, releases, versions
 from pymw_packager.debian.mirror import Mirror
-from pymw_packager.errors import FetchError, FormatError, NetworkError
+from pymw_packager.errors import FetchError, FormatError, NetworkError, NotOfferedError
+from pymw_packager.files import sha256_of
 from pymw_server.embedded.project import Project
 
 from tests.packager.debian.small_mirror import SmallMirror, sequoia
@@ -37,6 +40,7 @@ def mirror(tmp_path, monkeypatch):
     class Handler(http.server.SimpleHTTPRequestHandler):
         def do_GET(self):
             self.directory, self.path = str(tmp_path), urlsplit(self.path).path
+            self.path = self.path.replace("+", "%20")  # as S3 does
             login = base64.b64decode(self.headers.get("Authorization", "").removeprefix("Basic "))
             if small.is_away or login.decode() != small.login:
                 self.send_error(503 if small.is_away else 401)
@@ -53,6 +57,14 @@ def mirror(tmp_path, monkeypatch):
         yield small
         server.shutdown()
         thread.join()
+
+
+@pytest.fixture
+def security(mirror, tmp_path):
+    """The security archive, beside the mirror."""
+    small = SmallMirror(tmp_path / "debian-security", "trixie-security", "Debian-Security")
+    (tmp_path / "trixie-security.asc").write_text(str(small.key.extract_certificate()))
+    return small
 
 
 def opened(mirror):
@@ -114,7 +126,7 @@ def test_a_url_with_only_the_host_gets_advice(mirror):
 
 def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
     signed, chance = mirror.in_release.read_bytes(), random.Random(1)
-    listed = releases.signed_files(signed, releases.DEBIAN_13, print)
+    listed = releases.verified(signed, releases.DEBIAN_13, print)
     unsigned = b"SHA256:\n 00 1 main/binary-amd64/Packages\n"
     starts = [0, *(match.end() for match in re.finditer(b"\n", signed))]
     variants = [signed[:start] + unsigned + signed[start:] for start in starts]
@@ -124,7 +136,7 @@ def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
         variants.append(signed[:start] + chance.randbytes(1) + signed[start + chance.randrange(3) :])
     for variant in variants:
         with suppress(FormatError):
-            assert releases.signed_files(variant, releases.DEBIAN_13, print) == listed
+            assert releases.verified(variant, releases.DEBIAN_13, print) == listed
 
 
 def test_the_cache_serves_while_the_mirror_is_away_unless_it_is_damaged(mirror):
@@ -196,7 +208,7 @@ def test_apt_s_mirror_is_reached_as_apt_reaches_it(way, mirror, set_up_apt, clos
         set_up_apt(mirror.folder.as_uri())
     else:
         set_up_apt(mirror.url.replace("//", "//ann:secret@"))
-    source = choice.for_client("amd64", pytest.fail)
+    source = choice.for_client("amd64", print)
     assert isinstance(source, Mirror)
     assert_fetches(source, mirror)
 
@@ -214,3 +226,90 @@ def test_without_debian_13_among_its_sources_apt_gives_its_own_client(label, mir
     said = []
     assert_fetches(choice.for_client("amd64", said.append), mirror)
     assert bool(re.search("instead of those of Debian trixie.*404", str(said))) == (label == "Debian")
+
+
+@pytest.mark.parametrize("way", ["apt", "named"])
+def test_the_newer_of_both_archives_packages_is_taken(way, mirror, security, set_up_apt, monkeypatch):
+    security.publish(version="1+deb13u9")
+    if way == "apt":
+        security.folder = security.folder.rename(security.folder.with_name("debian-elsewhere"))
+        set_up_apt(mirror.url)
+        with mirror.folder.with_name("sources.list").open("a") as sources:
+            sources.write(f"deb [trusted=yes check-date=no] {mirror.url}-elsewhere trixie-security main\n")
+    else:
+        monkeypatch.setenv(named_mirror.VARIABLE, mirror.url)
+    assert_fetches(choice.for_client("amd64", pytest.fail), security)
+    mirror.publish(version="1+deb13u10")
+    an_hour_passes()
+    assert_fetches(choice.for_client("amd64", pytest.fail), mirror)
+
+
+@pytest.mark.parametrize("reason", ["status 404", "no valid signature", "nothing newer", "is known"])
+def test_missing_security_updates_are_noted(reason, mirror, security, monkeypatch):
+    if reason == "status 404":
+        security.in_release.unlink()
+    elif reason == "no valid signature":
+        security.publish(version="2", key=mirror.key)
+    elif reason == "nothing newer":
+        security.publish(more="Valid-Until: Sat, 09 Aug 2025 10:00:00 UTC\n")
+    else:
+        mirror.folder.with_name("debian13").symlink_to(mirror.folder)
+        mirror.url += "13"
+    monkeypatch.setenv(named_mirror.VARIABLE, mirror.url)
+    notes = []
+    assert_fetches(choice.for_client("amd64", notes.append), mirror)
+    assert re.search(f"lack the security updates since 2050-01-01, because .*{reason}", notes[0])
+
+
+def test_versions_are_ordered_as_dpkg_does_it():
+    require(shutil.which("dpkg"), "dpkg")
+    chance = random.Random(1)
+
+    def part():
+        return "".join(chance.choices("0019.+~aZ", k=chance.randrange(1, 4)))
+
+    def version():
+        upstream = chance.choice(["0", "1", f"1{part()}"])
+        return chance.choice(["", "", "0:", "1:"]) + upstream + f"-{part()}" * chance.randrange(3)
+
+    ordered = sorted((version() for _ in range(rounds(200, 5000))), key=versions.sort_key)
+    for older, newer in pairwise(ordered):
+        relation = "eq" if versions.sort_key(older) == versions.sort_key(newer) else "lt"
+        subprocess.run(["dpkg", "--compare-versions", older, relation, newer], check=True, timeout=60)
+
+
+def test_an_index_is_requested_by_its_hash_and_else_by_its_name(mirror):
+    mirror.publish(more="Acquire-By-Hash: yes\n")
+    assert_fetches(opened(mirror), mirror)
+    mirror.publish(version="2", more="Acquire-By-Hash: yes\n")
+    index = mirror.in_release.parent / "main/binary-amd64/Packages.xz"
+    os.renames(index, index.parent / "by-hash/SHA256" / sha256_of(index))
+    an_hour_passes()
+    assert_fetches(opened(mirror), mirror)
+
+
+def test_a_release_that_has_left_the_mirror_gives_way_to_the_newest(mirror, security, monkeypatch):
+    monkeypatch.setenv(named_mirror.VARIABLE, mirror.url)
+    notes = []
+    assert choice.for_python("3.11", "i386", notes.append).has("python3.13-minimal")
+    assert re.search("does not offer Debian bookworm.*the distribution's archive", notes[0])
+
+
+@pytest.mark.parametrize("gone", ["dists", "dists/trixie/main/binary-i386"])
+def test_the_network_is_not_blamed_when_all_releases_have_left(gone, mirror, tmp_path, capsys):
+    shutil.rmtree(mirror.folder / gone)
+    options = ["--debian-mirror", mirror.url, "--output", str(tmp_path / "made"), "--json"]
+    assert cli.main(["--platform", "i686-pc-linux-gnu", *options]) == 2
+    printed = capsys.readouterr()
+    assert "the distribution's archive" in printed.err and "network" not in printed.err
+    assert '"can_pass": false' in printed.out
+
+
+@pytest.mark.parametrize("has_indexes", [False, True])
+def test_nor_is_it_when_apt_s_own_release_has_left(has_indexes, mirror, set_up_apt):
+    set_up_apt(mirror.url)
+    if has_indexes:
+        apt.for_architecture("i386")
+    shutil.rmtree(mirror.folder)
+    with pytest.raises(NotOfferedError, match=r"the distribution's archive.* Correct apt's sources"):
+        choice.for_python("3.13", "i386", print).fetch(["libc6"])

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 from pymw_packager import client_archive, payload
 from pymw_packager.debian import apt, choice, releases
+from pymw_packager.debian.index import Index
 from pymw_packager.errors import FormatError
 
 from tests.packager.debian.small_mirror import deb
@@ -21,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def url():
-    found = apt.is_installed() and apt.debian_mirror("amd64")
+    found = apt.is_installed() and apt.archives("amd64").get(apt.MAIN)
     require(found, "a source of Debian's in apt")
     return found
 
@@ -30,9 +31,16 @@ def url():
 def test_the_pinned_key_accepts_only_debian_s_text(release, url, tmp_path):
     apt.download_file(f"{url}/dists/{release.codename}/InRelease", tmp_path / "InRelease", 10**6)
     signed = (tmp_path / "InRelease").read_bytes()
-    index = releases.signed_files(signed, release, print)["main/binary-i386/Packages.xz"]
+    index = releases.verified(signed, release, print).files["main/binary-i386/Packages.xz"]
     with pytest.raises(FormatError, match="no valid signature"):
-        releases.signed_files(signed.replace(index.sha256.encode(), b"0" * 64), release, print)
+        releases.verified(signed.replace(index.sha256.encode(), b"0" * 64), release, print)
+
+
+@pytest.mark.parametrize("release", releases.BY_PYTHON.values(), ids=lambda release: release.codename)
+def test_the_pinned_key_accepts_the_security_archive(release):
+    url = apt.archives("amd64").get(apt.SECURITY)
+    require(url, "Debian's security archive in apt")
+    assert Index(url, release.security, "amd64", print, apt.download_file).entries("linux-libc-dev")
 
 
 @pytest.mark.parametrize("minor", ["3.11", *more("3.13")])

@@ -108,9 +108,9 @@ class Mirror:
         *others, last = self.addresses
         for address in others:
             with suppress(FetchError):
-                self._downloader.save(f"{address}/{path}", file, sha256)
+                self._downloader.save(downloads.url_of(address, path), file, sha256)
                 return
-        self._downloader.save(f"{last}/{path}", file, sha256)
+        self._downloader.save(downloads.url_of(last, path), file, sha256)
 
     def keep(self, pin: Pin) -> None:
         """Download a file into the cache. Raises FetchError, StorageError."""

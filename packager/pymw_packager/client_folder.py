@@ -7,6 +7,7 @@ can't upload and isn't told to keep.
 
 import secrets
 import shutil
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
@@ -25,6 +26,9 @@ WORKUNIT = "pymw_trial"
 TASK = f"{WORKUNIT}_0"
 PASSWORD_FILE = "gui_rpc_auth.cfg"
 STATE_FILE = "client_state.xml"
+_DEADLINE_SECONDS = 365 * 86_400
+# Options of cc_config.xml. On Windows, a client would start WSL to look for Docker.
+WITHOUT_VIRTUAL_MACHINES = ("dont_use_vbox", "dont_use_wsl")
 
 
 @dataclass(frozen=True)
@@ -104,7 +108,7 @@ def _configuration() -> str:
     flags = _elements(dict.fromkeys(("task", "task_debug", "app_msg_send", "checkpoint_debug"), 1))
     # The user is waiting for this task; at a client's default priority it stalls while the computer is busy.
     names = ("skip_cpu_benchmarks", "dont_contact_ref_site", "ncpus", "no_priority_change")
-    options = _elements(dict.fromkeys(names, 1))
+    options = _elements(dict.fromkeys((*names, *WITHOUT_VIRTUAL_MACHINES), 1))
     return f"<cc_config><log_flags>{flags}</log_flags><options>{options}</options></cc_config>\n"
 
 
@@ -141,8 +145,9 @@ def _state(
     build |= {"api_version": version.api_version} if version.api_version else {}
     work = {"name": WORKUNIT, "app_name": APP, "version_num": version_num, "command_line": job.command_line}
     work |= {"rsc_fpops_est": 1e12, "rsc_fpops_bound": 1e15, "rsc_memory_bound": 1e9, "rsc_disk_bound": 1e9}
-    # State 2: its files are here. The deadline, in seconds since 1970, is in 2033.
-    result = {"name": TASK, "wu_name": WORKUNIT, **of_version, "state": 2, "report_deadline": 2_000_000_000}
+    deadline = int(time.time()) + _DEADLINE_SECONDS  # a client aborts a task that is overdue
+    # State 2: its files are here.
+    result = {"name": TASK, "wu_name": WORKUNIT, **of_version, "state": 2, "report_deadline": deadline}
     parts = [
         f"<project>{_elements(project)}<dont_request_more_work/></project>",
         f"<app>{_elements({'name': APP, 'user_friendly_name': APP})}</app>",

@@ -22,6 +22,10 @@ from pymw_packager.client_folder import PASSWORD_FILE
 from pymw_packager.errors import MissingToolError, PackagerError
 
 OPTIONS = ("--allow_multiple_clients", "--no_info_fetch", "--skip_cpu_benchmarks")
+# If its PATH has one of these, client 8.2 downloads and runs a container at each start, whatever its settings
+# say (BOINC's client/hostinfo_unix.cpp). A link to `false` at the front of PATH hides it.
+HIDDEN_PROGRAMS = ("docker", "podman")
+_HIDING = "hidden_programs"  # the folder of these links, in the client's
 _COMMAND_SECONDS = 30.0
 # A client gives its applications 60 s to obey `quit`, kills them, and waits 5 s more.
 STOP_SECONDS = 70.0
@@ -126,12 +130,27 @@ class ClientProcess:
             self._process = subprocess.Popen(
                 command,
                 cwd=self.folder,
-                env=self._environment,
+                env=self._without_containers(),
                 stdin=subprocess.PIPE,
                 stdout=log,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,  # Ctrl-C must reach only us: we stop the client cleanly
             )
+
+    def _without_containers(self) -> dict[str, str]:
+        """Return the client's environment, in whose PATH the HIDDEN_PROGRAMS fail. Raises OSError."""
+        environment = dict(os.environ if self._environment is None else self._environment)
+        false = shutil.which("false") or shutil.which("false", path=os.defpath)
+        if os.name != "posix" or false is None:
+            return environment
+        folder = self.folder / _HIDING
+        folder.mkdir(exist_ok=True)
+        for name in HIDDEN_PROGRAMS:
+            (folder / name).unlink(missing_ok=True)
+            with suppress(OSError):  # the disk may have no links
+                (folder / name).symlink_to(false)
+        environment["PATH"] = os.pathsep.join([str(folder), *os.get_exec_path(environment)])
+        return environment
 
     def stop(self, seconds: float = STOP_SECONDS) -> None:
         """Stop the client as a shutdown of the computer does; kill it after ``seconds``."""

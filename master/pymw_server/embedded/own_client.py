@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import logging
 import math
-import os
 import secrets
-import shutil
 import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 from pymw.errors import ProjectError
@@ -33,7 +31,6 @@ _STOP_SECONDS = 10.0  # for its tasks to save their checkpoints
 _LOOK_SECONDS = 1.0  # between checks whether it still runs
 _SILENCE_SECONDS = 30.0  # within which a new client has had its first reply
 _REPLIES = "statistics_*.xml"  # it writes one for each reply; a failed request leaves a sched_reply_*.xml too
-_HIDING = "hidden_programs"  # the folder in which its PATH finds them first
 _FIRST_DELAY = 2.0  # seconds until it is started again; each further failure doubles them
 # On Windows, a client asks the network for a proxy, and would use it even for a project on this computer.
 _NO_PROXY = "<proxy_info><no_autodetect>1</no_autodetect></proxy_info>"
@@ -85,13 +82,12 @@ def _run(
     if stopped.is_set():
         return ""
     folder = layout.folder / FOLDER
-    path = f"{folder / _HIDING}{os.pathsep}{environment['PATH']}"
     try:
         with files.error_context(folder, "written"):
             folder.mkdir(mode=0o700, exist_ok=True)
         # On Windows, a client without --dir takes the installed client's folder.
         options = ("--dir", _spelled_for_client(folder), *private_client.RETRY_DELAYS)
-        client = ClientProcess(folder, options, gpus=True, environment={**environment, "PATH": path})
+        client = ClientProcess(folder, options, gpus=True, environment=environment)
         client.stop_leftover(_STOP_SECONDS)
         _lay_out(folder, url, layout.read_key("volunteer_key"), processors)
         _write_first_state(client, url)
@@ -164,7 +160,6 @@ def _lay_out(folder: Path, url: str, key: str, processors: int) -> None:
             reply.unlink()
         for name, text in contents.items():
             files.write_durably(folder / name, text.encode(), files.PRIVATE)
-        _hide_programs(folder / _HIDING)
 
 
 def _write_first_state(client: ClientProcess, url: str) -> None:
@@ -174,15 +169,3 @@ def _write_first_state(client: ClientProcess, url: str) -> None:
     with files.error_context(client.folder, "written"):
         for name, text in private_client.first_state(url, version=client.release()).items():
             files.write_durably(client.folder / name, text.encode(), files.PRIVATE)
-
-
-def _hide_programs(folder: Path) -> None:
-    """Fill a folder with programs that fail, in place of those that the client must not run."""
-    false = shutil.which("false") if os.name == "posix" else None
-    if false is None:
-        return
-    folder.mkdir(exist_ok=True)
-    for name in private_client.HIDDEN_PROGRAMS:
-        (folder / name).unlink(missing_ok=True)
-        with suppress(OSError):  # the disk may have no links
-            (folder / name).symlink_to(false)

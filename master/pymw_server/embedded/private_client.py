@@ -11,7 +11,7 @@ import re
 
 from pymw.boinc.protocol.markup import block, element
 from pymw_packager import client_process
-from pymw_packager.client_folder import STATE_FILE
+from pymw_packager.client_folder import STATE_FILE, WITHOUT_VIRTUAL_MACHINES
 
 from pymw_server.embedded.scheduling.replies import ProjectUrls
 from pymw_server.embedded.scheduling.request import BRAND, IDENTITY_PREFIX
@@ -25,9 +25,7 @@ RETRY_DELAYS = (
 )
 # Never add --no_gui_rpc: without a socket to wait on, the client starts tasks a minute late or never.
 ARGUMENTS = (*client_process.OPTIONS, *RETRY_DELAYS)
-# If its PATH has one of these, client 8.2 downloads and runs a container at each start, whatever its settings
-# say (BOINC's client/hostinfo_unix.cpp). A link to `false` at the front of PATH hides it.
-HIDDEN_PROGRAMS = ("docker", "podman")
+HIDDEN_PROGRAMS = client_process.HIDDEN_PROGRAMS
 
 # These keep it from pausing. Its limits on disk space remain BOINC's own.
 _PREFERENCES = {
@@ -39,8 +37,7 @@ _PREFERENCES = {
 }
 _OPTIONS = {
     "dont_contact_ref_site": 1,
-    "dont_use_vbox": 1,
-    "dont_use_wsl": 1,
+    **dict.fromkeys(WITHOUT_VIRTUAL_MACHINES, 1),
     # A client looks at its transfers once a second, and by default has two at a time.
     "max_file_xfers": 32,
     "max_file_xfers_per_project": 32,

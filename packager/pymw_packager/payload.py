@@ -77,6 +77,7 @@ def pack(
     progress: Progress,
     *,
     threads: int = min(os.cpu_count() or 1, MOST_THREADS),
+    level: int | None = None,
 ) -> Payload:
     """Write `folder/STEM_<hash16>.tar.zst` with everything in `runtime`.
 
@@ -86,7 +87,7 @@ def pack(
     """
     unnamed = folder / f"{stem}.tmp"
     with error_context(unnamed, "written"), unnamed.open("wb") as file:
-        with _CompressingFile(file, _compressor(threads)) as output:
+        with _CompressingFile(file, _compressor(threads, level or LEVEL)) as output:
             size = write_tar(runtime, output, platform, progress, f"compressing {stem}")
         file.flush()
         os.fsync(file.fileno())
@@ -195,10 +196,10 @@ class _CompressingFile:
         self._file.write(compressed)
 
 
-def _compressor(threads: int) -> zstandard.ZstdCompressor:
+def _compressor(threads: int, level: int) -> zstandard.ZstdCompressor:
     """Return a compressor whose bytes do not depend on the number of threads, 1 or more."""
     parameters = zstandard.ZstdCompressionParameters.from_level(
-        LEVEL,
+        level,
         window_log=WINDOW_LOG,
         chain_log=CHAIN_LOG,
         threads=threads,

@@ -26,7 +26,7 @@ def downloading():
 
 def compressing():
     stream = types.SimpleNamespace(compress=stuck, flush=stuck)
-    payload._compressor = lambda _: types.SimpleNamespace(compressobj=lambda: stream, stream_writer=stuck)
+    payload._compressor = lambda *_: types.SimpleNamespace(compressobj=lambda: stream, stream_writer=stuck)
     Path("runtime").mkdir()
     Path("runtime/python").write_bytes(bytes(3 << 20))
     payload.pack(Path("runtime"), "python", Path(), load("x86_64-pc-linux-gnu"), progress.Progress())

@@ -4,19 +4,23 @@ import json
 import os
 import re
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 from pymw.tasks import task_keys
-from pymw_packager import app_version, cli, native_programs, worker_archive
+from pymw_packager import app_version, cli, native_programs, payload, worker_archive
+from pymw_packager.debian import choice
 
+from tests.packager.interpreters import small_wheels
 from tests.support.require import require
-from tests.support.soak import more
+from tests.support.soak import more, only_soaking
 
 pytestmark = pytest.mark.slow
 
 LINUX, LINUX_32, ARM = "x86_64-pc-linux-gnu", "i686-pc-linux-gnu", "aarch64-unknown-linux-gnu"
+ARM_32 = "arm-unknown-linux-gnueabihf"
 RAN = r"3\.\d+\.\d+ (\(/.*\) )?ran a task in \d+\.\d s"
 KERNEL = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 
@@ -54,11 +58,19 @@ def bare(*platforms):
 
 
 @pytest.mark.usual
-def test_the_client_of_this_machine_runs_a_task(boinc_client, package):
+def test_the_client_of_this_machine_runs_a_task(boinc_client, package, tmp_path, monkeypatch):
     package(bare(LINUX))
+    # Before the real client starts, this one does what client 8.2 does.
+    client = f'[ "$1" = --version ] || {{ docker run; podman run; }}; exec {shutil.which("boinc")} "$@"'
+    container = f"touch {tmp_path}/container"
+    for name, script in {"boinc": client, "docker": container, "podman": container}.items():
+        Path("bin", name).write_text(f"#!/bin/sh\n{script}\n")
+        Path("bin", name).chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"), prepend=os.pathsep)
     (facts,) = json.loads(package("--try apps --json").out)
     assert (facts["succeeded"], facts["exit_status"], facts["embedded"]) == (True, 0, False)
     assert facts["client"].startswith("BOINC client") and facts["elapsed_seconds"] > 0
+    assert not Path("container").exists()
 
 
 @pytest.mark.parametrize("prefer", ["system", *more("embedded")])
@@ -82,6 +94,42 @@ def test_qemu_runs_another_processors_programs(interpreter, pythons, package, pa
     programs("qemu-aarch64", "unshare", "sh", "mount")
     (facts,) = json.loads(package(f"--try {folder} --json").out)
     assert facts["emulator"] and set(facts["tasks"]) == pythons
+
+
+@pytest.fixture
+def build_with(package, tmp_path, monkeypatch):
+    """A function that builds `wanted`, which needs `helper`, into an app version. It takes their code."""
+    monkeypatch.setattr(payload, "LEVEL", 1)
+
+    def build(platform, wanted, helper=""):
+        wheels = [
+            small_wheels.make(tmp_path, "wanted", needs=["helper"], files={"wanted/__init__.py": wanted}),
+            small_wheels.make(tmp_path, "helper", files={"helper/__init__.py": helper}),
+        ]
+        package(f"--platform {platform} --package {wheels[0]} {wheels[1]}")
+
+    return build
+
+
+@pytest.mark.only_if(KERNEL >= (6, 7), reason="earlier kernels let only root register an emulator")
+def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(build_with, package, programs):
+    build_with(ARM_32, "import absent")
+    (emulators,) = choice.for_client("amd64", print).fetch(["qemu-user"])
+    extract = f"dpkg-deb --fsys-tarfile {emulators} | tar x --occurrence --strip=2 ./usr/bin/qemu-arm"
+    subprocess.run(extract, shell=True, check=True, timeout=300)
+    programs("unshare", "sh", "mount")
+    printed = package("--try apps", status=1)
+    assert "wanted cannot be imported (ModuleNotFoundError: No module named 'absent')" in printed.err
+    assert re.search(f"system's Python: {RAN}", printed.out)
+
+
+@only_soaking("builds another app version, and sets up another Windows")
+def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(build_with, package):
+    require(shutil.which("wine"), "Wine")
+    build_with("windows_x86_64", "import ctypes; ctypes.CDLL('ucrtbase').cacosf()", helper="import absent")
+    printed = package("--try apps").out
+    assert "works in Wine, without helper, wanted" in printed
+    assert "this Wine lacks ucrtbase.dll.cacosf" in printed and "No module named 'absent'" in printed
 
 
 def test_the_others_are_checked_and_say_what_they_need(package, programs):

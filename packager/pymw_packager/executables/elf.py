@@ -106,6 +106,17 @@ def _text(content: bytes, offset: int) -> str:
     return content[offset : content.index(b"\0", offset)].decode()
 
 
+def aligned(content: bytes, alignment: int) -> bytes:
+    """Return a 32-bit library that asks to be loaded at a multiple of `alignment`."""
+    (table,) = struct.unpack_from("<I", content, 28)
+    size, count = struct.unpack_from("<HH", content, 42)
+    headers = range(table, table + count * size, size)
+    first = next(header for header in headers if _segment(content, header, False).kind == PT_LOAD)
+    changed = bytearray(content)
+    struct.pack_into("<I", changed, first + 28, alignment)  # p_align
+    return bytes(changed)
+
+
 def stripped(content: bytes) -> bytes:
     """Return a 64-bit program or library without what is never loaded: symbols, debugging data, sections."""
     (table,) = struct.unpack_from("<Q", content, 32)

@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Iterable, Iterator
 from importlib import metadata
 from pathlib import Path
+from typing import NamedTuple
 
 from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
@@ -21,22 +22,58 @@ from pymw_packager.executables.missing_libraries import PACKAGES
 from pymw_packager.interpreters.runtime import Runtime
 
 # A package works if one of its modules can be imported: many also install scripts or tests at the top.
-PROGRAM = """
-import importlib, json, sys
-failures = {}
-for package, modules in json.loads(open("modules", encoding="utf-8").read()).items():
-    for module in modules:
-        try:
-            importlib.import_module(module)
-        except BaseException as error:
-            failures.setdefault(package, "%s: %s" % (type(error).__name__, error))
-        else:
-            failures.pop(package, None)
-            break
+# `--try` sends this to any embedded Python, from 2.5 on. After a crash, stderr ends with the package's name.
+IMPORTING = """
+def import_failures(packages):
+    import sys
+    failures = {}
+    for package, modules in sorted(packages.items()):
+        sys.stderr.write("importing %s\\n" % package)
+        sys.stderr.flush()
+        for module in modules:
+            try:
+                __import__(module)
+            except BaseException:
+                kind, error = sys.exc_info()[:2]
+                failures.setdefault(package, " ".join(("%s: %s" % (kind.__name__, error)).split()))
+            else:
+                failures.pop(package, None)
+                break
+    return failures
+"""
+PROGRAM = f"""{IMPORTING}
+import json
+failures = import_failures(json.loads(open("modules", encoding="utf-8").read()))
 with open("failures", "w", encoding="utf-8") as file:
     json.dump(failures, file)
 """
+_EXTENSION = re.compile(r"(\w+)\.cp[\w-]+\.(?:so|pyd)")
 MODULE = re.compile(r"(\w+)(?:/.+\.(?:py|so|pyd)|(?:\.[\w-]+)?\.(?:py|so|pyd))")
+
+
+class BuiltIn(NamedTuple):
+    """The packages of a runtime.
+
+    Attributes:
+        modules: the top-level modules of each package, by its name.
+        required: the packages that must work. The others may only be there for another one.
+    """
+
+    modules: dict[str, list[str]]
+    required: set[str]
+
+
+def built_in(tree: Path) -> BuiltIn:
+    """Return the packages in a runtime's folder."""
+    folders = [str(path) for path in tree.rglob("*-packages") if path.name in PACKAGES]
+    installed = metadata.distributions(path=folders)
+    packages = {str(canonicalize_name(package.name)): package for package in installed if package.name}
+    modules = {name: _modules(name, package) for name, package in packages.items()}
+    importable = {name: names for name, names in modules.items() if names}
+    return BuiltIn(
+        modules=_without_metadata(folders, packages.values()) | importable,
+        required=packages.keys() - _dependencies(packages.values()),
+    )
 
 
 def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
@@ -47,17 +84,12 @@ def import_packages(runtime: Runtime, platform: Platform) -> Iterator[str]:
     """
     if platform.system != SYSTEMS.get(host.system()) or host.machine().lower() not in platform.machines:
         return
-    folders = [str(path) for path in runtime.folder.rglob("*-packages") if path.name in PACKAGES]
-    installed = metadata.distributions(path=folders)
-    packages = {str(canonicalize_name(package.name)): package for package in installed if package.name}
-    modules = {name: _modules(name, package) for name, package in sorted(packages.items())}
-    modules = _without_metadata(folders, packages.values()) | modules
-    if not any(modules.values()):
+    packages = built_in(runtime.folder)
+    if not packages.modules:
         return
-    dependencies = _dependencies(packages.values())
-    for name, reason in _failures(runtime, modules).items():
-        sentence = f"{name} cannot be imported on {platform.name} ({' '.join(reason.split())[:300]})"
-        if name in packages and name not in dependencies:
+    for name, reason in _failures(runtime, packages.modules).items():
+        sentence = f"{name} cannot be imported on {platform.name} ({reason[:300]})"
+        if name in packages.required:
             raise InterpreterError(f"{sentence}; add what it lacks, or name another version of it.")
         yield f"note: {sentence}; tasks that need it will fail"
 
@@ -68,11 +100,11 @@ def _dependencies(packages: Iterable[metadata.Distribution]) -> set[str]:
     return {canonicalize_name(re.split(r"[^\w.-]", need)[0]) for need in needs}
 
 
-def _without_metadata(
-    folders: Iterable[str], packages: Iterable[metadata.Distribution]
-) -> dict[str, list[str]]:
+def _without_metadata(folders: list[str], packages: Iterable[metadata.Distribution]) -> dict[str, list[str]]:
     """Return the top-level modules that belong to no distribution, as many of Debian's do, by name."""
     names = {module.name for module in pkgutil.iter_modules(folders)}
+    for folder in folders:  # pkgutil knows only the extension modules of this platform
+        names |= {match[1] for file in Path(folder).iterdir() if (match := _EXTENSION.fullmatch(file.name))}
     for package in packages:
         names -= _top_level_modules(package)
     return {name: [name] for name in sorted(names)}

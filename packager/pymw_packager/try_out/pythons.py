@@ -5,20 +5,22 @@ so the second task runs with a copy whose configuration does.
 """
 
 import shutil
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
-from pymw_platforms import load
+from pymw_platforms import Platform, load
 
-from pymw_packager import in_launcher, launcher_config, version_xml
+from pymw_packager import in_launcher, launcher_config, payload, version_xml
 from pymw_packager.check import Verdict, check
-from pymw_packager.client_folder import Job
 from pymw_packager.files import error_context
+from pymw_packager.interpreters.trying import BuiltIn
 from pymw_packager.launcher_config import Prefer
 from pymw_packager.names import VERSION_XML, config_name, platform_of
 from pymw_packager.progress import Progress
 from pymw_packager.temporary_folder import work_folder
-from pymw_packager.try_out import task
+from pymw_packager.try_out import contents, qemu, task
 from pymw_packager.try_out.keys import Keys
 from pymw_packager.try_out.process import CannotRunError, Runner
 from pymw_packager.try_out.runners import Runners
@@ -66,11 +68,14 @@ def try_out(folder: Path, runners: Runners, keys: Keys, progress: Progress) -> T
     if verdict.faults:
         return TryOut(verdict)
     try:
-        job = task.job(keys.for_app_version(folder))
+        key = keys.for_app_version(folder)
+        platform = load(platform_of(folder.name))
         with progress.running(), work_folder() as work:
             launcher = _copy(folder, work)
-            runner = runners.for_launcher(load(platform_of(folder.name)), launcher)
-            return TryOut(verdict, emulator=runner.emulator, runs=_runs(launcher, runner, job))
+            runner = runners.for_launcher(platform, launcher)
+            packages = _prepare(launcher, platform, runner)
+            runs = _runs(launcher, partial(task.run, launcher, runner, key, packages))
+            return TryOut(verdict, emulator=runner.emulator, runs=runs)
     except CannotRunError as error:
         return TryOut(verdict, need=str(error))
 
@@ -87,11 +92,27 @@ def _copy(folder: Path, work: Path) -> Path:
     return copy / listed.main_program
 
 
-def _runs(launcher: Path, runner: Runner, job: Job) -> dict[str, TaskRun]:
+def _prepare(launcher: Path, platform: Platform, runner: Runner) -> BuiltIn:
+    """Adapt the copy of an app version to its emulator, and return its packages."""
+    config = launcher_config.of_app_version(launcher.parent)
+    if config.payload is None:
+        return BuiltIn({}, set())
+    archive = launcher.with_name(config.payload.name)
+    with work_folder() as work:
+        tree = work / "runtime"
+        contents.unpack(archive, tree)
+        if runner.emulator and qemu.move_loader(platform, tree):
+            packed = payload.pack(tree, "pymw_python", launcher.parent, platform, Progress(), level=1)
+            entry = replace(config.payload, name=packed.path.name, sha256=packed.sha256)
+            _configure(launcher, replace(config, payload=entry).text().encode("ascii"))
+        return contents.packages(tree, config)
+
+
+def _runs(launcher: Path, run_task: Callable[[], TaskRun]) -> dict[str, TaskRun]:
     """Return `TryOut.runs`. Raises CannotRunError if there is no Python at all."""
     config = launcher_config.of_app_version(launcher.parent)
     has_python = config.payload is not None and config.payload.python is not None
-    first = task.run(launcher, runner, job)
+    first = run_task()
     if not has_python and _NO_PYTHON in first.ended.stderr:
         raise CannotRunError("an embedded Python, because its launcher finds no suitable one here")
     if config.task_runtime:
@@ -102,7 +123,7 @@ def _runs(launcher: Path, runner: Runner, job: Job) -> dict[str, TaskRun]:
         return {EMBEDDED: first}
     other: Prefer = "embedded" if config.prefer == SYSTEM else "system"
     _configure(launcher, replace(config, prefer=other).text().encode("ascii"))
-    runs: dict[str, TaskRun] = {config.prefer: first, other: task.run(launcher, runner, job)}
+    runs: dict[str, TaskRun] = {config.prefer: first, other: run_task()}
     if runs[SYSTEM].is_embedded:
         del runs[SYSTEM]
     return runs

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pymw_platforms import Platform
 
+from pymw_packager.executables import elf
 from pymw_packager.try_out.process import Runner
 
 NAME = "QEMU"
@@ -17,6 +18,7 @@ _PROCESSORS = {"amd64": "x86_64", "i386": "i386", "arm64": "aarch64", "armhf": "
 # All of an ELF header's beginning counts, except the system's byte and the type's last bit.
 _MASK = b"\xff" * 7 + b"\0" + b"\xff" * 8 + b"\xfe\xff\xff\xff"
 _LITTLE_ENDIAN, _ELF_VERSION, _EXECUTABLE = 1, 1, 2
+_ARM_LOADER_ADDRESS = 4 << 20
 _REGISTER = """
 folder=/proc/sys/fs/binfmt_misc
 mount -t binfmt_misc binfmt_misc $folder && printf %s "$0" >$folder/register && exec "$@"
@@ -50,3 +52,16 @@ def runner(platform: Platform, emulator: Path) -> Runner:
     """Return the way to start a platform's programs in an emulator."""
     namespace = ["unshare", "--user", "--map-root-user", "--mount"]
     return Runner(NAME, [*namespace, "sh", "-c", _REGISTER, binfmt_rule(platform, emulator)])
+
+
+def move_loader(platform: Platform, tree: Path) -> bool:
+    """Keep QEMU from loading an unpacked runtime's loader over its Python; return whether it was changed.
+
+    On 32-bit ARM, newer QEMUs such as Debian 13's put the loader at an address that Debian's Python needs,
+    which no kernel does. They round it down to the loader's alignment, and take 0 for "anywhere".
+    """
+    loader = tree / "lib/ld.so"
+    if platform.debian_architecture != "armhf" or not loader.is_file():
+        return False
+    loader.write_bytes(elf.aligned(loader.read_bytes(), 2 * _ARM_LOADER_ADDRESS))
+    return True

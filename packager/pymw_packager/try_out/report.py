@@ -4,6 +4,7 @@ from pathlib import Path
 from typing import Any
 
 from pymw_packager.try_out import wine
+from pymw_packager.try_out.process import last_line
 from pymw_packager.try_out.pythons import EMBEDDED, RUNTIME, SYSTEM, TryOut
 from pymw_packager.try_out.task import TaskRun, unfinished
 
@@ -19,7 +20,10 @@ def lines(tried: TryOut) -> list[str]:
     if tried.need:
         return [f"{name}: not run, but its files are good", f"  It needs {tried.need}."]
     state = "failed" if tried.failures else "works"
-    text = [f"{name}: {state} {_place(tried)}"]
+    not_imported = {package: why for run in tried.runs.values() for package, why in run.not_imported.items()}
+    caveat = f", without {', '.join(sorted(not_imported))}" if not_imported else ""
+    text = [f"{name}: {state} {_place(tried)}{caveat}"]
+    text += [f"  {package} cannot be imported: {why}" for package, why in sorted(not_imported.items())]
     for kind, run in sorted(tried.runs.items()):
         if kind in tried.failures:
             text.append(f"  {_TITLES[kind]}: failed, with these last messages:")
@@ -45,6 +49,8 @@ def failures(tried: TryOut) -> list[str]:
 def _failure(kind: str, run: TaskRun) -> str:
     if run.succeeded:
         return f"the embedded Python does not work here, so the launcher took {run.executable}"
+    if run.ended.succeeded:  # the task has raised an exception
+        return f"the task failed for the {_TITLES[kind]}: {last_line(run.ended.stderr)}"
     return f"the task failed for the {_TITLES[kind]}, with exit status {run.ended.exit_status}"
 
 
@@ -83,5 +89,6 @@ def _run_facts(run: TaskRun) -> dict[str, Any]:
         "python": run.python,
         "executable": run.executable,
         "embedded": run.is_embedded,
+        "not_imported": run.not_imported,
         "stderr": run.ended.stderr,
     }

@@ -1,6 +1,7 @@
 """A temporary Windows in the installed Wine. The user's own prefix, desktop and menus are never touched."""
 
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -38,6 +39,7 @@ def windows(wine: str) -> Iterator[Runner]:
     with work_folder() as folder:
         environment = {name: value for name, value in os.environ.items() if name not in _UNWANTED_VARIABLES}
         environment |= variables(str(folder / "prefix"))
+        environment["WINEDLLOVERRIDES"] += ";winedbg.exe="  # after a crash, it would wait for the user
         # Wine links the user's folders into the prefix, and writes caches.
         environment |= dict.fromkeys(("HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME"), str(folder))
         runner = Runner(NAME, [wine], environment)
@@ -49,6 +51,12 @@ def windows(wine: str) -> Iterator[Runner]:
         finally:
             for option in ("--kill", "--wait"):
                 Runner(environment=environment).run([server, option], folder)
+
+
+def missing_function(stderr: str) -> str:
+    """Return the function of Windows for whose lack Wine has ended a program; "" if it has not."""
+    match = re.search(r"wine: .*unimplemented function ([^\s,]+)", stderr, re.IGNORECASE)
+    return match[1] if match else ""
 
 
 def _server_of(wine: str) -> str:

@@ -1,16 +1,40 @@
 """The oldest and the newest versions of packages that pyproject.toml allows run the main programs."""
 
 import os
+import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.version import Version
 
 from tests.support.soak import SOAKING
+
+if sys.version_info >= (3, 11):
+    import tomllib
+else:
+    import tomli as tomllib
 
 ROOT = Path(__file__).parent.parent
 MONTE_PI = ["monte_pi.py", "-n", "2", "-i"]
 PROGRAMS = [[*MONTE_PI, "multicore"], [*MONTE_PI, "generic"], ["demo.py"]]
+# Their first number counts years or releases. A limit would soon withhold security fixes and time zones.
+UNLIMITED = {"cryptography", "packaging", "tzdata", "wasmtime"}
+
+
+def test_no_untried_major_release_is_allowed_nor_its_preview():
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    extras = [
+        line for name, lines in project["optional-dependencies"].items() if name != "dev" for line in lines
+    ]
+    lock = (ROOT / "requirements.lock").read_text(encoding="utf-8")
+    for requirement in map(Requirement, project["dependencies"] + extras):
+        if requirement.name not in UNLIMITED:
+            tried = max(map(Version, re.findall(rf"^{requirement.name}==(\S+)", lock, re.MULTILINE)))
+            versions = [str(tried), f"{tried.major + 1}.0.dev1", f"{tried.major + 1}.0"]
+            assert list(requirement.specifier.filter(versions, prereleases=True)) == [str(tried)], requirement
 
 
 def run(*command, seconds):

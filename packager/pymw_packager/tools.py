@@ -3,6 +3,9 @@
 A tool that the running Python has at the pinned version is used as it is. Any other is installed into PyMW's
 cache on first use. `tool_pins/` has the versions and hashes of each tool and of what it needs; `scripts/lock`
 writes them.
+
+Pins must also serve Pythons that are newer than they are. Most tools' wheels suit every Python. The others
+are installed for SPARE_PYTHON if they have no wheel for the running one.
 """
 
 import csv
@@ -17,6 +20,8 @@ from collections.abc import Callable
 from pathlib import Path
 from types import ModuleType
 
+from packaging.specifiers import SpecifierSet
+
 from pymw_packager import cache, downloads
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
@@ -26,6 +31,12 @@ from pymw_packager.progress import PlainProgress
 from pymw_packager.temporary_folder import work_folder
 
 PINS = Path(__file__).with_name("tool_pins")
+SPARE_PYTHON = "3.14"  # PyMW has it for all 64-bit platforms
+# These have a wheel for each version of Python. In another one, PyYAML works without its compiled part, and
+# Sequoia needs a separate process.
+FOR_EACH_PYTHON = ("pyyaml", "pysequoia")
+_SPARE_OPTIONS = (f"--python-version={SPARE_PYTHON}", f"--abi=cp{SPARE_PYTHON.replace('.', '')}")
+_SPARE_MARK = "for-spare-python"  # a file in the tool's folder
 
 Say = Callable[[str], None]
 
@@ -85,6 +96,11 @@ def load(tool: str, module: str, say: Say | None = None) -> ModuleType:
     return importlib.import_module(module)
 
 
+def is_for_spare_python(tool: str) -> bool:
+    """Return whether only SPARE_PYTHON can import a tool's compiled parts."""
+    return (folder(tool) / _SPARE_MARK).exists()
+
+
 def _pins(tool: str) -> Path:
     return PINS / f"{tool}.txt"
 
@@ -101,8 +117,15 @@ def _distribution(tool: str, say: Say | None) -> importlib.metadata.Distribution
             with locked(place.parent):
                 _install(tool, place, say or PlainProgress().say)
     for cached in importlib.metadata.distributions(name=tool, path=[str(place)]):
+        if installed is not None and _supports_this_python(installed) and not _supports_this_python(cached):
+            return installed  # PyInstaller must know each version of Python
         return cached
     raise MissingToolError(f"{place} is damaged; remove this directory and try again.")
+
+
+def _supports_this_python(distribution: importlib.metadata.Distribution) -> bool:
+    versions = ",".join(distribution.metadata.get_all("Requires-Python") or ())
+    return ".".join(map(str, sys.version_info[:3])) in SpecifierSet(versions)
 
 
 def _install(tool: str, place: Path, say: Say) -> None:
@@ -111,16 +134,31 @@ def _install(tool: str, place: Path, say: Say) -> None:
     say(f"installing {tool} {version(tool)} into {place.parent}, once")
     with work_folder(place.parent) as work:
         target = work / "new"
-        exactly = ["--require-hashes", "--no-deps", "--only-binary=:all:", "--ignore-requires-python"]
         try:
-            pip.run(
-                ["install", *exactly, "--no-compile", f"--target={target}", f"--requirement={_pins(tool)}"],
-                f"{tool}, which this build needs, could not be installed",
-                {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
-            )
+            _install_for_a_python(tool, target)
         except NoWheelError as error:  # which callers would take for a package that the platform lacks
             raise _without_wheel(tool, error) from error
         cache.settle(target, place)
+
+
+def _install_for_a_python(tool: str, target: Path) -> None:
+    """Install a tool for the running Python, or else for SPARE_PYTHON."""
+    try:
+        _run_pip(tool, target)
+    except NoWheelError:  # also for a wheel that its makers have added since, whose hash is not pinned
+        if tool not in FOR_EACH_PYTHON:
+            raise
+        _run_pip(tool, target, *_SPARE_OPTIONS)
+        (target / _SPARE_MARK).touch()
+
+
+def _run_pip(tool: str, target: Path, *options: str) -> None:
+    exactly = ["--require-hashes", "--no-deps", "--only-binary=:all:", "--ignore-requires-python", *options]
+    pip.run(
+        ["install", *exactly, "--no-compile", f"--target={target}", f"--requirement={_pins(tool)}"],
+        f"{tool}, which this build needs, could not be installed",
+        {"PIP_CONSTRAINT": ""},  # the user's constraints are for the user's packages
+    )
 
 
 def _without_wheel(tool: str, error: NoWheelError) -> FetchError:

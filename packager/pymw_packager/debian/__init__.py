@@ -7,6 +7,7 @@ mirror          takes the newest version of each package from a mirror and the s
 index           reads one of these, and checks the hashes from `InRelease` to each package
 versions        compares Debian's versions
 releases        the pinned releases, and the check of their `InRelease`
+signature       checks an OpenPGP signature
 apt             this computer's apt, with its sources and keys
 deb_file        unpacks a package
 """

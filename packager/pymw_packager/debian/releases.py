@@ -11,9 +11,12 @@ from email.utils import parsedate_to_datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw_packager import tools
+from pymw_packager import subprocesses, tools
+from pymw_packager.debian import signature
 from pymw_packager.debian.source import fields_of
-from pymw_packager.errors import FormatError
+from pymw_packager.errors import FormatError, MissingToolError
+from pymw_packager.interpreters import library
+from pymw_packager.temporary_folder import work_folder
 
 KEYS = Path(__file__).with_name("keys")
 
@@ -93,10 +96,26 @@ def _signed_text(in_release: bytes, release: Release, say: Callable[[str], None]
     # OpenPGP's other forms may be compressed, so that a small file could fill the memory.
     if not in_release.startswith(b"-----BEGIN PGP SIGNED MESSAGE-----"):
         raise FormatError("it has no signature")
-    sequoia = tools.load("pysequoia", "pysequoia", say)
-    key = sequoia.Cert.from_bytes((KEYS / f"{release.codename}.asc").read_bytes())
+    key_file = KEYS / f"{release.codename}.asc"
     try:
-        verified = sequoia.verify(bytes=in_release, store=lambda key_ids: [key])
-    except (RuntimeError, OSError) as error:
-        raise FormatError(f"it has no valid signature of Debian's key for {release.codename}") from error
-    return str(verified.bytes, "utf-8")
+        text = signature.signed_text(tools.load("pysequoia", "pysequoia", say), key_file, in_release)
+    except MissingToolError:
+        if not tools.is_for_spare_python("pysequoia"):
+            raise
+        text = _in_spare_python(key_file, in_release)
+    if not text:
+        raise FormatError(f"it has no valid signature of Debian's key for {release.codename}")
+    return str(text, "utf-8")
+
+
+def _in_spare_python(key_file: Path, in_release: bytes) -> bytes:
+    """Return what `signature.signed_text` does, in a Python for which Sequoia has a wheel."""
+    python = library.compiler(tools.SPARE_PYTHON)
+    with work_folder() as work:
+        (work / "InRelease").write_bytes(in_release)
+        printed = subprocesses.run(
+            [python, "-I", "-B", signature.__file__, tools.folder("pysequoia"), key_file, work / "InRelease"],
+            MissingToolError,
+            f"Debian's signature cannot be checked in Python {tools.SPARE_PYTHON}",
+        )
+    return bytes.fromhex(printed)

@@ -85,6 +85,7 @@ def _freeze(work: Path, platform: Platform, pyinstaller: Path) -> Path:
         [sys.executable, "-m", "PyInstaller", *options, *places, *settings, *modules, *excluded, main],
         InterpreterError,
         "PyInstaller could not freeze the running Python",
+        remedy="; if this Python is newer than PyMW, run `pip install --upgrade pyinstaller`",
         environment={**os.environ, "PYTHONPATH": str(pyinstaller)},
         folder=work,  # the user's may have a `random.py`
     )

@@ -1,15 +1,20 @@
 """Tools that only builds need are installed into the cache on first use, pinned by hash."""
 
 import importlib.metadata
+import re
+import shutil
+import subprocess
 import sys
 import sysconfig
 from pathlib import Path
 
 import pytest
-from pymw_packager import tools
+from pymw_packager import cache, tools
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import sha256_of
+from pymw_packager.interpreters import library, pip
 
+from tests.packager.debian.small_mirror import SmallMirror
 from tests.packager.interpreters import small_wheels
 
 pytestmark = pytest.mark.moderate
@@ -67,3 +72,55 @@ def test_waiting_does_not_help_a_python_without_a_wheel(
         tools.folder("hammer")
     assert not caught.value.can_pass
     assert caught.value.concerns_all == is_free_threaded
+
+
+def test_the_user_s_tool_replaces_one_that_is_too_old_for_this_python(
+    pins: Path, wheels: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.unpack_archive(small_wheels.make(tmp_path, "hammer", "2.0"), tmp_path / "own", "zip")
+    monkeypatch.syspath_prepend(tmp_path / "own")
+    assert tools.folder("hammer") != tmp_path / "own"
+    too_old = small_wheels.make(wheels, "hammer", python="<3.10")
+    pins.write_text(f"hammer==1.0 --hash=sha256:{sha256_of(too_old)}\n")
+    assert tools.folder("hammer") == tmp_path / "own"
+
+
+@pytest.mark.slow
+def test_all_other_tools_have_wheels_for_future_pythons() -> None:
+    for tool in {file.stem for file in tools.PINS.iterdir()} - set(tools.FOR_EACH_PYTHON):
+        (installed,) = importlib.metadata.distributions(name=tool, path=[str(tools.folder(tool))])
+        assert re.search(r"Tag: (py3-none|cp3\d+-abi3)-", installed.read_text("WHEEL")), tool
+
+
+WITHOUT_OWN_WHEELS = """
+import pathlib, pytest, sys
+from pymw_packager import errors, tools
+from pymw_packager.debian import releases
+
+releases.KEYS = pathlib.Path.cwd()
+signed = pathlib.Path("dists/trixie/InRelease").read_bytes()
+assert releases.verified(signed, releases.DEBIAN_13, print).files
+with pytest.raises(errors.FormatError, match="no valid signature"):
+    releases.verified(signed.replace(b"2050", b"2051"), releases.DEBIAN_13, print)
+sys.path = [folder for folder in sys.path if "site-packages" not in folder]  # which has PyYAML
+assert tools.load("pyyaml", "yaml").safe_load("a: [1]") == {"a": [1]}
+assert all(map(tools.is_for_spare_python, tools.FOR_EACH_PYTHON))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.only_if(library.RUNNING != tools.SPARE_PYTHON, reason="the wheels must be for another Python")
+def test_tools_work_in_a_python_that_they_have_no_wheels_for(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "trixie.asc").write_text(str(SmallMirror(tmp_path).key.extract_certificate()))
+    files = [f"--requirement={tools.PINS / tool}.txt" for tool in tools.FOR_EACH_PYTHON]
+    options = ["--no-deps", f"--python-version={tools.SPARE_PYTHON}", f"--dest={tmp_path}"]
+    pip.run(["download", *options, *files], "no wheels", {"PIP_CONSTRAINT": ""})
+    library.compiler(tools.SPARE_PYTHON)
+    (tmp_path / "cache/pymw").mkdir(parents=True)
+    (tmp_path / "cache/pymw/pythons").symlink_to(cache.folder("pythons"))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
+    subprocess.run([sys.executable, "-c", WITHOUT_OWN_WHEELS], cwd=tmp_path, check=True, timeout=300)

@@ -15,7 +15,8 @@ from pymw_packager.debian import choice
 
 from tests.packager.interpreters import small_wheels
 from tests.support.require import require
-from tests.support.soak import more, only_soaking
+from tests.support.soak import more
+from tests.support.wine import as_installed
 
 pytestmark = pytest.mark.slow
 
@@ -123,13 +124,23 @@ def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(build_with, p
     assert re.search(f"system's Python: {RAN}", printed.out)
 
 
-@only_soaking("builds another app version, and sets up another Windows")
-def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(build_with, package):
-    require(shutil.which("wine"), "Wine")
-    build_with("windows_x86_64", "import ctypes; ctypes.CDLL('ucrtbase').cacosf()", helper="import absent")
+def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(
+    build_with, package, chroot, chroot_folder, monkeypatch
+):
+    build_with("windows_intelx86", "import ctypes; ctypes.CDLL('ucrtbase').crealf()", helper="import absent")
+    for name, value in as_installed(chroot, chroot_folder).items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setattr("tempfile.tempdir", None)
     printed = package("--try apps").out
     assert "works in Wine, without helper, wanted" in printed
-    assert "this Wine lacks ucrtbase.dll.cacosf" in printed and "No module named 'absent'" in printed
+    assert "this Wine lacks ucrtbase.dll.crealf" in printed and "No module named 'absent'" in printed
+
+
+def test_the_wasi_runtime_imports_its_numpy(package, packages, programs):
+    folder = packages.get(LINUX, "none", runtime="wasi", runtime_packages=("numpy",))
+    programs()
+    (facts,) = json.loads(package(f"--try {folder} --json").out)
+    assert "importing numpy" in facts["stderr"]
 
 
 def test_the_others_are_checked_and_say_what_they_need(package, programs):

@@ -7,20 +7,18 @@ from typing import Any
 from pymw_packager import tools
 from pymw_packager.interpreters import wheels
 from pymw_packager.interpreters.conda import channel
-from pymw_packager.interpreters.conda.targets import TARGETS, virtual_packages
+from pymw_packager.interpreters.conda.targets import (
+    CONSTRAINTS,
+    TARGETS,
+    is_used,
+    python_specs,
+    virtual_packages,
+)
 from pymw_packager.progress import PlainProgress
 
 MINORS = ("3.10", "3.11", "3.12", "3.13", "3.14")
 # These are pinned for the platforms for which conda-forge has them already.
 NEW_MINORS = ("3.15",)
-# ICU, which some builds of SQLite are linked to, is larger than all of Python.
-CONSTRAINTS = ("icu <0",)
-# fmt: off
-UNUSED = (
-    "_openmp_mutex", "ca-certificates", "kernel-headers_", "ld_impl_", "libedit", "libgcc-ng", "libnsl",
-    "ncurses", "python_abi", "readline", "tk", "tzdata", "ucrt",
-)
-# fmt: on
 # The 32-bit Windows Python of `wheels` takes only its standard library and these licences from here.
 LICENSED = ("openssl", "libffi", "bzip2", "libexpat", "liblzma")
 HEADING = "# Written by `python scripts/pin_pythons.py`: platform, Pythons, file, SHA-256.\n"
@@ -28,22 +26,16 @@ HEADING = "# Written by `python scripts/pin_pythons.py`: platform, Pythons, file
 
 async def _solve(rattler: Any, gateway: Any, sources: list[str], platform: str, python: str) -> list[Any]:
     """Return the records of the packages that a Python, such as ``3.11.*``, needs."""
-    subdir, system, more = TARGETS[platform]
+    subdir, system, _ = TARGETS[platform]
     records = await rattler.solve(
         sources,
-        [f"python {python}", *(spec.format(subdir=subdir) for spec in more)],
+        python_specs(platform, python),
         gateway=gateway,
         platforms=[subdir, "noarch"],
         virtual_packages=virtual_packages(rattler, system),
         constraints=CONSTRAINTS,
     )
-    # On Linux the program has all of CPython in it.
-    unused = (*UNUSED, "libpython") if "__linux" in system else UNUSED
-    return [
-        record
-        for record in records
-        if not record.name.normalized.startswith(unused) and record.name.normalized != "vc"
-    ]
+    return [record for record in records if is_used(platform, record.name.normalized)]
 
 
 async def _newest_build(gateway: Any, sources: list[str], release: str) -> Any:

@@ -32,6 +32,7 @@ class Downloader:
         uses_netrc: whether to send the logins of the user's `.netrc`. A login in a URL is always sent.
         proxy: its URL; None takes the one of the environment.
         timeout: the user's setting for the seconds of silence to wait for. It only counts above SILENCE.
+        only_https: whether to refuse plain HTTP, also after a redirect. Certificates are then always checked.
     """
 
     def __init__(
@@ -43,17 +44,29 @@ class Downloader:
         uses_netrc: bool = False,
         proxy: str | None = None,
         timeout: object = None,
+        only_https: bool = False,
     ) -> None:
         self._mirror = mirror
         self._logins = _netrc() if uses_netrc else None
         files = [*certificates, os.environ.get("REQUESTS_CA_BUNDLE", ""), os.environ.get("SSL_CERT_FILE", "")]
-        verify = _trusted(frozenset(filter(os.path.isfile, files))) if verifies else False
+        verify = _trusted(frozenset(filter(os.path.isfile, files))) if verifies or only_https else False
         silence = SILENCE
         with suppress(ValueError):
             silence = max(silence, float(str(timeout)))
         hide_own_requests()
         transport = proxies.Transport(proxy, verify=verify)
         self._http = httpx.Client(transport=transport, follow_redirects=True, timeout=silence)
+        if only_https:
+            self._http.event_hooks = {"request": [self._require_https]}
+
+    def _require_https(self, request: httpx.Request) -> None:
+        if request.url.scheme != "https":
+            refusal = FetchError(
+                f"{downloads.without_passwords(str(request.url))} is refused, because only HTTPS protects a "
+                f"file that is not pinned; name an HTTPS mirror {self._mirror}."
+            )
+            refusal.can_pass = False
+            raise refusal
 
     def close(self) -> None:
         """Close the connections."""

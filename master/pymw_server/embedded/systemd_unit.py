@@ -7,6 +7,8 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from pymw_packager.interpreters.conda import unpinned
+
 from pymw_server.embedded.settings import Settings
 
 _FIRST_FREE_PORT = 1024  # lower ports need a capability
@@ -47,6 +49,8 @@ def text(folder: Path, settings: Settings, port: int, options: Sequence[str] = (
     """
     capability = "CAP_NET_BIND_SERVICE" if port < _FIRST_FREE_PORT else ""
     command = [sys.executable, "-m", "pymw.project", "serve", str(folder), *options]
+    # A service has none of the user's environment variables.
+    permission = f" {unpinned.VARIABLE}=1" if unpinned.is_allowed() else ""
     return f"""\
 [Unit]
 Description=BOINC project {settings.name.replace("%", "%%")}
@@ -63,7 +67,7 @@ TimeoutStopSec=30
 LimitNOFILE=65536
 ReadWritePaths={_quoted(str(folder))}
 CacheDirectory=pymw
-Environment=XDG_CACHE_HOME=%C
+Environment=XDG_CACHE_HOME=%C{permission}
 AmbientCapabilities={capability}
 CapabilityBoundingSet={capability}
 {_HARDENING}

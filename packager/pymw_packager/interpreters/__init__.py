@@ -76,18 +76,20 @@ def build(
         better_source = _source_with(library.RUNNING, platform)
         progress(
             f"note: {platform.name} gets Python {runtime.minor}, but this is Python {library.RUNNING}: "
-            f"submit functions with portable=True, or build with --interpreter {better_source} for a "
+            f"submit functions with portable=True, or build with {better_source} for a "
             f"Python {library.RUNNING}"
         )
     return runtime
 
 
 def _source_with(minor: str, platform: Platform) -> str:
-    """Return the value of --interpreter that gives a platform the running Python's minor version."""
-    from pymw_packager.interpreters.conda import channel  # noqa: PLC0415  slow to import
+    """Return the option or variable that gives a platform the running Python's minor version."""
+    from pymw_packager.interpreters.conda import channel, unpinned  # noqa: PLC0415  slow to import
 
     if minor in channel.pinned(platform.name):
-        return "auto"
+        return "--interpreter auto"
+    if unpinned.may_exist(platform.name, minor) and not unpinned.is_allowed():
+        return f"the variable {unpinned.VARIABLE}=1"
     if platform.is_this_host():
-        return "freeze"
-    return "PATH"
+        return "--interpreter freeze"
+    return "--interpreter PATH"

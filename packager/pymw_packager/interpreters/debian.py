@@ -241,7 +241,8 @@ def _choose(source: Source, minor: str | None, own: str | None, platform: Platfo
         return minor
     raise InterpreterError(
         f"the package sources have Python {default} for {platform.name}, not {minor}; "
-        f"use --python-version {default}, or name an interpreter with --interpreter PATH."
+        f"use --python-version {default} and run your program with that Python, or name an interpreter with "
+        "--interpreter PATH."
     )
 
 

@@ -28,7 +28,7 @@ from pymw_packager import cache, subprocesses
 from pymw_packager.errors import InterpreterError
 from pymw_packager.files import raise_error
 from pymw_packager.interpreters import compact, contents, runtime
-from pymw_packager.interpreters.conda import channel, parts
+from pymw_packager.interpreters.conda import channel, parts, unpinned
 from pymw_packager.progress import PlainProgress
 
 # What a lean library has in the place of a module.
@@ -242,9 +242,11 @@ def compiler(minor: str) -> str:
     if minor == RUNNING:
         return sys.executable
     host = pymw_platforms.this_host()
-    if host and host.interpreter == "conda" and minor in channel.pinned(host.name):
-        fetched = parts.python(host, minor, PlainProgress().say)
-        return str(fetched.folder / fetched.executable)
+    if host and host.interpreter == "conda":
+        say = PlainProgress().say
+        if minor in channel.pinned(host.name) or unpinned.files(host.name, minor, say):
+            fetched = parts.python(host, minor, say)
+            return str(fetched.folder / fetched.executable)
     if python := shutil.which(f"python{minor}"):
         return python
     raise InterpreterError(

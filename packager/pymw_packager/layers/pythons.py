@@ -9,7 +9,7 @@ from pymw_platforms import Platform
 from pymw_packager import cache
 from pymw_packager.executables.missing_libraries import libraries_among
 from pymw_packager.interpreters import expected_libraries
-from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters.conda import channel, unpinned
 from pymw_packager.layers import archives, workshop
 from pymw_packager.layers.store import Layer
 from pymw_packager.progress import Progress
@@ -36,7 +36,9 @@ def layer(platform: Platform, minor: str, progress: Progress) -> PythonLayer:
         packed = archives.pack(members, work, archives.is_x86(platform), title, progress)
         return packed, {"version": runtime.version, "libraries": libraries_among(members, platform)}
 
-    key = cache.digest(["python with libraries", archives.FORMAT, __version__, platform.name, minor])
+    # Without the user's permission there are no such hashes, so the cache gives no unpinned Python either.
+    hashes = [pin.sha256 for pin in unpinned.files(platform.name, minor, progress.say)]
+    key = cache.digest(["python with libraries", archives.FORMAT, __version__, platform.name, minor, *hashes])
     packed, facts = workshop.made_once(key, pack)
     return PythonLayer(packed, facts["version"], facts["libraries"])
 

@@ -42,7 +42,17 @@ class Remedy:
             requests[name] = _request(wanted, name) if is_plain else str(requirement)
         if requests:
             words += ["--package", *sorted(requests.values())]
-        return without_passwords(f". To build them in: {self.command()} {shlex.join(words)}")
+        return without_passwords(
+            f"{self._obstacle()}. To build them in: {self.command()} {shlex.join(words)}"
+        )
+
+    def _obstacle(self) -> str:
+        """Return why the command would be refused, after a full stop; "" if it would not."""
+        from pymw_packager.interpreters import offer  # noqa: PLC0415  slow to import
+
+        changing = [target.platform for target in self.targets if target.minor != self.minor]
+        obstacle = offer.obstacle(changing, self.minor)
+        return f". {obstacle}" if obstacle else ""
 
 
 def warning(wanted: Wanted, target: Target, why: str, remedy: Remedy) -> str:

@@ -81,7 +81,7 @@ def test_a_version_that_is_not_pinned_is_one_sentence_naming_those_that_are(tmp_
 def test_a_newer_python_than_all_pinned_ones_gets_the_newest(monkeypatch: pytest.MonkeyPatch) -> None:
     windows = pymw_platforms.load("windows_intelx86")
     monkeypatch.setattr(parts, "sys", SimpleNamespace(version_info=SimpleNamespace(major=3, minor=15)))
-    assert (parts.usual_minor(LINUX), parts.usual_minor(windows)) == ("3.15", "3.14")
+    assert (parts.usual_minor(LINUX, quiet), parts.usual_minor(windows, quiet)) == ("3.15", "3.14")
 
 
 @pytest.mark.parametrize(

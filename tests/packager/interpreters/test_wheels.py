@@ -79,7 +79,9 @@ def test_the_same_inputs_make_the_same_bytes_wherever_they_are_made(
 
 def test_what_no_wheel_brings_is_one_sentence_and_leaves_nothing(tmp_path: Path) -> None:
     platform = pymw_platforms.load("windows_intelx86")
-    with pytest.raises(InterpreterError, match=r"has Python 3\.10, .* for win32, not 3\.8; choose one"):
+    with pytest.raises(
+        InterpreterError, match=r"has Python 3\.10, .* for windows_intelx86, not 3\.8; choose one"
+    ):
         interpreters.build(platform, "auto", "3.8", [], tmp_path / "runtime", lambda step: None)
     assert list(tmp_path.iterdir()) == []
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -26,6 +26,7 @@ from pymw.system import files
 
 FORMAT = 1
 ANY_CORES = 0
+_COMMONEST_PLATFORM = "x86_64-pc-linux-gnu"
 _KEY = re.compile("[0-9a-f]{64}")
 
 
@@ -65,7 +66,13 @@ class Shortage:
     text: str
 
 
-def shortage(function: str, needed: str, is_source: bool, pythons: Sequence[Pythons]) -> Shortage | None:
+def shortage(
+    function: str,
+    needed: str,
+    is_source: bool,
+    pythons: Sequence[Pythons],
+    get_targets: Callable[[], Sequence[Target]] = tuple,
+) -> Shortage | None:
     """Return what prevents a function from running; None if nothing does, or without any app version.
 
     Args:
@@ -73,6 +80,7 @@ def shortage(function: str, needed: str, is_source: bool, pythons: Sequence[Pyth
         needed: the versions under which it runs, such as "3.12".
         is_source: whether it is sent as source.
         pythons: of the app versions that volunteers get.
+        get_targets: returns these app versions, for the remedy; it may ask the server.
     """
     brought = sorted({each.embedded for each in pythons if each.embedded}, key=_number)
     if not pythons or any(bundle.accepts(needed, _number(version)) for version in brought):
@@ -80,14 +88,24 @@ def shortage(function: str, needed: str, is_source: bool, pythons: Sequence[Pyth
     certain = not any(_overlap(needed, each.found) for each in pythons)
     if not brought and not certain:  # these app versions were built to use the volunteers' own Pythons
         return None
-    oldest = "{}.{}".format(*bundle.check_python(needed)[0])
-    cure = f"build app versions with pymw-package and its option --python-version {oldest}"
+    cure = _cure(needed, [target.platform for target in get_targets()])
     if not is_source:
         cure += ", or send the function's source with portable=True"
     has = f"bring Python {' and '.join(brought)}" if brought else "bring no Python"
     who = "no volunteer can run it" if certain else "only volunteers who have installed one can run it"
     problem = f"{function} needs Python {needed}, and the project's app versions {has}"
-    return Shortage(certain, f"{problem}: {who}. To change that, {cure}")
+    return Shortage(certain, f"{problem}: {who}. {cure}")
+
+
+def _cure(needed: str, platforms: Sequence[str]) -> str:
+    """Return how these platforms get one of the needed Pythons."""
+    from pymw_packager.interpreters import offer  # noqa: PLC0415  slow to import
+
+    platforms = platforms or [_COMMONEST_PLATFORM]
+    suitable = (minor for minor in offer.minors(platforms[0]) if bundle.accepts(needed, _number(minor)))
+    minor = next(suitable, "{}.{}".format(*bundle.check_python(needed)[0]))
+    build = f"To change that, build app versions with pymw-package and its option --python-version {minor}"
+    return offer.obstacle(platforms, minor) or build
 
 
 def _number(version: str) -> tuple[int, ...]:

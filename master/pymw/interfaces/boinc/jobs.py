@@ -156,7 +156,9 @@ class Refusals:
         if bundle.digest in self._accepted:
             return None
         is_source = bundle.form == SOURCE
-        lack = project_facts.shortage(bundle.shown_name, bundle.python, is_source, self._backend.pythons())
+        lack = project_facts.shortage(
+            bundle.shown_name, bundle.python, is_source, self._backend.pythons(), self._backend.targets
+        )
         if lack is not None and lack.certain:
             return VersionMismatch(lack.text)
         self._accepted.add(bundle.digest)

@@ -25,7 +25,7 @@ def assemble(
 
     Args:
         platform: one of the five that conda-forge has.
-        minor: the requested version; None: the running Python's if it is pinned, else the newest.
+        minor: the requested version; None: the running Python's if it is available, else the newest.
         pip_arguments: pip's arguments that name packages for the tasks.
         tree: an empty folder.
         progress: called with each step, in a few words.
@@ -35,7 +35,7 @@ def assemble(
         InterpreterError: this version is not pinned.
         FetchError: a file cannot be fetched, or has the wrong hash.
     """
-    minor = minor or usual_minor(platform)
+    minor = minor or usual_minor(platform, progress)
     parts = Parts(platform, minor, progress)
     progress(f"taking Python {parts.version} for {platform.name} from conda-forge")
     parts.install(tree, lean=lean)

@@ -81,9 +81,10 @@ class Mirror:
     All downloads from conda-forge go through it, also the lists of packages for the solver.
     """
 
-    def __init__(self, say: Say) -> None:
+    def __init__(self, say: Say, *, only_https: bool = False) -> None:
         from pymw_packager.downloader import Downloader
 
+        self.only_https = only_https
         settings = conda_settings()
         self.addresses = addresses(settings, say)
         verify = os.environ.get("CONDA_SSL_VERIFY", settings.get("ssl_verify"))
@@ -92,6 +93,7 @@ class Mirror:
             certificates=[str(verify)],
             verifies=str(verify).lower() not in ("false", "no", "0", "<false>"),
             uses_netrc=True,
+            only_https=only_https,
             timeout=os.environ.get(
                 "CONDA_REMOTE_READ_TIMEOUT_SECS", settings.get("remote_read_timeout_secs")
             ),

@@ -20,8 +20,8 @@ from pymw_packager import cache, native_programs
 from pymw_packager.errors import FormatError, InterpreterError
 from pymw_packager.executables import elf, macho, pe
 from pymw_packager.files import error_context
-from pymw_packager.interpreters import contents, expected_libraries, runtime
-from pymw_packager.interpreters.conda import channel
+from pymw_packager.interpreters import contents, expected_libraries, offer, runtime
+from pymw_packager.interpreters.conda import channel, unpinned
 from pymw_packager.interpreters.expected_libraries import OPENMP
 from pymw_packager.interpreters.runtime import Runtime
 from pymw_packager.temporary_folder import work_folder
@@ -64,7 +64,7 @@ class Parts:
             InterpreterError: this version is not pinned.
             FetchError: a file cannot be fetched, or has the wrong hash.
         """
-        pins = _pins(platform, minor)
+        pins = _pins(platform, minor, say)
         self._platform, self._minor = platform, minor
         self.version = next(pin.version for pin in pins if pin.package == "python")
         self.glibc = channel.glibc_in(pins)
@@ -131,7 +131,7 @@ class Parts:
 
 def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtime:
     """Return a whole Python for a platform, in the cache: its library is plain sources. Raises as `Parts`."""
-    pins = _pins(platform, minor)
+    pins = _pins(platform, minor, say)
     version = next(pin.version for pin in pins if pin.package == "python")
     folder = cache.folder("pythons") / f"{platform.name}-{version}-{_key(pins)[:12]}"
     if not folder.is_dir():
@@ -148,23 +148,20 @@ def python(platform: Platform, minor: str, say: Callable[[str], None]) -> Runtim
     return Runtime(folder, platform.python, version)
 
 
-def usual_minor(platform: Platform) -> str:
-    """Return the minor version of the running Python, or the newest pinned one if that is not pinned yet."""
+def usual_minor(platform: Platform, say: Callable[[str], None]) -> str:
+    """Return the minor version of the running Python, or the newest pinned one if that is not available."""
     pinned = channel.pinned(platform.name)
     running = f"{sys.version_info.major}.{sys.version_info.minor}"
-    if running in pinned:
+    if running in pinned or unpinned.files(platform.name, running, say):
         return running
     return max(pinned, key=Version)
 
 
-def _pins(platform: Platform, minor: str) -> list[channel.Pin]:
-    pinned = channel.pinned(platform.name)
-    if minor not in pinned:
-        raise InterpreterError(
-            f"PyMW has Python {', '.join(pinned)} for {platform.name}, not {minor}; choose one with "
-            "--python-version, or name an interpreter with --interpreter PATH."
-        )
-    return pinned[minor]
+def _pins(platform: Platform, minor: str, say: Callable[[str], None]) -> list[channel.Pin]:
+    pins = channel.pinned(platform.name).get(minor) or unpinned.files(platform.name, minor, say)
+    if not pins:
+        raise InterpreterError(f"{offer.lack(platform.name, minor)}.")
+    return pins
 
 
 def _key(pins: list[channel.Pin]) -> str:

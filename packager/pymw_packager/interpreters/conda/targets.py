@@ -19,6 +19,27 @@ TARGETS: dict[str, tuple[str, dict[str, str], Sequence[str]]] = {
     "x86_64-apple-darwin": ("osx-64", {"__osx": "10.13", "__unix": "0"}, MACOS),
     "arm64-apple-darwin": ("osx-arm64", {"__osx": "11.0", "__unix": "0"}, MACOS),
 }
+# ICU, which some builds of SQLite are linked to, is larger than all of Python.
+CONSTRAINTS = ("icu <0",)
+# fmt: off
+UNUSED = (
+    "_openmp_mutex", "ca-certificates", "kernel-headers_", "ld_impl_", "libedit", "libgcc-ng", "libnsl",
+    "ncurses", "python_abi", "readline", "tk", "tzdata", "ucrt",
+)
+# fmt: on
+
+
+def python_specs(platform: str, python: str) -> list[str]:
+    """Return what the solver is asked for, for a runtime with a Python such as ``3.11.*``."""
+    subdir, _, more = TARGETS[platform]
+    return [f"python {python}", *(spec.format(subdir=subdir) for spec in more)]
+
+
+def is_used(platform: str, package: str) -> bool:
+    """Return whether a runtime needs a package of the solver's answer."""
+    # On Linux the program has all of CPython in it.
+    unused = (*UNUSED, "libpython") if "linux" in platform else UNUSED
+    return not package.startswith(unused) and package != "vc"
 
 
 def virtual_packages(rattler: Any, system: Mapping[str, str]) -> list[Any]:

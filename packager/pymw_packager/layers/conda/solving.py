@@ -64,23 +64,36 @@ def _solved(
     key = cache.digest(["conda", platform.name, *specs, "constraints", *constraints])
     if remembered := store.recall(key):
         return [Pin(*pin) for pin in remembered]
-    rattler = tools.load("py-rattler", "rattler", say)
-    errors = import_module("rattler.exceptions")
     subdir, system, _ = targets.TARGETS[platform.name]
     if "__glibc" in system:
         system = {**system, "__glibc": _GLIBC}
     say(f"choosing conda's packages for {platform.name}")
-    with outage.watching(), workshop.folder() as work, channel.Mirror(say) as mirror:
+    with outage.watching(), channel.Mirror(say) as mirror:
+        pins = solution(mirror, subdir, system, specs, constraints, say)
+    store.remember(key, pins)
+    return pins
+
+
+def solution(
+    mirror: channel.Mirror,
+    subdir: str,
+    system: Mapping[str, str],
+    specs: Sequence[str],
+    constraints: Sequence[str],
+    say: Say,
+) -> list[Pin]:
+    """Return the solver's choice among a mirror's archives. Raises as `archives`."""
+    rattler = tools.load("py-rattler", "rattler", say)
+    errors = import_module("rattler.exceptions")
+    with workshop.folder() as work:
         lists = {name: _package_list(mirror, name, work) for name in (subdir, "noarch")}
         try:
             with ThreadPoolExecutor(1) as thread:  # a notebook's own event loop is running in this one
-                pins = thread.submit(_solve, rattler, lists, specs, constraints, system).result()
+                return thread.submit(_solve, rattler, lists, specs, constraints, system).result()
         except errors.InvalidMatchSpecError as error:
             raise UsageError(f"{' '.join(specs)}: {_reason(error)}.") from error
         except errors.SolverError as error:
             raise NoWheelError(_reason(error)) from error
-    store.remember(key, pins)
-    return pins
 
 
 def _solve(
@@ -111,7 +124,8 @@ def _solve(
 def _package_list(mirror: channel.Mirror, subdir: str, work: Path) -> Path:
     """Write the channel's `repodata.json` of a subdir into a folder. It is cached in compressed form."""
     file = work / f"{subdir}.json"
-    cached = store.folder() / f"{cache.digest([*mirror.addresses, subdir])}.json.zst"
+    key = cache.digest([*mirror.addresses, subdir, str(mirror.only_https)])
+    cached = store.folder() / f"{key}.json.zst"
     if not cached.exists() or not 0 <= time.time() - cached.stat().st_mtime < _FRESH_SECONDS:
         try:
             mirror.save(f"{subdir}/repodata.json.zst", file)

@@ -12,6 +12,8 @@ import pytest
 from pymw.tasks import task_keys
 from pymw_packager import app_version, cli, native_programs, payload, worker_archive
 from pymw_packager.debian import choice
+from pymw_packager.try_out import contents
+from pymw_platforms import BROWSER
 
 from tests.packager.interpreters import small_wheels
 from tests.support.require import require
@@ -98,49 +100,46 @@ def test_qemu_runs_another_processors_programs(interpreter, pythons, package, pa
 
 
 @pytest.fixture
-def build_with(package, tmp_path, monkeypatch):
-    """A function that builds `wanted`, which needs `helper`, into an app version. It takes their code."""
+def broken(tmp_path, monkeypatch):
+    """The wheel of a package that cannot be imported. Builds compress quickly."""
     monkeypatch.setattr(payload, "LEVEL", 1)
-
-    def build(platform, wanted, helper=""):
-        wheels = [
-            small_wheels.make(tmp_path, "wanted", needs=["helper"], files={"wanted/__init__.py": wanted}),
-            small_wheels.make(tmp_path, "helper", files={"helper/__init__.py": helper}),
-        ]
-        package(f"--platform {platform} --package {wheels[0]} {wheels[1]}")
-
-    return build
+    return small_wheels.make(tmp_path, "broken", files={"broken/__init__.py": "import absent"})
 
 
 @pytest.mark.only_if(KERNEL >= (6, 7), reason="earlier kernels let only root register an emulator")
-def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(build_with, package, programs):
-    build_with(ARM_32, "import absent")
+def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(broken, package, programs):
+    package(f"--platform {ARM_32} --package {broken}")
     (emulators,) = choice.for_client("amd64", print).fetch(["qemu-user"])
     extract = f"dpkg-deb --fsys-tarfile {emulators} | tar x --occurrence --strip=2 ./usr/bin/qemu-arm"
     subprocess.run(extract, shell=True, check=True, timeout=300)
     programs("unshare", "sh", "mount")
     printed = package("--try apps", status=1)
-    assert "wanted cannot be imported (ModuleNotFoundError: No module named 'absent')" in printed.err
+    assert "broken cannot be imported (ModuleNotFoundError: No module named 'absent')" in printed.err
     assert re.search(f"system's Python: {RAN}", printed.out)
 
 
 def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(
-    build_with, package, chroot, chroot_folder, monkeypatch
+    broken, package, chroot, chroot_folder, monkeypatch
 ):
-    build_with("windows_intelx86", "import ctypes; ctypes.CDLL('ucrtbase').crealf()", helper="import absent")
+    wanted = small_wheels.make(broken.parent, "wanted", needs=["broken"])
+    package(f"--platform windows_intelx86 --package {wanted} {broken} numpy==2.2.6")
     for name, value in as_installed(chroot, chroot_folder).items():
         monkeypatch.setenv(name, value)
     monkeypatch.setattr("tempfile.tempdir", None)
     printed = package("--try apps").out
-    assert "works in Wine, without helper, wanted" in printed
+    assert "works in Wine, without broken, numpy" in printed
     assert "this Wine lacks ucrtbase.dll.crealf" in printed and "No module named 'absent'" in printed
 
 
-def test_the_wasi_runtime_imports_its_numpy(package, packages, programs):
-    folder = packages.get(LINUX, "none", runtime="wasi", runtime_packages=("numpy",))
+def test_the_wasi_runtime_must_import_its_numpy(package, packages, programs, tmp_path, monkeypatch):
+    """A runtime with numpy takes minutes to compile, except for browsers. So a plain one gets their list."""
+    for_browsers = packages.get(BROWSER, "none", runtime="wasi", runtime_packages=("numpy",))
+    folder = packages.get(LINUX, "none", runtime="wasi")
     programs()
-    (facts,) = json.loads(package(f"--try {folder} --json").out)
-    assert "importing numpy" in facts["stderr"]
+    package(f"--try {folder}")
+    (archive,) = for_browsers.glob("*.tar.gz")
+    monkeypatch.setattr(contents, "unpack", lambda _, tree, real=contents.unpack: real(archive, tree))
+    assert "numpy cannot be imported" in package(f"--try {folder}", status=1).err
 
 
 def test_the_others_are_checked_and_say_what_they_need(package, programs):

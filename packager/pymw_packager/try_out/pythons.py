@@ -27,6 +27,7 @@ from pymw_packager.try_out.runners import Runners
 from pymw_packager.try_out.task import TaskRun
 
 EMBEDDED, SYSTEM, RUNTIME = "embedded", "system", "runtime"
+_NO_PACKAGES = BuiltIn({}, set())
 _NO_PYTHON = "failed to find a Python"  # the launcher's words
 
 
@@ -74,7 +75,7 @@ def try_out(folder: Path, runners: Runners, keys: Keys, progress: Progress) -> T
             launcher = _copy(folder, work)
             runner = runners.for_launcher(platform, launcher)
             packages = _prepare(launcher, platform, runner)
-            runs = _runs(launcher, partial(task.run, launcher, runner, key, packages))
+            runs = _runs(launcher, partial(task.run, launcher, runner, key), packages)
             return TryOut(verdict, emulator=runner.emulator, runs=runs)
     except CannotRunError as error:
         return TryOut(verdict, need=str(error))
@@ -96,7 +97,7 @@ def _prepare(launcher: Path, platform: Platform, runner: Runner) -> BuiltIn:
     """Adapt the copy of an app version to its emulator, and return its packages."""
     config = launcher_config.of_app_version(launcher.parent)
     if config.payload is None:
-        return BuiltIn({}, set())
+        return _NO_PACKAGES
     archive = launcher.with_name(config.payload.name)
     with work_folder() as work:
         tree = work / "runtime"
@@ -108,22 +109,23 @@ def _prepare(launcher: Path, platform: Platform, runner: Runner) -> BuiltIn:
         return contents.packages(tree, config)
 
 
-def _runs(launcher: Path, run_task: Callable[[], TaskRun]) -> dict[str, TaskRun]:
+def _runs(launcher: Path, run_task: Callable[[BuiltIn], TaskRun], packages: BuiltIn) -> dict[str, TaskRun]:
     """Return `TryOut.runs`. Raises CannotRunError if there is no Python at all."""
     config = launcher_config.of_app_version(launcher.parent)
     has_python = config.payload is not None and config.payload.python is not None
-    first = run_task()
+    to_import = {EMBEDDED: packages, SYSTEM: _NO_PACKAGES}
+    first = run_task(packages if config.task_runtime else to_import[config.prefer])
     if not has_python and _NO_PYTHON in first.ended.stderr:
         raise CannotRunError("an embedded Python, because its launcher finds no suitable one here")
     if config.task_runtime:
         return {RUNTIME: first}
     if not has_python:
         return {SYSTEM: first}
-    if config.prefer == SYSTEM and first.is_embedded:  # the search has found nothing
+    if config.prefer == SYSTEM and first.is_embedded and not packages.modules:  # the search has found nothing
         return {EMBEDDED: first}
     other: Prefer = "embedded" if config.prefer == SYSTEM else "system"
     _configure(launcher, replace(config, prefer=other).text().encode("ascii"))
-    runs: dict[str, TaskRun] = {config.prefer: first, other: run_task()}
+    runs: dict[str, TaskRun] = {config.prefer: first, other: run_task(to_import[other])}
     if runs[SYSTEM].is_embedded:
         del runs[SYSTEM]
     return runs

@@ -56,46 +56,39 @@ SERVERS = """\
 ## Stock BOINC servers
 
 [These tests of a real server](testing.md) ran on servers that were compiled from BOINC's sources, with
-Apache, PHP 8.2 and MariaDB. The clients were Linux clients.
+Apache, PHP 8.2 and MariaDB. A 64-bit and a 32-bit Linux client were attached, or only the first for `--cores`
+and `--gpu`. BOINC's example application got work on the same project.
 
-**PyMW 1.6.0 has been tried only on BOINC's release 1.6.2**, on 2026-12-31. All of this worked:
+Each cell names the last release of PyMW that was tried on that server, and each trial worked. An empty cell
+was not tried. PyMW 1.2.0 ran on 2026-12-27, and 1.6.0 on 2026-12-31.
 
-* By directory and by URL: values and exceptions, a quorum, a task that dies everywhere, cancelling, a killed
-  program that finds its jobs again, a task that brings numpy, and a run whose program leaves and comes back.
-* `pymw_setup` and its check, `monte_pi.py`, and a new app version that takes over from the old one.
-* An app version of 1.5.0, an upgrade that keeps its packages, and a code signing key that is offline.
-* The remedy for a transitioner that exits with "Duplicate entry".
-* Agreement within a tolerance, and `--gpu` on a GPU that software simulates.
-* Everything in the table below.
-
-On the same release, the wasi runtime with a quorum last ran with PyMW 1.5.0. These last ran with 1.4.0: large
-data, turns between two programs with packages, and an upgrade from 1.3.0 while tasks were unfinished.
-
-**PyMW 1.2.0 was tried on three releases and on BOINC's development version**, on 2026-12-27. BOINC's example
-application got work on the same project during the tests. A 64-bit and a 32-bit client were attached, except
-for `--cores` and `--gpu`, which had one 64-bit client.
-
-| what was tried | 1.2.1 | 1.4.7 | 1.6.2 | commit `c5c6cb79` |
+| what was tried | BOINC 1.2.1 | BOINC 1.4.7 | BOINC 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- | --- |
-| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | works | works | works | works |
-| a task brings numpy, by directory and by URL | works | works | works | works |
-| two programs use different versions of numpy at once | works | works | works | works |
-| each client gets the packages for its platform | works | works | works | works |
-| 300 tasks that fit no computer delay no others | works | works | works | works |
-| PyMW reports a full feeder, and cancelling frees it | works | works | works | works |
-| PyMW reports a failing scheduler and a lost plan class | works | works | works | works |
-| two platforms check a task that needs packages | not tried | works | works | works |
-| packages with `--cores`, messages and a restarted run | not tried | works | works | works |
-| packages with `--gpu`, on a GPU that software simulates | not tried | works | works | works |
-| an upgrade from PyMW 1.1.0 while tasks are unfinished | not tried | works | works | works |
+| `monte_pi.py` runs, and `pymw_setup --check` finds no fault | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| a task brings numpy, by directory and by URL | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| two programs use different versions of numpy at once | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| each client gets the packages for its platform | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| 300 tasks that fit no computer delay no others | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| PyMW reports a full feeder, and cancelling frees it | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| PyMW reports a failing scheduler and a lost plan class | 1.2.0 | 1.2.0 | 1.6.0 | 1.2.0 |
+| two platforms check a task that needs packages | | 1.2.0 | 1.6.0 | 1.2.0 |
+| packages with `--cores`, messages and a restarted run | | 1.2.0 | 1.6.0 | 1.2.0 |
+| packages with `--gpu`, on a GPU that software simulates | | 1.2.0 | 1.6.0 | 1.2.0 |
+| an upgrade from PyMW 1.1.0 while tasks are unfinished | | 1.2.0 | 1.6.0 | 1.2.0 |
+| by directory and URL: values, exceptions, a quorum, a task that always dies, cancelling | | | 1.6.0 | |
+| by directory and URL: a program is killed or leaves, and finds its jobs again | | | 1.6.0 | |
+| a new app version takes over from the old one; one of 1.5.0 still works | | | 1.6.0 | |
+| an upgrade keeps its packages; the code signing key is offline | | | 1.6.0 | |
+| the remedy for a transitioner that exits with "Duplicate entry" | | | 1.6.0 | |
+| agreement within a tolerance | | | 1.6.0 | |
+| the wasi runtime with a quorum | | | 1.5.0 | |
+| large data; turns between two programs with packages | | | 1.4.0 | |
+| an upgrade from PyMW 1.3.0 while tasks are unfinished | | | 1.4.0 | |
+| an upgrade repairs a scheduler that crashes on the variants of PyMW 1.1.0 | | | 1.2.0 | |
 
 Release 1.2.1 was written for PHP 7, and cannot send results by URL without the function
 `get_magic_quotes_gpc`, which PHP 8 lacks. For these tests, PHP was given that function. PHP 7 itself was
 not tried.
-
-On 1.6.2, the scheduler was also made to crash on [the variants of PyMW
-1.1.0](../owners/upgrading.md#further-steps-for-earlier-releases). `pymw_setup --check` reported it, the
-upgrade repaired it, and all tasks returned their values.
 """
 # Each table: its heading, what it is about, and its columns.
 TABLES = {

@@ -51,9 +51,7 @@ def _print_for_scripts(project: Project) -> None:
     print(f"{project.folder}: the project {project.settings.name}")
     print(f"serve it with: pymw project serve {typed(project.folder)}")
     print(f"to choose platforms yourself, first package with: {project.packaging_command()}")
-    print(
-        "  (you rarely need that: serve builds for each platform itself, but no longer after your own build)"
-    )
+    print("  (you rarely need that: serve builds for each platform that you have not built yourself)")
     attach = f"boinccmd --project_attach {project.settings.url}"
     # Scripts written for earlier versions read their key from the first line of this form.
     print(f"your own computers attach with your secret key: {attach} {project.owner_key()}")

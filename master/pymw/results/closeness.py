@@ -26,6 +26,7 @@ _FRAME, _SERIES = "pymw_worker.tables.frame", "pymw_worker.tables.series"
 
 # What counts as rounding, by the bytes of a float. An hour is 2e-6 of a timestamp, and must not pass.
 _ROUNDING = {2: Close(1e-2, 1e-3), 4: Close(1e-4, 1e-5), 8: Close(1e-7, 1e-9)}
+_BRACKETS: dict[type, Iterable[str]] = {tuple: "()", list: "[]", deque: "[]"}
 _SORTED_BY = 10_000  # characters of an element of a set
 
 # Formats for the steps from a value to its parts.
@@ -293,11 +294,10 @@ def _pieces(value: Any, length: int, depth: int) -> Iterator[str]:
     elif isinstance(value, _ARRAYS):
         value = numpy.asarray(value).flat[:length].tolist() if value.ndim else value.item()
     if isinstance(value, (*_SEQUENCES, *_MAPPINGS, set, frozenset)):
-        opening, closing = (
-            "()" if isinstance(value, tuple) else "[]" if isinstance(value, _SEQUENCES) else "{}"
-        )
+        opening, closing = _BRACKETS.get(type(value), "{}")
+        elements: Any = value if depth else ()
         yield opening
-        for position, element in enumerate(value if depth else ()):
+        for position, element in enumerate(elements):
             yield ", " if position else ""
             yield from _pieces(element, length, depth - 1)
             if isinstance(value, _MAPPINGS):

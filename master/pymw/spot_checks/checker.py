@@ -85,7 +85,8 @@ class Checker:
             ):
                 if not self._wait(Rank.FIRST, 0):
                     self._warnings.warn(
-                        "waiting for the first spot check of each function and platform: Ctrl-C skips that"
+                        "waiting for the first spot check of each function and platform: Ctrl-C skips that",
+                        show=doubts.log,
                     )
                 self._wait(Rank.FIRST, None)  # each check has a time limit
         finally:
@@ -104,14 +105,15 @@ class Checker:
             return self._change.wait_for(is_done, timeout)
 
     def _report_once(self) -> None:
+        """Show the summary, even if logging is muted: silence would look like agreement."""
         with self._lock:  # so that the program cannot end while another thread is still writing the line
             if self._has_reported:
                 return
             self._has_reported = True
             if self._sampler.returned:
-                log.warning("%s", self._save_summary())
+                doubts.log(self._save_summary())
             else:  # the run keeps the line of the start that has collected its values
-                log.warning("Spot checks: no new value has arrived, so none was checked.")
+                doubts.log("Spot checks: no new value has arrived, so none was checked.")
 
     def _save_summary(self) -> str:
         with self._lock:

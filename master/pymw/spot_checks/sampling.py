@@ -98,7 +98,8 @@ class Sample:
         with suppress(Exception):
             self.data = end.data or values.dumps(value, restore=False)
         large = {*self.bundle.blobs, *blobs.of(self.call), *getattr(self.bundle.bound, "blobs", ())}
-        self.size = len(self.data) + len(self.call) + len(self.bundle.data) + sum(blob.size for blob in large)
+        self.size: int = len(self.data) + len(self.call) + len(self.bundle.data)
+        self.size += sum(blob.size for blob in large)
 
 
 def values_in(form: str, value: Any) -> dict[int, Any]:

@@ -82,9 +82,23 @@ class Replacer:
                 return
             try:
                 for old, new in packer.better_jobs():
-                    self._submitter.replace(old, new, "its number of calls has turned out wrong")
+                    self._resize(old, new)
             except (PyMWError, OSError) as error:
                 log.info("waiting jobs cannot be replaced by better ones now: %s", error)
+
+    def _resize(self, old: list[Job], new: list[Job]) -> None:
+        """Replace jobs, except those that computers have taken since the last look: their calls may run."""
+        taken = self._backend.working([job.name for job in old])
+        begun = {call for job in old if job.name in taken for call in job.open_calls()}
+        remaining = []
+        for job in new:
+            if begun.isdisjoint(job.open_calls()):
+                remaining.append(job)
+            elif calls := [call for call in job.open_calls() if call not in begun]:
+                remaining += self._jobs_for(calls)
+        if remaining:
+            waiting = [job for job in old if job.name not in taken]
+            self._submitter.replace(waiting, remaining, "its number of calls has turned out wrong")
 
     def copy_overdue(self, most: int) -> None:
         """Keep up to `most` copies of each overdue job on a stock server."""
@@ -202,7 +216,10 @@ class Replacer:
 
     def _remade(self, job: Job) -> list[Job]:
         """Return new jobs with the calls of an old one."""
-        packer, calls = self._interface.packer, job.open_calls()
+        return self._jobs_for(job.open_calls())
+
+    def _jobs_for(self, calls: list[Task]) -> list[Job]:
+        packer = self._interface.packer
         return list(map(Job.own, calls)) if packer is None else packer.jobs_for(calls)
 
     def _copy_of(self, task: Task) -> protocol.Job | None:

@@ -18,6 +18,7 @@ from pymw_worker.formats import arguments, container, log, outcome, parts
 from pymw_worker.pickling import values
 
 RAISING = 106  # the call with this argument raises ValueError
+PARTS = ["plain", "repeated", "overlapping", "damaged", "after half of itself"]
 _FAILURE = ("ValueError", "no sample", None)
 
 
@@ -39,6 +40,7 @@ class Workunit:
     Attributes:
         calls: The argument of each.
         tokens: The values of its first calls, as far as they are computed.
+        records: The same calls, as far as they were sent in parts.
     """
 
     job: Job
@@ -48,6 +50,7 @@ class Workunit:
     is_taken: bool = False
     end: FinishedJob | None = None
     tokens: list[Token] = field(default_factory=list)
+    records: list[parts.Record] = field(default_factory=list)
     pieces: list[Piece] = field(default_factory=list)
 
     @property
@@ -94,19 +97,38 @@ class MemoryProject(Backend):
     def unsent(self) -> list[Workunit]:
         return [each for each in self.open_jobs() if not each.is_taken]
 
-    def deliver_call(self, workunit: Workunit) -> None:
-        """Compute a job's next call, and send it as a part, if the job allows that."""
+    def deliver_call(self, workunit: Workunit, part: str = "plain") -> list[int]:
+        """Compute a job's next call, and send it as one of the PARTS, if the job allows that.
+
+        Returns the arguments of the calls whose values are lost.
+        """
         workunit.is_taken = True
         self.begun.add(workunit)
         if not workunit.job.in_parts or len(workunit.open_calls) < 2:
-            return
+            return []
         first, x = len(workunit.tokens), workunit.open_calls[0]
         record = parts.Record(parts.VALUE, values.dumps(self._compute(workunit, x)))
         if x == RAISING:
             record = parts.Record(parts.FAILURE, values.dumps((*_FAILURE, "")))
-        data = parts.Part(first, [record], log.read(log.pack({}, b"", b""))).pack()
-        number = next(self._serials)
-        workunit.pieces.append(Piece(workunit.job.name, number, f"part{number}", True, 1, data))
+        workunit.records.append(record)
+        if part == "overlapping":
+            first = max(0, first - 2)
+        data = parts.Part(first, workunit.records[first:], log.read(log.pack({}, b"", b""))).pack()
+        if part == "damaged":
+            self._send(workunit, data[:-1] + bytes([data[-1] ^ 1]))
+            return [x]
+        if part == "after half of itself":
+            self._send(workunit, data, is_cut_off=True)
+        if part == "repeated":
+            self._send(workunit, data)
+        self._send(workunit, data)
+        return []
+
+    def _send(self, workunit: Workunit, data: bytes, is_cut_off: bool = False) -> None:
+        job, name, half = workunit.job.name, f"part{next(self._serials)}", len(data) // 2
+        workunit.pieces.append(Piece(job, next(self._serials), name, False, 1, data[:half]))
+        if not is_cut_off:
+            workunit.pieces.append(Piece(job, next(self._serials), name, True, 1, data[half:]))
 
     def finish(self, workunit: Workunit) -> None:
         first, calls = len(workunit.tokens), workunit.open_calls

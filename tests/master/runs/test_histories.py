@@ -29,7 +29,7 @@ from pymw.boinc.protocol.backend import Unreachable
 from pymw.errors import RunError
 
 from tests.master.runs.lockstep import PROMISE, REUSES, WITHDRAWN, Lockstep, draw
-from tests.master.runs.memory_project import RAISING, Killed, Token
+from tests.master.runs.memory_project import PARTS, RAISING, Killed, Token
 from tests.support.soak import SOAKING, rounds
 
 pytestmark = pytest.mark.slow
@@ -38,11 +38,13 @@ MAPS = [range(16), range(104, RAISING + 1), range(200, 204)]
 maps = st.sampled_from(MAPS)
 EXITS = ["break", "ctrl-c", "typo", "caught in the body", "ctrl-c while waiting", "error while waiting"]
 ENDS = ["ctrl-c", "typo", "close", "finally", "finally after ctrl-c", "exit", "kill", "full disk"]
+parts = st.lists(st.sampled_from(PARTS), min_size=1, max_size=3)
 restarts = st.builds(
     SimpleNamespace,
     last_loop=st.sampled_from([None, "break", "ctrl-c", "typo"]),
     end=st.sampled_from(ENDS),
     jobs=st.sampled_from([0, 2, None]),
+    parts=parts,
     deletes_files=st.booleans(),
     memory=st.sampled_from([3e8, 2e8]),
     kind=st.sampled_from([pymw.Master, pymw.Executor]),
@@ -311,7 +313,7 @@ class History(RuleBasedStateMachine):
         self.model.promise(set(self.model.places()))
         self.model.maybe_promised.update(x for job in self.project.workunits.values() for x in job.calls)
         self.project.finish_next(how.jobs)
-        self.volunteer("deliver", 0)
+        self.volunteer("deliver", 0, how.parts)
         if how.deletes_files:
             self.delete_files()
         self.start(how.memory, how.kind)
@@ -386,13 +388,19 @@ class History(RuleBasedStateMachine):
         self.world.clock.sleep(seconds)
         getattr(self.world, thread)()
 
-    @rule(action=st.sampled_from(["finish", "deliver", "lose"]), which=st.sampled_from([0, -1, -2, -3]))
-    def volunteer(self, action, which):
+    @rule(
+        action=st.sampled_from(["finish", "deliver", "lose"]),
+        which=st.sampled_from([0, -1, -2, -3]),
+        parts=parts,
+    )
+    def volunteer(self, action, which, parts):
         for job in self.project.open_jobs()[which:][:1]:
             if action == "finish":
                 self.project.finish(job)
             else:
-                self.project.deliver_call(job)
+                for part in parts:
+                    lost = self.project.deliver_call(job, part)
+                    self.model.written_off.update((job, x) for x in lost)
                 job.is_taken = action != "lose"
 
     @rule(calls=maps, arrives=st.booleans())
@@ -458,6 +466,21 @@ class History(RuleBasedStateMachine):
 
 def throw(error):
     raise error
+
+
+def test_a_job_that_has_just_started_is_not_replaced_for_its_size():
+    history = History()
+    try:
+        history.start()
+        history.map(MAPS[0])
+        history.wait()
+        started = history.project.open_jobs()[-2]
+        history.project.deliver_call(started)
+        history.project.finish(history.project.open_jobs()[-3])
+        history.wait()
+        assert started.end is None and max(len(job.calls) for job in history.project.open_jobs()) > 1
+    finally:
+        history.teardown()
 
 
 def test_the_rules_hold_in_every_history(monkeypatch):

@@ -225,3 +225,29 @@ def test_a_study_says_when_it_has_used_the_job_of_another(node: Computer) -> Non
         assert len(doubts) == 3, program.said()
         assert sum("the program's /scratch/newer/gmx" in line for line in doubts) == 2
         assert sum("variable DATASET" in line for line in doubts) == 1
+
+
+CRASHING = """
+import json, os, time
+import lab
+
+def draw(number):
+    if number in (100, 140):
+        os.abort()
+    time.sleep(0.05)
+    value = os.urandom(8).hex()
+    with open(f"{number}.txt", "a") as file:
+        file.write(value)
+    return value
+
+with lab.master(run="crashing", shared_disk=True) as master:
+    values = list(master.map(draw, range(160), errors="return"))
+print("value", json.dumps([each if isinstance(each, str) else None for each in values]))
+"""
+
+
+def test_the_calls_beside_a_crash_run_once_and_agree_with_their_files(node: Computer) -> None:
+    node.put("crashing.py", CRASHING.encode())
+    values = value_of(start(node, "sbatch join.sh && mkdir draws && cd draws && python ../crashing.py"))
+    files = {int(path.stem): path.read_text() for path in (node.root / "ada/draws").glob("*.txt")}
+    assert len(files) == 158 and values == [files.get(number) for number in range(160)]

@@ -181,6 +181,7 @@ def test_a_job_with_a_range_continues_from_its_checkpoint(carriers, project):
 
 
 @pytest.mark.parametrize(("is_guest", "keep"), [(False, ""), (False, "first"), (True, ""), (True, "first")])
+@pytest.mark.slow
 def test_no_call_runs_again_after_a_crash(carriers, is_guest, keep):
     calls = ["0", "note('a')", "note('b') + 1", "os.abort()", "note('c')", "os._exit(0)", "note('d')"]
     if is_guest:
@@ -214,6 +215,7 @@ def notes_at_the_end(carrier):
 NOTES = ["note('a')", "note('b') + 1", "note('c')", "wait()", "note('d')"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keep", ["", "first"])
 @pytest.mark.parametrize(("zeros", "expected"), [(0, "abcd"), (12, "abccd")])
 def test_a_restart_continues_after_the_last_intact_record(carriers, keep, zeros, expected):
@@ -224,6 +226,7 @@ def test_a_restart_continues_after_the_last_intact_record(carriers, keep, zeros,
     assert notes_at_the_end(carrier) == expected
 
 
+@pytest.mark.slow
 def test_a_restart_continues_from_a_checkpoint_that_is_later_than_the_journal(carriers):
     calls = ["note('a')", "note('b')", "checkpoint.save(1) or wait()", "note('c')"]
     carrier = as_own_task(carriers, 0, calls).begin()
@@ -232,6 +235,7 @@ def test_a_restart_continues_from_a_checkpoint_that_is_later_than_the_journal(ca
     assert notes_at_the_end(carrier) == "abc"
 
 
+@pytest.mark.slow
 def test_a_restart_repeats_the_failures_of_a_damaged_installation(carriers):
     calls = ["note('a')", "note('b') + 1", "checkpoint.save(1) or wait()", "note('c')"]
     carrier = as_own_task(carriers, 0, calls).begin(first=DAMAGE)
@@ -239,6 +243,7 @@ def test_a_restart_repeats_the_failures_of_a_damaged_installation(carriers):
     assert notes_at_the_end(carrier) == "abbc"
 
 
+@pytest.mark.slow
 def test_a_journal_that_cannot_be_read_now_postpones_its_job(carriers):
     carrier = as_own_task(carriers, 0, NOTES).begin()
     stop_at_the_wait(carrier)

@@ -36,6 +36,7 @@ def test_the_next_start_has_all_values(served, tmp_path, caplog, monkeypatch):
     assert at_project.ask(run, 0.0).waiting == CALLS
     served.active = 2
     wait_for(lambda: at_project.ask(run, 0.0).done == CALLS, "the night's work", 240)
+    assert at_project.ask(run, 0.0).unexamined == CALLS
     served.active = 0
     with pymw.Master("boinc", project=served.home.folder, run=run) as master:
         assert list(master.map(same, range(CALLS), timeout=120)) == list(range(CALLS))

@@ -37,8 +37,10 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 5
+VERSION = 6
 CALLED = ("", (), "")  # stands for the function among the variables
+_IMMUTABLE_TYPE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, since Python 3.10
+_HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE
 
 _here = _local()  # state, function: other libraries' workers run tasks in several threads
 _entered = []  # the State whose variables are in place
@@ -362,7 +364,7 @@ class _Imported(object):
         seen = set()
         for _, names in self._owners:  # the list grows meanwhile
             for value in names.values():
-                is_class = issubclass(type(value), type)
+                is_class = issubclass(type(value), type) and not is_immutable(value)
                 is_definition = is_class or type(value) is types.FunctionType
                 if is_definition and value.__module__ == module.__name__ and id(value) not in seen:
                     seen.add(id(value))
@@ -384,6 +386,13 @@ class _Imported(object):
         for owner, name, value in self._fields:
             if getattr(owner, name) is not value:
                 _assign(owner, name, value)
+
+
+def is_immutable(cls):
+    """Return whether nothing can assign a class's attributes, as with a `cdef class` of Cython."""
+    if sys.version_info < (3, 10):
+        return not cls.__flags__ & _HEAP_TYPE
+    return bool(cls.__flags__ & _IMMUTABLE_TYPE)
 
 
 def _fields_of(definition):

@@ -19,6 +19,8 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
+from pymw_worker.task_process.program_state import is_immutable
+
 from pymw.programs.changes import definition_fields
 from pymw.programs.graph.definitions import is_definition, module_of_globals
 from pymw.programs.graph.search import Attribute, Owner, Search
@@ -155,10 +157,11 @@ def _is_lambda_or_closure(value: Any) -> bool:
 def _visit_class(search: Search, owner: Owner) -> None:
     cls = owner.obj
     search.visited.definitions[id(cls)] = cls
-    search.snapshot.watch.cls(cls)
-    for attribute in list_attributes(search, owner):
-        visit_attribute(search, attribute)
-    visit_changed_fields(search, owner)
+    if not is_immutable(cls):  # the program cannot assign its attributes, and neither can a worker
+        search.snapshot.watch.cls(cls)
+        for attribute in list_attributes(search, owner):
+            visit_attribute(search, attribute)
+        visit_changed_fields(search, owner)
     if isinstance(cls, EnumMeta):
         _visit_changed_member_values(search, owner)
         _postpone_enum_members(search, owner)

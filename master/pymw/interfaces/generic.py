@@ -123,14 +123,16 @@ class GenericInterface(Interface):
         if checks.whole("num_workers", num_workers, None) < 1:
             raise InterfaceError(f"the generic interface needs at least one worker, not {num_workers}")
         self._number = self.width = num_workers
-        self._python = str(user_path(python_loc)) if str(python_loc).startswith("~") else str(python_loc)
-        self.any_python = self._python != sys.executable
+        self._python = str(python_loc)
+        if Path(self._python).name != self._python:  # a bare name is looked up in PATH
+            self._python = str(user_path(self._python).absolute())
+        self.any_python = Path(self._python) != Path(sys.executable)
         self.origin: dict[str, Any] = {
             "name": "generic",
             "num_workers": num_workers,
             "python_loc": self._python,
         }
-        self._runtime_loc = None if runtime_loc is None else user_path(runtime_loc)
+        self._runtime_loc = None if runtime_loc is None else user_path(runtime_loc).absolute()
         if runtime_loc is not None:
             self.origin["runtime_loc"] = str(self._runtime_loc)
         self._runtimes: dict[tuple[str, ...], Path] = {}  # by the packages that they have

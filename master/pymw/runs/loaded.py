@@ -260,4 +260,4 @@ def load_run(
         RunError: The run does not exist, or cannot be read.
     """
     read = results.read_trusted if trusted else results.untrusted_reader(allow)
-    return Run(run_folder.find(run), read, all_versions)
+    return Run(run_folder.find(run).absolute(), read, all_versions)

@@ -106,7 +106,8 @@ class Promise:
 
     def _say_reasons(self, dependence: Dependence) -> None:
         for reason in dependence.reasons:
-            message = f"the run {self._store.folder} finishes only while this program is running: {reason}"
+            folder = self._store.shown_folder
+            message = f"the run {folder} finishes only while this program is running: {reason}"
             self._said.warn(visible(message), topic=reason)
 
     def _give(self, dependence: Dependence, counts: Counts) -> None:
@@ -115,7 +116,7 @@ class Promise:
         if dependence.reasons or not is_wanted or not self._bind(counts):
             return
         self._promised = counts.submitted
-        message = _promise(self._store.folder, counts.unfinished, dependence, self.may_get_more)
+        message = _promise(self._store.shown_folder, counts.unfinished, dependence, self.may_get_more)
         self.may_get_more = False
         self._said.warn(message, topic=counts.submitted)
 

@@ -91,7 +91,7 @@ class RunDispatcher(Dispatcher):
         self._is_gathering = False  # whether a call of an earlier program's job with several has just come
         self._cancelled_earlier: list[Task] = []  # whose jobs of an earlier program have not been adopted
         self._is_stale = False  # whether the store may lack changes of tasks that are submitted again
-        self._left_calls = LeftCalls(self._store.folder, self._note_marks)
+        self._left_calls = LeftCalls(self._store.shown_folder, self._note_marks)
         self._calls = self._left_calls.marks
         self._warnings = WarnOnce()
         self._doubts = doubts.Doubts()
@@ -105,7 +105,7 @@ class RunDispatcher(Dispatcher):
         interface.hash_seed = self._store.hash_seed
         interface.run_leftovers = StoredLeftovers(self._store)
         try:
-            self._files_to: Path | None = files_to
+            self._files_to: Path | None = files_to and files_to.absolute()
             self._has_files = False  # whether a task may have output files
             files = OutputFiles(self._store.folder / "files", lambda task: task.record.number)
             checkpoints = StoredCheckpoints(self._store)
@@ -215,7 +215,7 @@ class RunDispatcher(Dispatcher):
         in_use = {number for _, number in self._known.values()}
         left = self._store.left_by_function(new.entry)
         if calls := sum(count for function, count in left.items() if function not in in_use):
-            log.warning("%s", promise.outdated(self._store.folder, new.shown_name, calls))
+            log.warning("%s", promise.outdated(self._store.shown_folder, new.shown_name, calls))
 
     def add(self, task: Task) -> Task:
         """Queue a task, unless its value is saved already; return it, or the marked task that it repeats.
@@ -402,7 +402,7 @@ class RunDispatcher(Dispatcher):
         # The dispatcher may have been stopped while it handed tasks over, so only the run knows their number.
         waiting = sum(not task.done() and task.record.number not in left for task in self.tasks())
         needs = of_maps + replace(of_tasks, calls=waiting)
-        if message := promise.farewell(self._store.folder, len(left), needs):
+        if message := promise.farewell(self._store.shown_folder, len(left), needs):
             log.warning("%s", message)
         return list(left.values())
 

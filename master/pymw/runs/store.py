@@ -34,6 +34,7 @@ from pymw.errors import RunError
 from pymw.programs.changes import hash_seed
 from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
+from pymw.system import current_folder
 from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, transaction
 from pymw.tasks.ending import Ending
@@ -149,7 +150,9 @@ class Store:
             is_program: Whether the program submits its tasks again; otherwise all tasks are kept.
         """
         run_folder.check(folder)
-        self.folder = folder
+        self._given_folder = folder
+        with error_context(folder, "written"):
+            self.folder = folder.absolute()  # the program may change its directory
         self._reading, self._writing = threading.Lock(), threading.Lock()
         self._lock = run_folder.Lock(folder)
         self._connections: list[sqlite3.Connection] = []
@@ -160,6 +163,12 @@ class Store:
         except BaseException:
             self.close()
             raise
+
+    @property
+    def shown_folder(self) -> Path:
+        """The folder for messages: as the program has named it, as long as that path leads there."""
+        here = Path(current_folder.read() or "")
+        return self._given_folder if here / self._given_folder == self.folder else self.folder
 
     def _connect(self) -> None:
         for _ in range(2):

@@ -33,11 +33,11 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
             raise InterfaceError("app versions cannot be added by URL: add them on the project's server")
         from pymw.boinc.remote.backend import RemoteBackend
 
-        return RemoteBackend(str(home), user_path(account) if account else None)
+        return RemoteBackend(str(home), user_path(account).absolute() if account else None)
     folder = user_path(home)
     if not folder.is_dir():
         raise InterfaceError(missing_project.message(folder))
-    backend: Backend = servers.find("directories:open_backend")(folder, app_dir)
+    backend: Backend = servers.find("directories:open_backend")(folder.absolute(), app_dir)
     return backend
 
 

@@ -22,6 +22,7 @@ from typing import Any
 
 _OUR_THREADS = "pymw"  # is in their names
 _START = "start"  # the phase before a collection
+_OLDEST = 2  # of the generations
 # The classes whose objects have an interpreter, or call it in their finalizers, by module.
 _CLASSES = {
     "tkinter": ("Misc", "Variable", "Image"),
@@ -54,14 +55,27 @@ def protect(tkinter: ModuleType) -> None:
 
 def _hold(phase: str, details: dict[str, int]) -> None:
     """Refer to Tk's objects among those that one of our threads is about to collect."""
-    if phase != _START or not _is_our_thread():
+    # While we hold objects, no other thread may move new ones to an old generation unseen.
+    if phase != _START or not (_START in _held or _is_our_thread()):
         return
     classes = _loaded_classes()
+    generations = _generations_to_search(details["generation"])
     held = _held.setdefault(_START, {})
-    for generation in range(details["generation"] + 1):
+    for generation in generations:
         held.update(
             {id(each): each for each in gc.get_objects(generation) if issubclass(type(each), classes)}
         )
+
+
+def _generations_to_search(collected: int) -> range:
+    """Return the generations in which a collection may find objects that we don't hold, oldest first."""
+    # The incremental collector of Python 3.14.0 to 3.14.4 has no third threshold. Each of its collections
+    # takes a part of the old objects, whichever generation it names. These are many, so we search them once.
+    is_incremental = gc.get_threshold()[_OLDEST] == 0
+    oldest = collected
+    if is_incremental:
+        oldest = 0 if _START in _held else _OLDEST
+    return range(oldest, -1, -1)
 
 
 def _is_our_thread() -> bool:

@@ -236,6 +236,22 @@ def test_neither_locale_nor_time_zone_of_a_computer_changes_a_task(
     assert job.value() == (b"5 \xc2\xb5m", "UTC 00", "C")
 
 
+TOOLS = """
+import locale, subprocess
+def task():
+    grep = subprocess.run(["grep", "-ic", "\\xe4rger"], input="\\xc4rger", capture_output=True, text=True)
+    return grep.stdout, locale.nl_langinfo(locale.CODESET)
+"""
+
+
+@pytest.mark.forks_too
+def test_a_task_s_tools_read_utf_8(jobs: Jobs, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LC_ALL", "C")
+    job = jobs(TOOLS)
+    assert job.run() == 0
+    assert job.value() == ("1\n", "UTF-8")
+
+
 SINES = """
 import math, os
 def task():

@@ -113,6 +113,18 @@ class Forker(object):
         os.environ.update(environment)
         if hasattr(time, "tzset"):  # a cross-compiled Python lacks it, such as conda-forge's for ARM
             time.tzset()
+        if sys.version_info >= (3,):
+            _adopt_locale()
+
+
+def _adopt_locale():
+    """Take the encoding of the C library from the environment variables, as Python 3 does at its start."""
+    import _locale  # `locale` takes milliseconds to import
+
+    try:
+        _locale.setlocale(_locale.LC_CTYPE, "")
+    except _locale.Error:  # this computer lacks that locale
+        _locale.setlocale(_locale.LC_CTYPE, "C")
 
 
 def _read(descriptor):

@@ -47,6 +47,9 @@ _FIXED = {
     "GIT_ATTR_NOSYSTEM": "1",
 }
 
+# The task's tools must read text as the task does: in the locale C, `grep -i` and `wc -m` know only ASCII.
+_UTF8_LETTERS = "UTF-8" if sys.platform == "darwin" else "C.UTF-8"
+
 # These tell libraries such as numpy how many threads or processes to start; the default is one for each
 # processor of the computer.
 THREAD_VARIABLES = (
@@ -146,6 +149,8 @@ def variables(inherited, slot, scratch, has_client, processors):
         result.update(_FIXED)
         if _lacks_utf8_names():
             result["LC_ALL"] = "C.UTF-8"
+        elif os.name == "posix" and sys.version_info >= (3, 7):
+            result["LC_CTYPE"] = _UTF8_LETTERS
         if inherited.get("OPENSSL_CONF") == os.devnull:  # set for an embedded Python
             result["OPENSSL_CONF"] = os.devnull
         for name in _HOMES:

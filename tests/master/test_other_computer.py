@@ -62,6 +62,21 @@ def test_the_locale_holds_for_a_task_that_does_not_import_it(locales, interface)
     assert run(GERMAN + program, locales, interface).stderr == ""
 
 
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_the_encoding_of_a_locale_comes_and_goes_with_it(locales, interface):
+    program = """
+    def encoded():
+        return locale.nl_langinfo(locale.MON_3), locale.nl_langinfo(locale.CODESET)
+    with pymw.Master(sys.argv[2], max_workers=1) as master:
+        before, first = locale.setlocale(locale.LC_ALL), master.submit(encoded).result()
+        locale.setlocale(locale.LC_ALL, "de_XX.ISO-8859-1")
+        assert master.submit(encoded).result() == ("März", "ISO-8859-1")
+        locale.setlocale(locale.LC_ALL, before)
+        assert master.submit(encoded).result() == first
+    """
+    assert "another system" not in run(GERMAN + program, locales, interface).stderr
+
+
 def test_a_locale_that_the_worker_lacks_and_its_encoding_are_doubts(locales):
     program = """
     locale.setlocale(locale.LC_ALL, "de_XX.ISO-8859-1")

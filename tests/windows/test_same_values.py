@@ -10,6 +10,7 @@ import io
 import locale
 import os
 import pickle
+import subprocess
 import sys
 from collections.abc import Iterator
 from functools import partial
@@ -163,6 +164,26 @@ def test_paths_files_and_the_functions_of_os_are_as_in_the_program(
     assert (value, files) == (examine(*arguments), written())
     assert type(root) is PureWindowsPath
     assert local_time == datetime.datetime(2001, 9, 9, 1, 46, 40), "UTC"
+
+
+FRENCH = """
+import datetime, locale, sys, pymw
+locale.setlocale(locale.LC_ALL, "fr_FR.UTF-8")
+def month(number):
+    return datetime.date(2020, number, 1).strftime("%B")
+with pymw.Master("boinc", project=sys.argv[1]) as master:
+    print(ascii(master.submit(month, 2).result()))
+"""
+
+
+def test_the_locale_has_its_encoding_and_is_a_doubt(project: Path, tmp_path: Path) -> None:
+    subprocess.run(["localedef", "-i", "fr_FR", "-f", "UTF-8", tmp_path / "fr_FR.UTF-8"], check=True)
+    (tmp_path / "french.py").write_text(FRENCH)
+    command = [sys.executable, tmp_path / "french.py", project]
+    variables = {**os.environ, "LOCPATH": str(tmp_path)}
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, timeout=SOON, check=False)
+    assert done.stdout.strip() == ascii("février"), done.stderr
+    assert "locale on another system (win32)" in done.stderr
 
 
 # Later versions use `crealf`, which Wine lacks. In CI, tests/remote/test_platforms.py has the warning.

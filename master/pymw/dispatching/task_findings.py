@@ -47,6 +47,10 @@ _MESSAGES = {
         "value may depend on which tasks ran before it: make the setting in the function's first lines, undo "
         "it before the function returns, or set fresh=True"
     ),
+    call_checks.FOREIGN_LOCALE: (
+        "{function} has run with the program's locale on another system ({name}), which may sort texts and "
+        "format dates and numbers differently: do that in the program, and set the locale only for that time"
+    ),
     call_checks.UNSENT_MODULE: (
         "{function} seems to import {name} by a name that it computes, and so does not get what the program "
         "has changed in that module: add '{name}' to the option modules"

@@ -22,6 +22,8 @@ from functools import partial
 from types import FrameType
 from typing import Any
 
+from pymw_worker.task_process.library_settings.standard_library import active_filters
+
 from pymw import terminal
 
 _PATIENCE = 1.0  # seconds; usually a warning is out before its thread continues
@@ -111,7 +113,8 @@ def warn_at(message: str, file: str, line: int, **of_module: Any) -> None:
 def _may_be_error() -> bool:
     """Return whether a filter of the program turns some UserWarnings into exceptions."""
     return any(
-        action == "error" and issubclass(UserWarning, kind) for action, _, kind, _, _ in warnings.filters
+        action == "error" and issubclass(UserWarning, kind)
+        for action, _, kind, _, _ in active_filters(warnings)
     )
 
 

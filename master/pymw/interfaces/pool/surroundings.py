@@ -20,6 +20,7 @@ from types import ModuleType
 from typing import Any
 
 from pymw_worker.task_process import library_settings
+from pymw_worker.task_process.library_settings.standard_library import active_filters
 
 from pymw.system import current_folder
 
@@ -44,7 +45,7 @@ class Surroundings:
         self._path = list(sys.path)
         self._own_path = sys.path
         self._recursion = sys.getrecursionlimit()
-        self._filters = list(warnings.filters)
+        self._filters = list(active_filters(warnings))
         self._socket_timeout = socket.getdefaulttimeout()
         if "variables" in self._touched:
             self._variables = dict(os.environ)
@@ -82,8 +83,8 @@ class Surroundings:
         if sys.path is not self._own_path or sys.path != self._path:
             self._own_path[:] = self._path
             sys.path = self._own_path
-        if not library_settings.holds_filters() and warnings.filters != self._filters:
-            warnings.filters[:] = self._filters  # type: ignore[index]
+        if not library_settings.holds_filters() and active_filters(warnings) != self._filters:
+            active_filters(warnings)[:] = self._filters
             with warnings.catch_warnings():  # makes the module notice the change
                 pass
         socket.setdefaulttimeout(self._socket_timeout)

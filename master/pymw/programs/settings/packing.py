@@ -18,6 +18,7 @@ from typing import Any
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.kinds import MISSING
 from pymw_worker.task_process.library_settings.place import Place
+from pymw_worker.task_process.library_settings.standard_library import Locale
 
 from pymw.programs import notices
 from pymw.programs.graph import call_arguments, changed_by_tasks
@@ -107,6 +108,8 @@ class PackedSettings:
             return self._command_line(value)
         if place == values.REDUCERS and not value:
             return MISSING
+        if place.kind == "locale" and not table.is_default(place, value):
+            return Locale().with_origin(value)
         if table.has(place):
             return value
         return self._without_secrets(place, value)
@@ -256,8 +259,8 @@ def _warn_of_whole_process(workers: Workers, snapshot: Snapshot, imported: set[s
     """Warn of what the program has set for its whole process, and these workers do not get."""
     if encoding := whole_process.changed_encoding():
         workers.warn(
-            f"the program's locale makes {encoding} the default encoding of text files, but not in tasks: "
-            "pass encoding= to open(), or choose a locale with UTF-8"
+            f"the program's locale makes {encoding} the default encoding of text files, but not in all "
+            "tasks: pass encoding= to open(), or choose a locale with UTF-8"
         )
     if workers.is_local or workers.gets_environment:
         return

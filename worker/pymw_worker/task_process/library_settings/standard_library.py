@@ -1,8 +1,10 @@
 """The kinds of settings that belong to one module of the standard library each; logging is in loggers.py."""
 
 import os
+import sys
 import time
 
+from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.library_settings.kinds import Kind, Options, PristineModule
 from pymw_worker.task_process.library_settings.place import find
 
@@ -70,7 +72,11 @@ class DecimalContext(DecimalContextWithClasses):
 
 
 class Locale(Kind):
-    """`locale.setlocale(locale.LC_ALL, "de_DE")`"""
+    """`locale.setlocale(locale.LC_ALL, "de_DE")`
+
+    The value has the locale of each of the _CATEGORIES. Workers get it `with_origin`. The keys of runs don't,
+    because Python takes LC_CTYPE from the terminal.
+    """
 
     _CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 
@@ -81,8 +87,43 @@ class Locale(Kind):
         return locale.setlocale(locale.LC_ALL)
 
     def write(self, locale, name, value):
-        for category, locale_name in zip(self._CATEGORIES, value):
+        count = len(self._CATEGORIES)
+        locale_names, origin = value[:count], value[count:]
+        if origin:
+            ctype, system = origin
+            # Python decodes the names of months by LC_CTYPE. A locale of the others has their encoding, too.
+            _set_ctype(locale, [ctype] + [each for each in locale_names if each != "C"])
+        for category, locale_name in zip(self._CATEGORIES, locale_names):
             locale.setlocale(getattr(locale, category), locale_name)
+        if origin and system != _system_of_locales():
+            call_checks.report(call_checks.FOREIGN_LOCALE, _system_of_locales())
+
+    def read_replaced(self, place, new_value):
+        value = Kind.read_replaced(self, place, new_value)
+        return self.with_origin(value) if len(new_value) > len(value) else value
+
+    def with_origin(self, value):
+        """Return a value of this process, followed by its LC_CTYPE and the name of its system."""
+        locale = sys.modules["locale"]
+        return value + (locale.setlocale(locale.LC_CTYPE), _system_of_locales())
+
+
+def _set_ctype(locale, locale_names):
+    """Set LC_CTYPE to the first of these locales that this computer has."""
+    for locale_name in locale_names:
+        try:
+            locale.setlocale(locale.LC_CTYPE, locale_name)
+            return
+        except locale.Error:
+            pass
+
+
+def _system_of_locales():
+    """Return whose definitions of locales this process has. musl accepts any name, but has none."""
+    try:
+        return os.confstr("CS_GNU_LIBC_VERSION").split()[0]
+    except (AttributeError, ValueError, EnvironmentError):
+        return sys.platform
 
 
 class MimeTypes(Options):
@@ -123,17 +164,29 @@ class _AwaitedCategory(type):
         return isinstance(category, type) and issubclass(other, category)
 
 
+def active_filters(warnings):
+    """Return the list of the filters that hold for the caller.
+
+    In free-threaded builds, and with -X context_aware_warnings, `catch_warnings` keeps its filters in a
+    context variable. Python has no public way to read them.
+    """
+    if hasattr(warnings, "_get_filters"):
+        return warnings._get_filters()
+    return warnings.filters
+
+
 class WarningFilters(Kind):
     """`warnings.simplefilter("error")`
 
     Categories are sent by name, because a task may not use the packages that define them.
     """
 
-    peek = staticmethod(getattr)
+    def peek(self, warnings, name):
+        return active_filters(warnings)
 
     def read(self, warnings, name):
         filters = []
-        for action, message, category, module, line in warnings.filters:
+        for action, message, category, module, line in active_filters(warnings):
             qualified_name = getattr(category, "__qualname__", category.__name__)
             filters.append((action, message, category.__module__, qualified_name, module, line))
         return filters
@@ -146,7 +199,7 @@ class WarningFilters(Kind):
                 names = {"__module__": category_module, "__qualname__": qualified_name}
                 category = _AwaitedCategory(qualified_name.split(".")[-1], (Warning,), names)
             filters.append((action, message, category, module, line))
-        warnings.filters[:] = filters
+        active_filters(warnings)[:] = filters
         # Entering this context is the public way to make the module forget what the old filters have decided.
         context = warnings.catch_warnings()  # novm
         context.__enter__()

@@ -11,12 +11,12 @@ import posixpath
 import sys
 
 from pymw_worker import file_watch
-from pymw_worker.path_strings import comparable
+from pymw_worker.path_strings import comparable, in_type_of
 
 # Workers of any age tell our calls of functions for files from the task's by this name of their module.
 __name__ = "pymw_worker.places"
 
-VERSION = 2  # a worker that has another one uses the file that comes with the function
+VERSION = 3  # a worker that has another one uses the file that comes with the function
 
 _LISTING = ("listdir", "scandir")
 _OPENING = ("open", "_builtin_open", "bltn_open", "_dlopen", "connect")
@@ -135,7 +135,7 @@ class _Redirected(object):
         """Return a call's arguments with the paths at which the task has these files."""
         if self._name in _OPENING:
             places.note_opening(args[0])
-        path = places.find(args[0])
+        path = in_type_of(args[0], places.find(args[0]))
         if self._name in ("rename", "replace") and len(args) > 1:
             return (path, places.find(args[1])) + args[2:]
         if self._name in ("stat", "exists"):

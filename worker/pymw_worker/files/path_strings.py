@@ -9,16 +9,27 @@ import posixpath
 from pymw_worker import text
 from pymw_worker.file_watch import slashed
 
-VERSION = 1  # a worker that has another one uses the file that comes with the function
+VERSION = 2  # a worker that has another one uses the file that comes with the function
 
 
 def comparable(path):
-    """Return a path in the form that redirection.py compares; None for descriptors and bytes."""
+    """Return a path in the form that redirection.py compares; None for descriptors."""
     if hasattr(path, "__fspath__"):
         path = path.__fspath__()
+    if text.PYTHON_3 and isinstance(path, text.BYTES):  # as dbm passes them
+        path = os.fsdecode(path)  # novm
     if not isinstance(path, (str, text.TEXT)) or not path:
         return None
     return posixpath.normpath(slashed(joinable(path)))
+
+
+def in_type_of(given, path):
+    """Return a path as bytes if the task has given bytes: the names in a listing have the same type."""
+    if hasattr(given, "__fspath__"):
+        given = given.__fspath__()
+    if text.PYTHON_3 and isinstance(given, text.BYTES):
+        return os.fsencode(path)  # novm
+    return path
 
 
 def joinable(path):

@@ -1,9 +1,11 @@
 """Each note or warning that has a line to paste is tested by pasting it."""
 
+import dbm.dumb
 import functools
 import logging
 import os
 import re
+import shelve
 import shutil
 import subprocess
 from pathlib import Path
@@ -38,7 +40,9 @@ def study(tmp_path, monkeypatch, caplog):
 
 
 def function_of(body, study, name="task"):
-    source = f"import glob, os, pickle, subprocess\nfrom pathlib import Path\ndef {name}(n):\n    {body}"
+    source = (
+        f"import glob, os, pickle, shelve, subprocess\nfrom pathlib import Path\ndef {name}(n):\n    {body}"
+    )
     (study.parent / f"{name}.py").write_text(source)
     names = {"__name__": "__main__", "ROOT": study}
     exec(compile(source, str(study.parent / f"{name}.py"), "exec"), names)
@@ -65,6 +69,10 @@ CASES = {
         {"files": True},
         "Path(f'out/{n}.pkl').write_bytes(pickle.dumps(n)); Path(f'new_{n}.txt').write_text('new')",
     ),
+    "pickled_without_suffix": ({"files": True}, "Path(f'state_{n}').write_bytes(pickle.dumps(n))"),
+    "pickled_without_options": ({}, "Path(f'state_{n}.dat').write_bytes(pickle.dumps(n))"),
+    "input_as_bytes": ({"files": True}, f"return os.path.exists({HIDDEN}.encode())"),
+    "listing_above_as_bytes": ({"files": True}, "return sorted(os.listdir(b'../data'))"),
     "hidden_output": ({"files": True}, "Path('out/.done').touch(); Path('new.txt').write_text('new')"),
     "outputs_in_hidden_directory": (
         {"files": True},
@@ -104,6 +112,30 @@ def test_one_paste_gives_what_a_direct_call_does(name, master, study, caplog):
     future, warnings = attempt(**options | pasted(advice))
     assert (future.result(), tree(study), warnings) == (value, files, ""), advice
     assert "'new" not in advice or not options, "the outputs of one call do not suit the others"
+    assert "a pickle" in advice or not name.startswith("pickled")
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "flag"),
+    [
+        ("named", {"files": True}, "c"),
+        ("read_only", {"files": True}, "r"),
+        ("no_options", {}, "c"),
+        ("as_output", {"files": True, "outputs": [True, "*.bak", "*.dat", "*.dir"]}, "c"),
+    ],
+)
+def test_a_shelf_is_first_of_all_an_input(name, options, flag, master, study, caplog):
+    with shelve.Shelf(dbm.dumb.open("masses")) as masses:
+        masses["H"] = 1.008
+    before = tree(study)
+    task = function_of(f"with shelve.open('masses', {flag!r}) as masses: return masses.get(n)", study, name)
+    master.options(**options).submit(task, "H").exception(SOON)
+    assert tree(study) == before
+    advice = pasted(caplog.text)
+    assert next(iter(advice)) == "files" and ("outputs" not in advice or not options), caplog.text
+    caplog.clear()
+    assert master.options(**options | advice).submit(task, "H").result(SOON) == 1.008
+    assert (tree(study), caplog.text) == (before, "")
 
 
 def test_a_hidden_directory_that_the_code_does_not_name_gets_no_wildcard():

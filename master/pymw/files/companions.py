@@ -36,7 +36,8 @@ _SIDE_FILES = {
     ".asc": ".prj",
     ".bil": ".hdr .prj",
     ".img": ".hdr .ige",
-    ".dat": ".hea .hdr",
+    ".dat": ".hea .hdr .dir",
+    ".dir": ".dat .bak .pag",  # of dbm and shelve
     "": ".hdr",
 }
 _JOURNALS = ("-wal", "-journal")  # SQLite appends these
@@ -77,11 +78,11 @@ def is_rebuilt(name: str) -> bool:
 def with_same_stem(path: Path) -> list[Path]:
     """Return the files that may be the rest of an unknown format, given one of them or their common stem."""
     is_file = os.path.isfile(path)  # noqa: PTH113  it may be any string
-    if _is_whole(path.name) or (is_file and not path.suffix):  # such as a program beside its source
+    if is_whole(path.name) or (is_file and not path.suffix):  # such as a program beside its source
         return []
     stem = path.stem if is_file else path.name
     names = [name for name in _names_like(path) if name.startswith(f"{stem}.") and name != path.name]
-    return [path.parent / name for name in names if not _is_whole(name)]
+    return [path.parent / name for name in names if not is_whole(name)]
 
 
 def linked(path: Path) -> list[Path]:
@@ -126,7 +127,8 @@ def _first_word(name: str) -> str:
     return name.removesuffix("-wal").removesuffix("-journal").partition(".")[0]
 
 
-def _is_whole(name: str) -> bool:
+def is_whole(name: str) -> bool:
+    """Return whether a name has the suffix of a well-known format that needs no other files."""
     return os.path.splitext(name)[1].lower() in _WHOLE  # noqa: PTH122
 
 

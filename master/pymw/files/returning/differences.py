@@ -91,7 +91,16 @@ class Differences:
                 paths += [path for path in _meanings(name) if _has_data(path)][:1]
         with suppress(OSError, ValueError):
             paths += self._not_listed(task, report)
+        with suppress(OSError, ValueError):  # it may have created what it has not found, as shelve does
+            paths += self._unsent(task, list(report.of_kind(file_watch.UPDATED)))
         return list(dict.fromkeys(paths))[:_MAX_LACKING]
+
+    def _unsent(self, task: Task, names: list[str]) -> list[Path]:
+        """Return the program's files of these names that a task has not got, and that no task has written."""
+        existing = [name for name in names[:_MAX_LACKING] if os.path.isfile(path_of(name, Path()))]  # noqa: PTH113
+        inputs = inputs_of(task) if existing else {}
+        unsent = [name for name in existing if name not in inputs]
+        return [path_of(name, Path()) for name in unsent if not self._is_output(path_of(name, Path.cwd()))]
 
     def tell(
         self, task: Task, end: Ending, error: BaseException | None, report: FileReport, lacking: list[Path]
@@ -105,7 +114,7 @@ class Differences:
                 self._advise_outputs(task, report)
                 return
             if end.status in (ending.VALUE, ending.EXCEPTION):
-                self._tell_changes(task, end, report)
+                self._tell_changes(task, end, report, lacking)
                 self._tell_code(task, end)
                 self._tell_outside(task, end, report)
                 self._tell_permissions(task, report)
@@ -253,7 +262,7 @@ class Differences:
             "Test that in the program, and pass the answer to the task",
         )
 
-    def _tell_changes(self, task: Task, end: Ending, report: FileReport) -> None:
+    def _tell_changes(self, task: Task, end: Ending, report: FileReport, lacking: list[Path]) -> None:
         """Name what a task has written or removed in its folder, and the program does not see."""
         function, options = task.work.name, task.options
         # Those that match have come back, or are unchanged, or have had their own warning.
@@ -263,9 +272,14 @@ class Differences:
         left = [name for name in report.written if name.endswith("/") or name not in wanted]
         left = [name for name in left if not (name.endswith("/") and _exists(name))]
         left = [name for name in left if not companions.is_rebuilt(name)]
+        # What the task has lacked is first of all an input: its own version must not replace the program's.
+        lacked = {part for path in lacking for part in (path, *companions.known(path))}
+        left = [name for name in left if path_of(name, Path()) not in lacked]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
-        self._tell_left(task, left, [] if given_options(task).brings_named_outputs else sorted(wanted))
+        self._tell_left(
+            task, report, left, [] if given_options(task).brings_named_outputs else sorted(wanted)
+        )
         self._tell_paths(function, report)
         self._naming.warn(
             (function, file_watch.UNSENT),
@@ -315,11 +329,24 @@ class Differences:
             "Use it only if you trust them, or narrow the option outputs to the suffixes that you expect",
         )
 
-    def _tell_left(self, task: Task, names: list[str], others: Iterable[str] = ()) -> None:
+    def _tell_left(
+        self, task: Task, report: FileReport, names: list[str], others: Iterable[str] = ()
+    ) -> None:
         topic = task.work.name, "left"
         if names := self._naming.new(topic, names):
             wanted = [*names[:_MAX_LACKING], *others]
-            self._naming.warn(topic, f"{task.work.name} wrote ", names, _how_to_get(task, wanted))
+            unwatched = [name for name in names if report.writing(name).kind == file_watch.CHANGED]
+            after = _how_to_get(task, wanted, self._if_it_reads(task, unwatched))
+            self._naming.warn(topic, f"{task.work.name} wrote ", names, after)
+
+    def _if_it_reads(self, task: Task, written: list[str]) -> str:
+        """Return the sentences for files that a task may have meant to read before it wrote them, or ""."""
+        named = self._named_by(task)
+        paths = [path for unsent in self._unsent(task, written) for path in _to_suggest(unsent, named)]
+        if not paths:
+            return ""
+        advice = file_hints.advice_for_inputs(paths, task.options, _is_from_shell(task), named)
+        return f"The task did not get your {_shown(paths[0])}, which it needs if it also reads it. {advice}. "
 
     def _advise_outputs(self, task: Task, report: FileReport) -> None:
         """Say once what a task that runs in the program's folder would need elsewhere. Nothing is lost."""
@@ -334,12 +361,14 @@ class Differences:
         return Named()
 
 
-def _how_to_get(task: Task, names: list[str]) -> str:
+def _how_to_get(task: Task, names: list[str], about_inputs: str = "") -> str:
     """Return the end of a warning about files that a task has left in its folder."""
     remedy = file_hints.outputs_line(names, given_options(task), _is_from_shell(task))
+    files = [name for name in names if not name.endswith("/")]
+    caution = f". {withheld.PICKLES}" if any(map(withheld.may_name_pickle, files)) else ""
     return (
-        " to its current directory. Such files are lost with interfaces that give each task a "
-        f"separate directory (generic, boinc): to get them, set {remedy}"
+        f" to its current directory. {about_inputs}Such files are lost with interfaces that give each task a "
+        f"separate directory (generic, boinc): to get them, set {remedy}{caution}"
     )
 
 

@@ -22,6 +22,7 @@ from pymw_worker import outputs, text
 
 from pymw import terminal
 from pymw.errors import CommandFailed, LoadError
+from pymw.files import companions
 from pymw.files.file_names import as_typed, is_outside, last_link, name_in_home, name_outside, relative_name
 from pymw.files.returning import wanted_files
 from pymw.files.returning.naming import wildcarded
@@ -202,10 +203,13 @@ def _pattern_for(name: str) -> str:
 def _pattern_for_kind(name: str) -> str:
     """Return a pattern for the files with the same suffix in the same folder, whatever its numbers are."""
     path = PurePosixPath(name)
+    if not path.name:
+        return name
     if not path.suffix or _NUMBER_AS_SUFFIX.search(path.suffix):
-        return str(path.with_name(wildcarded(path.name))) if path.name else name
-    is_compressed = path.suffix in (".gz", ".bz2", ".xz", ".zst")
-    files = "*" + "".join(path.suffixes[-2:] if is_compressed else [path.suffix])
+        files = wildcarded(path.name)
+    else:
+        is_compressed = path.suffix in (".gz", ".bz2", ".xz", ".zst")
+        files = "*" + "".join(path.suffixes[-2:] if is_compressed else [path.suffix])
     if len(path.parts) > 2 and not name.startswith("../") and not is_outside(name):  # a folder for each call
         return f"{path.parts[0]}/**/{files}"
     return str(path.with_name(files))
@@ -305,8 +309,10 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, failure: _F
 
 def advice_for_inputs(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:
     """Return the sentence with the option that gives a task these paths."""
+    sent = [Path(path) for _, path in options.matched_files()]
+    parts = [part for path in lacking for part in sorted(companions.known(path)) if not is_among(part, sent)]
     # To name a secret in the option would take it through the gate.
-    harmless = [path for path in lacking if not _holds_secret(path)]
+    harmless = [path for path in (*lacking, *parts) if not _holds_secret(path)]
     if not harmless:
         return _FOR_SECRET
     if not options.files and all(is_among(path, of_call.inside) for path in harmless):

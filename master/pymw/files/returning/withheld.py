@@ -18,6 +18,7 @@ from pathlib import Path
 
 from pymw_worker import outputs
 
+from pymw.files import companions
 from pymw.files.task_folder import is_hidden
 
 _HEAD = 512  # bytes
@@ -26,9 +27,10 @@ _SUFFIXES = """
     sh bash zsh csh fish ksh command bat cmd ps1 psm1 vbs vbe wsf hta scr com exe msi dll so dylib o a lib jar
     class js mjs cjs ts rb pl pm php lua tcl el vim gdb c cc cpp cxx h hpp cu f f90 for rs go java mk cmake
     smk nf wdl cwl sbatch slurm pbs desktop lnk url scf reg service app docm xlsm pptm xlam code-workspace
-    gp gnuplot sas sty cls pkl pickle pck dill joblib pt ckpt rdata
+    gp gnuplot sas sty cls rdata
 """
 _OF_CODE = frozenset(_SUFFIXES.split())
+_OF_PICKLES = frozenset(["pkl", "pickle", "pck", "dill", "joblib", "pt", "ckpt"])
 # Tools run these, or the commands in them.
 _NAMES = """
     makefile* gnumakefile snakefile dockerfile* justfile rakefile vagrantfile jenkinsfile cmakelists.txt
@@ -48,7 +50,8 @@ _OLD_PICKLE = re.compile(rb"\A[(\]}0-9dlpq\n\x00-\x08]*c[\w.]+\n[\w.]+\n(p\d|q.|
 _HIDDEN_DATA = re.compile(r"\.(zarray|zattrs|zgroup|zmetadata|[^/]+\.crc)")
 
 HIDDEN = "tools read their settings from hidden files"
-CODE = "a stranger may have written it, and it is code or would run some when it is loaded"
+CODE = "a stranger may have written it, and it is code or would run some when it is loaded, as a pickle does"
+PICKLES = "Loading a pickle runs code, so load one only if you trust the workers"
 
 
 def reason(name: str, path: Path, patterns: tuple[str, ...], is_asked_for: bool) -> str:
@@ -64,11 +67,17 @@ def reason(name: str, path: Path, patterns: tuple[str, ...], is_asked_for: bool)
     is_data = _HIDDEN_DATA.fullmatch(last) and folder
     if is_hidden(folder if is_data else name, patterns if is_asked_for else ()):
         return HIDDEN
-    return "" if is_asked_for or not _is_code(name.lower(), path) else CODE
+    if is_asked_for:
+        return ""
+    return CODE if _is_code(name.lower(), path) or _is_pickle(name.lower(), path) else ""
 
 
 def is_unexpected(name: str, path: Path, patterns: tuple[str, ...]) -> bool:
-    """Return whether a file is code although no pattern has its name, or such a suffix. Raises OSError."""
+    """Return whether a file is code although no pattern has its name, or such a suffix. Raises OSError.
+
+    Pickles don't count. They may have any name, so no pattern could show that the user expects them, and no
+    tool loads them by itself. The advice to ask for them warns instead.
+    """
     for pattern in patterns:
         is_explicit = pattern == name or _has_name_of_code(pattern.lower())
         if is_explicit and outputs.chosen({name: None}, [pattern], {}):
@@ -76,21 +85,42 @@ def is_unexpected(name: str, path: Path, patterns: tuple[str, ...]) -> bool:
     return _is_code(name.lower(), path)
 
 
+def may_name_pickle(name: str) -> bool:
+    """Return whether programs save pickles under such a name."""
+    return _suffix(name.lower()) in (*_OF_PICKLES, "npy", "db") or not companions.is_whole(_last_part(name))
+
+
+def _last_part(name: str) -> str:
+    return _COMPRESSED.sub("", name.rpartition("/")[2])
+
+
+def _suffix(name: str) -> str:
+    _, dot, suffix = _last_part(name).rpartition(".")
+    return suffix if dot else ""
+
+
 def _has_name_of_code(name: str) -> bool:
-    last = _COMPRESSED.sub("", name.rpartition("/")[2])
-    if "." in last and last.rpartition(".")[2] in _OF_CODE:
+    if _suffix(name) in _OF_CODE:
         return True
-    return any(fnmatch.fnmatchcase(last, pattern) for pattern in _NAMES)
+    return any(fnmatch.fnmatchcase(_last_part(name), pattern) for pattern in _NAMES)
+
+
+def _head(path: Path) -> bytes:
+    with path.open("rb") as file:
+        return file.read(_HEAD)
 
 
 def _is_code(name: str, path: Path) -> bool:
-    if _has_name_of_code(name) or _OF_PACKAGES.search(name):
+    return bool(_has_name_of_code(name) or _OF_PACKAGES.search(name) or _STARTS.match(_head(path)))
+
+
+def _is_pickle(name: str, path: Path) -> bool:
+    if _suffix(name) in _OF_PICKLES:
         return True
-    with path.open("rb") as file:
-        head = file.read(_HEAD)
+    head = _head(path)
     if _PICKLE.match(head):
         return _may_be_pickle(head)
-    return bool(_STARTS.match(head) or _OLD_PICKLE.match(head) or _ARRAY_OF_OBJECTS.match(head))
+    return bool(_OLD_PICKLE.match(head) or _ARRAY_OF_OBJECTS.match(head))
 
 
 def _may_be_pickle(head: bytes) -> bool:

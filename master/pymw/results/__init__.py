@@ -15,6 +15,7 @@ from pymw_worker.formats import outcome
 from pymw_worker.pickling import raised
 
 from pymw import errors
+from pymw.results import missing_names
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
@@ -178,6 +179,8 @@ def failure(end: Ending) -> errors.TaskError:
         remedy = "allow more by the option max_result (max_nbytes of set_boinc_args), or return less"
     if end.status == ending.UNRETURNABLE and end.type == outcome.TOO_MUCH_DISK:
         kind, remedy = errors.TaskError, "state its need with disk=, or write less"
+    if kind is errors.ModuleMissing:
+        remedy = missing_names.remedy_for_standard_module(end.message) or remedy
     if end.type == outcome.BAD_FILES:
         remedy = ""
     if end.message.startswith(_OF_RUNTIME):  # which has the same everywhere
@@ -199,6 +202,7 @@ def _raised(end: Ending, read: Reader) -> BaseException:
 def with_traceback(error: BaseException, trace: str) -> BaseException:
     """Append the worker's traceback to an exception's chain of causes, and return the exception."""
     if trace:
+        missing_names.explain_global(error, trace)
         last, met = error, {id(error)}
         while (cause := _cause.__get__(last)) is not None and id(cause) not in met:
             last = cause

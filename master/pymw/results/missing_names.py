@@ -11,9 +11,6 @@ from contextlib import suppress
 
 from pymw_packager.warn_once import WarnOnce
 
-from pymw.programs.own_modules import imported
-from pymw.programs.own_modules.by_value import is_by_value
-
 _SEARCHED = 5000  # characters at the end of a text
 _NO_MODULE = re.compile(r"No module named '?(?P<name>\w{1,100})")
 # Python's words, which libraries for formulas quote, and those of pandas for "@name".
@@ -53,6 +50,8 @@ def explain_global(error: BaseException, trace: str) -> None:
 
 def _is_sent_only_if_named(name: str) -> bool:
     """Return whether the script has this global, or another module that workers do not import."""
-    modules = [module for module_name, module in imported.own_modules() if is_by_value(module_name)]
+    from pymw.programs.own_modules import by_value, imported  # noqa: PLC0415  a pool's processes need neither
+
+    modules = [module for its_name, module in imported.own_modules() if by_value.is_by_value(its_name)]
     modules.append(sys.modules["__main__"])
     return any(name in vars(module) for module in modules)

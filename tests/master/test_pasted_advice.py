@@ -121,7 +121,7 @@ def test_one_paste_gives_what_a_direct_call_does(name, master, study, caplog):
         ("named", {"files": True}, "c"),
         ("read_only", {"files": True}, "r"),
         ("no_options", {}, "c"),
-        ("as_output", {"files": True, "outputs": [True, "*.bak", "*.dat", "*.dir"]}, "c"),
+        ("as_output", {"files": True, "outputs": [True, "*.dat", "*.dir"]}, "c"),
     ],
 )
 def test_a_shelf_is_first_of_all_an_input(name, options, flag, master, study, caplog):

@@ -37,7 +37,7 @@ _SIDE_FILES = {
     ".bil": ".hdr .prj",
     ".img": ".hdr .ige",
     ".dat": ".hea .hdr .dir",
-    ".dir": ".dat .bak .pag",  # of dbm and shelve
+    ".dir": ".dat .pag",  # of dbm and shelve
     "": ".hdr",
 }
 _JOURNALS = ("-wal", "-journal")  # SQLite appends these

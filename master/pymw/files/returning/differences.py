@@ -273,8 +273,9 @@ class Differences:
         left = [name for name in left if not (name.endswith("/") and _exists(name))]
         left = [name for name in left if not companions.is_rebuilt(name)]
         # What the task has lacked is first of all an input: its own version must not replace the program's.
-        lacked = {part for path in lacking for part in (path, *companions.known(path))}
-        left = [name for name in left if path_of(name, Path()) not in lacked]
+        # Files with the same stem are parts of that version.
+        stems = {_without_suffix(name) for name in report.written if path_of(name, Path()) in lacking}
+        left = [name for name in left if _without_suffix(name) not in stems]
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
         self._tell_left(
@@ -446,6 +447,10 @@ def _entries(prefix: str, wanted: str, budget: Iterator[int]) -> Iterable[str]:
     with suppress(OSError), os.scandir(path_of(prefix, Path())) as entries:
         return [entry.name for entry, _ in zip(entries, budget, strict=False)]
     return []
+
+
+def _without_suffix(name: str) -> str:
+    return name.removesuffix(PurePosixPath(name).suffix)
 
 
 def _exists(name: str) -> bool:

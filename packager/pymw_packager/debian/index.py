@@ -12,8 +12,9 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
 from pymw_packager import cache, downloads
-from pymw_packager.debian import releases
-from pymw_packager.debian.releases import InRelease, ListedFile, Release
+from pymw_packager.debian import release_file
+from pymw_packager.debian.release_file import InRelease, ListedFile
+from pymw_packager.debian.releases import Release
 from pymw_packager.debian.source import fields_of, is_fresh
 from pymw_packager.errors import FetchError, FormatError, NetworkError, NotOfferedError
 from pymw_packager.files import sha256_of
@@ -118,7 +119,7 @@ class Index:
 
     def _verified(self, file: Path) -> InRelease:
         with file.open("rb") as stream:
-            in_release = releases.verified(stream.read(_LARGEST_IN_RELEASE), self._release, self._say)
+            in_release = release_file.verified(stream.read(_LARGEST_IN_RELEASE), self._release, self._say)
         if self._index_name not in in_release.files:  # long-term support is for fewer architectures
             raise NotOfferedError("its InRelease lacks that architecture")
         return in_release

@@ -5,13 +5,12 @@ from collections.abc import Iterable
 import pymw_platforms
 from packaging.version import Version
 
+from pymw_packager.debian import releases
 from pymw_packager.interpreters.conda import channel, unpinned
 
 
 def minors(platform: str) -> list[str]:
     """Return the minor versions that are built without any setting, the oldest first."""
-    from pymw_packager.debian import releases  # noqa: PLC0415  it needs a Python from conda-forge in turn
-
     from_debian = [each.name for each in pymw_platforms.all_platforms() if each.interpreter == "debian"]
     return sorted(releases.BY_PYTHON if platform in from_debian else channel.pinned(platform), key=Version)
 

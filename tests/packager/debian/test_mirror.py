@@ -15,7 +15,7 @@ from urllib.parse import urlsplit
 import pytest
 from pymw.cli.main import main
 from pymw_packager import cache, cli
-from pymw_packager.debian import apt, choice, named_mirror, releases, versions
+from pymw_packager.debian import apt, choice, named_mirror, release_file, releases, versions
 from pymw_packager.debian.mirror import Mirror
 from pymw_packager.errors import FetchError, FormatError, NetworkError, NotOfferedError
 from pymw_packager.files import sha256_of
@@ -126,7 +126,7 @@ def test_a_url_with_only_the_host_gets_advice(mirror):
 
 def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
     signed, chance = mirror.in_release.read_bytes(), random.Random(1)
-    listed = releases.verified(signed, releases.DEBIAN_13, print)
+    listed = release_file.verified(signed, releases.DEBIAN_13, print)
     unsigned = b"SHA256:\n 00 1 main/binary-amd64/Packages\n"
     starts = [0, *(match.end() for match in re.finditer(b"\n", signed))]
     variants = [signed[:start] + unsigned + signed[start:] for start in starts]
@@ -136,7 +136,7 @@ def test_no_change_of_in_release_changes_the_files_that_it_lists(mirror):
         variants.append(signed[:start] + chance.randbytes(1) + signed[start + chance.randrange(3) :])
     for variant in variants:
         with suppress(FormatError):
-            assert releases.verified(variant, releases.DEBIAN_13, print) == listed
+            assert release_file.verified(variant, releases.DEBIAN_13, print) == listed
 
 
 def test_the_cache_serves_while_the_mirror_is_away_unless_it_is_damaged(mirror):

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from pymw_packager import client_archive, payload
-from pymw_packager.debian import apt, choice, releases
+from pymw_packager.debian import apt, choice, release_file, releases
 from pymw_packager.debian.index import Index
 from pymw_packager.errors import FormatError
 
@@ -31,9 +31,9 @@ def url():
 def test_the_pinned_key_accepts_only_debian_s_text(release, url, tmp_path):
     apt.download_file(f"{url}/dists/{release.codename}/InRelease", tmp_path / "InRelease", 10**6)
     signed = (tmp_path / "InRelease").read_bytes()
-    index = releases.verified(signed, release, print).files["main/binary-i386/Packages.xz"]
+    index = release_file.verified(signed, release, print).files["main/binary-i386/Packages.xz"]
     with pytest.raises(FormatError, match="no valid signature"):
-        releases.verified(signed.replace(index.sha256.encode(), b"0" * 64), release, print)
+        release_file.verified(signed.replace(index.sha256.encode(), b"0" * 64), release, print)
 
 
 @pytest.mark.parametrize("release", releases.BY_PYTHON.values(), ids=lambda release: release.codename)

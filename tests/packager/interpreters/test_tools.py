@@ -95,13 +95,13 @@ def test_all_other_tools_have_wheels_for_future_pythons() -> None:
 WITHOUT_OWN_WHEELS = """
 import pathlib, pytest, sys
 from pymw_packager import errors, tools
-from pymw_packager.debian import releases
+from pymw_packager.debian import release_file, releases
 
 releases.KEYS = pathlib.Path.cwd()
 signed = pathlib.Path("dists/trixie/InRelease").read_bytes()
-assert releases.verified(signed, releases.DEBIAN_13, print).files
+assert release_file.verified(signed, releases.DEBIAN_13, print).files
 with pytest.raises(errors.FormatError, match="no valid signature"):
-    releases.verified(signed.replace(b"2050", b"2051"), releases.DEBIAN_13, print)
+    release_file.verified(signed.replace(b"2050", b"2051"), releases.DEBIAN_13, print)
 sys.path = [folder for folder in sys.path if "site-packages" not in folder]  # which has PyYAML
 assert tools.load("pyyaml", "yaml").safe_load("a: [1]") == {"a": [1]}
 assert all(map(tools.is_for_spare_python, tools.FOR_EACH_PYTHON))

@@ -265,6 +265,7 @@ def _in_lanes(results: Sequence[sqlite3.Row], lanes: int, now: float) -> list[At
         else:
             seconds = max(row["elapsed"], row["held"]) if row["lost"] else row["elapsed"]
             end, seconds = row["received"], min(seconds, row["received"] - row["sent"])
+        seconds = max(0.0, seconds)  # it may have started since `now`, or the clock was set back
         lane = max(range(lanes), key=free_until.__getitem__)
         if free_until[lane] - seconds >= row["sent"]:  # it cannot have begun before the computer had it
             end = min(end, free_until[lane])

@@ -24,6 +24,7 @@ from pymw_worker.system.clock import Clock
 from simulated_clients import ABOUT, ARGUMENTS, OUTPUT, RESULT, Plan, ready, report, upload
 
 _LATENESS = 2.0  # seconds, at most, by which a client's timers delay its request
+_CLIENT_TIMEOUT = 300.0  # seconds
 _BUFFER = 8640  # seconds of work that a client wants for each processor
 _INVITATION = re.compile(rb"<workunit>\n<name>([^<]*)</name>(?:(?!</workunit>).)*?pymw_stay_(\w+)<", re.S)
 _ABORT = re.compile(rb"<result_abort(?:_if_not_started)?>\s*<name>([^<]*)")
@@ -50,10 +51,10 @@ class Traffic:
 
 
 class Connection:
-    """An HTTP connection, which is opened when it is needed."""
+    """An HTTP connection, which is opened when it is needed. A reply may take `timeout` seconds."""
 
-    def __init__(self, port: int, traffic: Traffic) -> None:
-        self._port, self._traffic = port, traffic
+    def __init__(self, port: int, traffic: Traffic, timeout: float) -> None:
+        self._port, self._traffic, self._timeout = port, traffic, timeout
         self._streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
 
     async def post(self, route: str, body: bytes) -> bytes:
@@ -70,15 +71,16 @@ class Connection:
                 self._streams = await asyncio.open_connection("127.0.0.1", self._port)
             reader, writer = self._streams
             writer.write(request)
-            head = await reader.readuntil(b"\r\n\r\n")
+            head = await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), self._timeout)
             if not head.startswith(b"HTTP/1.1 200"):
                 raise ConnectionError(head)
             body = await reader.readexactly(int(re.findall(rb"content-length: (\d+)", head)[0]))
-        except (OSError, EOFError) as error:
+        except (OSError, EOFError, asyncio.TimeoutError) as error:
             self._traffic.failures += 1
             self.close()
             raise ConnectionError from error
-        self._traffic.latencies.append(time.monotonic() - began)
+        finally:
+            self._traffic.latencies.append(time.monotonic() - began)
         return body
 
     def close(self) -> None:
@@ -92,7 +94,7 @@ class Worker:
     """The worker of one job, whose calls take `seconds` each. Without a secret, it is not invited to stay."""
 
     def __init__(self, port: int, secret: str, seconds: float, traffic: Traffic) -> None:
-        self._connection = Connection(port, traffic)
+        self._connection = Connection(port, traffic, messages.HOLD + messages.SILENCE)
         self._secret, self._seconds, self._traffic = secret, seconds, traffic
         self._end = 0.0  # of its stay
 
@@ -157,7 +159,7 @@ class Computer:
 
     def __init__(self, plan: Plan, template: bytes, number: int, seconds: float, traffic: Traffic) -> None:
         self._plan, self._seconds, self._traffic = plan, seconds, traffic
-        self._connection = Connection(plan.port, traffic)
+        self._connection = Connection(plan.port, traffic, _CLIENT_TIMEOUT)
         template = re.sub(rb"<host_cpid>[^<]*", b"<host_cpid>%032x" % (number + 1), template)
         template = re.sub(rb"<in_progress_results>.*</in_progress_results>", b"", template, flags=re.S)
         template = re.sub(rb"(<total(_active)?_duration>)[^<]*", rb"\1@clock", template)

@@ -226,7 +226,7 @@ class Simulation:
         # Rounds change something only for a while after a worker was last heard.
         news = max(self._back_at, *(client.last_ask for client in self._clients))
         self._last_round = max(self._last_round, news - _ROUND)
-        while self._last_round + _ROUND <= min(now, news + 3 * messages.SILENCE):
+        while self._last_round + _ROUND <= min(now, news + messages.SLOWEST_BEAT + 3 * messages.SILENCE):
             self._last_round += _ROUND
             self._server.look_after_stays(self._last_round)
         if now >= self._next_tidying:

@@ -212,6 +212,20 @@ def test_the_clients_of_a_large_project_ask_less_often(lab, monkeypatch):
     assert delays == ["5", "20", "30", "30"]
 
 
+def test_a_full_project_takes_a_further_worker_when_one_has_left(lab, monkeypatch):
+    monkeypatch.setattr("pymw_server.embedded.stays.exchange.MAX_STAYS", 1)
+    lab.submit("own0"), lab.submit("own1")
+    first, second = lab.join(ncpus=2).workers
+    for worker in (first, second, second):
+        worker.ask(STARTED)
+    connected = "SELECT count(*) FROM stay WHERE heard = ?"
+    assert lab.server.db.execute(connected, (lab.now,)).fetchone()[0] == 1
+    assert first.finish() == NOTHING, "it has its connection already"
+    lab.now += 70
+    second.ask(STARTED)
+    assert lab.server.db.execute(connected, (lab.now,)).fetchone()[0] == 1
+
+
 def test_a_running_job_hears_the_length_that_the_project_has_learned_since(lab):
     for name in ("map_1", "map_2"):
         lab.submit(name, rsc_fpops_est=UNKNOWN_FPOPS, function="f", batch="map", outputs=(Output("out"),))

@@ -61,7 +61,12 @@ def test_a_message_of_the_task_does_not_wait():
 
 def test_a_lost_heartbeat_is_repeated_soon_and_then_less_often():
     times = times_of_beats(50, is_answered=lambda now: now == 0)
-    assert [later - earlier for earlier, later in pairwise(times)] == [50, 2, 4, 8, 16, 32, 50, 50, 50]
+    assert [later - earlier for earlier, later in pairwise(times[:5])] == [50, 2, 4, 8]
+
+
+def test_heartbeats_that_are_never_answered_slow_down_too():
+    times = times_of_beats(None, is_answered=lambda now: False)
+    assert times[:3] == [0, 2, 4] and 30 < times[-1] - times[-2] < times[-2] / 5
 
 
 def test_throttling_is_not_a_pause():

@@ -13,6 +13,7 @@ ROUTE = "stay"  # below the project's URL
 
 BEAT = 2.0  # seconds between the asks of a worker whose job is running, if the job is young or has news
 SLOWEST_BEAT = 55.0  # the same for an old job; many proxies close a connection that is idle for a minute
+PAUSE_PER_AGE = 0.2  # between these two, the pause is at most this part of the job's age
 HOLD = 5.0  # seconds for which a project may keep an ask waiting
 SILENCE = 8.0  # seconds without an ask after which a worker counts as silent, if it has the pace BEAT
 

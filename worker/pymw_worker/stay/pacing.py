@@ -27,6 +27,7 @@ class Pacer(object):
         self._period = messages.BEAT
         self._first_retry = self._retry = retry
         self.next_look = self._due = self._sent_at = clock.now() + first
+        self._began = clock.now()
         self._sent = None  # the last Ask
 
     def is_time_to_look(self):
@@ -45,9 +46,11 @@ class Pacer(object):
             self.next_look = min(now + self._period, self._due)
             return False
         self._sent, self._sent_at = ask, now
-        # It counts as lost until its answer comes. A long outage must not cost more than a long task.
+        # It counts as lost until its answer comes. An outage, or a proxy that refuses every heartbeat, must
+        # not cost more than a long task.
         self.next_look = self._due = now + self._retry
-        self._retry = max(self._first_retry, min(2 * self._retry, self.pause))
+        longest = min(messages.PAUSE_PER_AGE * (now - self._began), messages.SLOWEST_BEAT)
+        self._retry = max(self._first_retry, min(2 * self._retry, longest))
         return True
 
     def take(self, answer, period):

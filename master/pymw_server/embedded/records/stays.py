@@ -27,12 +27,21 @@ ENDING = f"{STAYING} AND is_lasting AND remaining < {HANDOVER}"
 # A client that only throttles it does so for moments.
 HEARD = "(SELECT heard FROM stay WHERE stay.name = result.stay)"
 SUSPENDED_SINCE = f"CASE WHEN result.stalled < {HEARD} - {messages.SILENCE} THEN result.stalled END"
-# A worker without news may pause between two heartbeats for this part of its job's age (stays/heartbeats.py).
-PAUSE_PER_AGE = 0.2
-# For rows of `result`: from when a guest's worker has messages.SILENCE to ask again. The pause follows from
-# the two times, so a server that has been restarted knows it, too.
-_PAUSE = f"min({PAUSE_PER_AGE} * (heard - result.sent), {messages.SLOWEST_BEAT})"
-DUE = f"(SELECT heard + max(0, {_PAUSE} - {messages.BEAT}) FROM stay WHERE stay.name = result.stay)"
+
+
+def due_after(time: str) -> str:
+    """Return SQL for rows of `result`: from when a guest's worker has messages.SILENCE to ask again.
+
+    Its pause follows from the guest's age (stays/heartbeats.py), so a restarted server knows it, too.
+
+    Args:
+        time: SQL for the time of the worker's last ask, which may use the columns of `stay`.
+    """
+    pause = f"min({messages.PAUSE_PER_AGE} * ({time} - result.sent), {messages.SLOWEST_BEAT})"
+    return f"(SELECT {time} + max(0, {pause} - {messages.BEAT}) FROM stay WHERE stay.name = result.stay)"
+
+
+DUE = due_after("heard")
 
 _HELD = f"""
 SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,

@@ -6,6 +6,7 @@ guest gets that guest again. It gives one back only by saying so, or by signing 
 
 from __future__ import annotations
 
+import math
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -48,6 +49,7 @@ from pymw_server.embedded.validation.transitions import Role
 from pymw_server.protocol.waiting_causes import Stage
 
 MAX_STAYS = 2000  # each has a connection, and clients need the others
+_FULL_SECONDS = 5.0  # for which that many are not counted again: it would cost more than all else in an ask
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
 _TOO_LARGE = -131  # the exit status with which a client fails a job whose output is too large
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
@@ -130,6 +132,7 @@ class Exchange:
         self._scheduler = scheduler
         self._settings = scheduler.settings
         self._silence = Silence()
+        self._full_at = -math.inf  # when it has last counted MAX_STAYS workers
 
     def answer(
         self,
@@ -285,9 +288,8 @@ class Exchange:
         own = stays.held(db, carrier)
         if own is None or not own.is_needed:
             return self._cancel_own_task(db, carrier, own, now)
-        is_connected = carrier.address and (carrier.heard or 0.0) > _connected_since(now)
         step = _answer_beat(db, NOTHING, carrier, own, ask, now)
-        if not is_connected and self._lack_of_connections(db, carrier, address, now):
+        if not _is_connected(carrier, now) and self._lack_of_connections(db, carrier, address, now):
             return replace(step, delivered=None)
         stays.change(db, carrier, heard=now, address=address)
         return step
@@ -304,10 +306,14 @@ class Exchange:
 
     def _lack_of_connections(self, db: sqlite3.Connection, carrier: Carrier, address: str, now: float) -> str:
         """Return why a worker at this address may not keep a connection; "" if it may."""
+        full = f"{MAX_STAYS} workers stay already"
+        if 0 <= now - self._full_at < _FULL_SECONDS and not _is_connected(carrier, now):
+            return full
         values = (address, _connected_since(now), carrier.name)
         in_all, of_address = db.execute(_OTHERS_CONNECTED, values).fetchone()
         if in_all >= MAX_STAYS:
-            return f"{MAX_STAYS} workers stay already"
+            self._full_at = now
+            return full
         if of_address >= self._settings.connections_per_address // 2:
             return "the workers at its address have half of connections_per_address"
         return ""
@@ -390,6 +396,10 @@ def _answer_beat(
     pause = heartbeats.pause(db, carrier, now - began, now)
     length = heartbeats.length(db, carrier, job.workunit)
     return replace(step, delivered=job.delivered, received=received, pause=pause, length=length)
+
+
+def _is_connected(carrier: Carrier, now: float) -> bool:
+    return bool(carrier.address) and (carrier.heard or 0.0) > _connected_since(now)
 
 
 def _connected_since(now: float) -> float:

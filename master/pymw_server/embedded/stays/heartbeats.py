@@ -22,14 +22,14 @@ def pause(db: sqlite3.Connection, carrier: Carrier, age: float, now: float) -> f
     Args:
         age: The seconds for which the worker has had its job.
     """
-    limits = [stays.PAUSE_PER_AGE * age, messages.SLOWEST_BEAT]
+    limits = [messages.PAUSE_PER_AGE * age, messages.SLOWEST_BEAT]
     if carrier.is_staying and carrier.remaining and not carrier.is_ending:
         # Its client gets a successor only after a heartbeat in the stay's last seconds.
         limits.append(carrier.remaining - stays.HANDOVER + messages.BEAT)
     (allocation_end,) = db.execute(_ALLOCATION_END, (carrier.host,)).fetchone()
     if allocation_end is not None:
         # How long a call has run until it was cut off decides which batch job gets it next.
-        limits.append(stays.PAUSE_PER_AGE * abs(allocation_end - now))
+        limits.append(messages.PAUSE_PER_AGE * abs(allocation_end - now))
     seconds: float = min(limits)
     return seconds if seconds > messages.BEAT else None
 

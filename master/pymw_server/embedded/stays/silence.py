@@ -27,7 +27,7 @@ _STALL = f"""
 UPDATE result SET stalled = min(max({stays.HEARD}, :listening_since), :now)
 WHERE id IN (SELECT guest FROM stay WHERE {stays.STAYING} AND {_KEEPS_GUEST})
     AND state = {State.IN_PROGRESS:d} AND stalled IS NULL
-    AND ({stays.DUE} + max(0, :listening_since - {stays.HEARD}) < :earliest OR {stays.HEARD} > :latest)"""
+    AND ({stays.due_after("max(heard, :listening_since)")} < :earliest OR {stays.HEARD} > :latest)"""
 _WITHOUT_CARRIER = f"""
 SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
     AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""

@@ -1,7 +1,8 @@
 """Starts a job of several calls again after one of them has crashed its process, if the job asks for that.
 
-The jobs of a run do: their program may be away, and then nothing could send the other calls out again. The
-task and the supervisor talk through the file names.CALL_NUMBER (wrappers/calls.py has the other side):
+The jobs of a run do: their program may be away, and then nothing could send the other calls out again. So
+do jobs with effects, whose finished calls must not be repeated. The task and the supervisor talk through the
+file names.CALL_NUMBER (wrappers/calls.py has the other side):
 
     "       17   +"     by the task: call 17 is running, and the job should go on if it crashes
     "crashed\\n17 WHY"   by the supervisor, for the next process: a line for each call that it must leave out

@@ -386,7 +386,9 @@ class Packer(Interface):
             return None
         if len(tasks) == 1:
             return Job(GroupJob(group, tasks, arguments), tasks, group.lane, calls.size)
-        return Job(PackedJob(group, tasks, arguments, self._outlives), tasks, group.lane, calls.size)
+        # A job that fails loses its undelivered calls. Repeating them needs the program, and repeats effects.
+        survives = self._outlives or group.options.has_effects
+        return Job(PackedJob(group, tasks, arguments, survives), tasks, group.lane, calls.size)
 
     def _next_calls(self, group: Group, limits: Limits) -> Calls | None:
         """Return the calls for a job that computers need soon, or else for one in advance."""

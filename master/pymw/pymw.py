@@ -119,9 +119,8 @@ class PyMW_Master(Master):
         Raises:
             TaskException: executable or input_data has another type.
         """
-        options = self._options.changed(
-            modules=tuple(modules), dep_funcs=tuple(dep_funcs), files=tuple(data_files)
-        )
+        files = (*self._options.files, *data_files)
+        options = self._options.changed(modules=tuple(modules), dep_funcs=tuple(dep_funcs), files=files)
         if callable(executable):
             task = self._function_task(*as_function(executable, _arguments(input_data)), options)
         elif isinstance(executable, str):

@@ -120,3 +120,13 @@ def test_pymw_does_not_import_joblib():
     program = "import sys, pymw; pymw.Executor; print('joblib' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert done.stdout == "False\n", done.stderr
+
+
+def test_a_run_has_the_values_of_short_calls_at_the_next_start(tmp_path):
+    program = """
+import joblib, os, pymw
+with joblib.parallel_config("pymw", n_jobs=2, run="sweep"):
+    print(joblib.Parallel()(joblib.delayed(os.urandom)(size) for size in range(100)))
+"""
+    first, second = (subprocess.check_output([sys.executable, "-c", program], cwd=tmp_path) for _ in range(2))
+    assert first == second

@@ -195,7 +195,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     def compute_batch_size(self) -> int:
         """Return the number of calls for the next task."""
         # Saved values arrive at once, so the next start would form other batches, and compute them again.
-        is_saved = self._executor is not None and self._executor.can_detach
+        is_saved = self._options.get("run") is not None
         return 1 if is_saved else int(super().compute_batch_size())
 
     def submit(

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import parts
-from pymw_worker.wrappers.calls import CRASHED, LACKING
+from pymw_worker.wrappers.calls import CRASHED, LACKING, UNRETURNABLE
 
 from pymw import results
 from pymw.results import Reader, pickled_items
@@ -82,6 +82,8 @@ def of_failure(failure: Sequence[Any], traceback: str) -> CallRecord:
     kind, message = str(failure[0]), str(failure[1])
     if kind == CRASHED:
         return CallRecord(ending.DIED, message=traceback.strip() or "the task's process died")
+    if kind == UNRETURNABLE:
+        return CallRecord(ending.UNRETURNABLE, message=message)
     if kind == LACKING:
         return CallRecord(ending.UNLOADABLE, None, Unloadable.MODULE, message, traceback, is_provisional=True)
     try:

@@ -22,6 +22,7 @@ SEVERAL = "pymw_calls"  # the keyword argument by which OneOrSeveral knows a job
 
 CRASHED = "(crashed)"  # in the place of an exception's type, for a call that has ended its process
 LACKING = "(lacking)"  # the same for a call that needs a module which this computer does not have
+UNRETURNABLE = "(unreturnable)"  # the same for a call whose value cannot be pickled
 MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, and the job fails
 
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
@@ -41,7 +42,7 @@ class Calls(object):
     Without `is_sent`, the values stay in this process and are not copied, like the value of a single call.
     """
 
-    _outlives_lacks = False  # whether the program can repeat a single one of the calls
+    _has_separate_tasks = False  # whether the program can end or repeat a single one of the calls
 
     def __init__(self, function, is_sent=True):
         self._is_sent = is_sent
@@ -82,7 +83,7 @@ class Calls(object):
         function, getpid, process = self.function, os.getpid, os.getpid()
         returned = ended.values
         marker = _CallMarker()
-        lookups = _lookups() if self._outlives_lacks else None
+        lookups = _lookups() if self._has_separate_tasks else None
         for call in ended.next_calls():
             number = ended.first + len(returned) + 1
             if number in marker.crashes:
@@ -98,7 +99,7 @@ class Calls(object):
                     value = function(*args, **kwargs)
                     args = kwargs = None
                 if type(value) not in _ATOMS and self._is_sent:
-                    value, ended.last_pickle = _fixed_with_pickle(value)
+                    value, ended.last_pickle = _fixed_with_pickle(value, self._has_separate_tasks)
             except:
                 # In a fork that the function has made, function.call ends the process.
                 if getpid() != process:
@@ -179,7 +180,7 @@ class _CallMarker(object):
 class OneOrSeveral(Calls):
     """Wraps a function so that all jobs of a map have the same bundle, however many calls they make."""
 
-    _outlives_lacks = True
+    _has_separate_tasks = True
 
     def __call__(*args, **kwargs):
         """Make the calls of Calls if the keyword SEVERAL is given; otherwise call the function itself."""
@@ -280,6 +281,9 @@ class _Ended(object):
         kind, error, frames = sys.exc_info()
         number = self._position()
         message = _ADDRESS.sub("", text.message_of(error))
+        if kind is errors.Unreturnable:
+            self.failures[number] = (UNRETURNABLE, message, None)
+            return
         try:
             pickler = _host() or values  # a process pool of the master's can send the program's classes
             pickled = str(binascii.b2a_base64(pickler.dumps(error)).decode("ascii"))
@@ -410,8 +414,11 @@ def fixed(value):
     return _fixed_with_pickle(value)[0]
 
 
-def _fixed_with_pickle(value):
-    """Return what `fixed` does, and the value's pickle if that has made one; otherwise None."""
+def _fixed_with_pickle(value, must_pickle=False):
+    """Return what `fixed` does, and the value's pickle if that has made one; otherwise None.
+
+    With `must_pickle`, it may raise Unreturnable.
+    """
     if type(value) is tuple and not [part for part in value if type(part) not in _ATOMS]:
         return value, None
     host = _host()
@@ -423,7 +430,10 @@ def _fixed_with_pickle(value):
         return pickle.loads(pickled), pickled
     except MemoryError:
         raise
-    except Exception:  # it cannot be loaded here; or not pickled, which the end of the job reports
+    except errors.Unreturnable:
+        if must_pickle:  # otherwise the end of the job reports it
+            raise
+    except Exception:  # it cannot be loaded here
         pass
     try:
         return copy.deepcopy(value), None

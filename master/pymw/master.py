@@ -426,7 +426,9 @@ class Master(concurrent.futures.Executor):
                 # With files=True, calls share a task only if they run in the program's folder.
                 work = self._functions.get(chunk, self._options.without_named_files)
                 pack = partial(self._interface.pack_one, work)
-        return Tasks(self._submit_for_map, fn, chunk, pack, self._interface.read, returns_errors)
+        retries = self._options.retries
+        retry = self.options(retries=retries - 1)._submit_for_map if retries else None
+        return Tasks(self._submit_for_map, fn, chunk, pack, self._interface.read, returns_errors, retry)
 
     def for_many_calls(self, shares_jobs: bool = True) -> Master:
         """Return the same master for many calls of one function, as `map` submits them.

@@ -338,3 +338,22 @@ def test_a_chunk_whose_value_does_not_have_its_calls_is_made_again_call_by_call(
         assert list(master.map(abs, [-4, -5], chunksize=2, timeout=30)) == [4, 5]
     finally:
         master.detach()
+
+
+def count_attempts(folder, number):
+    """Fail in the first `number` attempts."""
+    with (folder / str(number)).open("ab") as file:
+        file.write(b".")
+        if file.tell() <= number:
+            raise KeyError(number)
+    return number
+
+
+def test_only_the_failed_calls_of_a_chunk_are_repeated(tmp_path):
+    def start(**options):
+        with pymw.Master(1, run=tmp_path / "run", **options) as master:
+            values = master.map(count_attempts, [tmp_path] * 3, range(3), chunksize=3, errors="return")
+            return list(map(repr, values)), [(tmp_path / name).stat().st_size for name in "012"]
+
+    assert start(retries=1) == (["0", "1", "KeyError(2)"], [1, 2, 2])
+    assert start() == start() == (["0", "1", "2"], [1, 2, 3])

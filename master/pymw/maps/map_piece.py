@@ -56,6 +56,7 @@ class Tasks:
         read: Reads a pickle.
         name: The function's name, for messages.
         returns_errors: Whether the exception of a call takes the place of its value.
+        retry: Submits a call that has had its first attempt in a chunk; None without the option retries.
     """
 
     def __init__(
@@ -66,7 +67,9 @@ class Tasks:
         pack: Pack | None,
         read: Reader,
         returns_errors: bool = False,
+        retry: Submit | None = None,
     ) -> None:
+        self.retry = retry
         self.returns_errors = returns_errors
         self.chunk = chunk
         self.read = read
@@ -80,7 +83,7 @@ class Tasks:
     def end(self) -> None:
         """Let go of the master and the function: all calls are made, even if their values are not read."""
         self._submit = self._function = _ENDED
-        self.chunk = self._pack = None
+        self.chunk = self._pack = self.retry = None
 
     def pack(self, call: Arguments) -> Any:
         """Return a call as it is now; one whose arguments cannot be sent is an ArgumentError."""
@@ -100,18 +103,19 @@ class Tasks:
                 raise call
         return self._submit(self.chunk, calls)
 
-    def each(self, calls: list[Any]) -> list[AnyFuture[Any]]:
+    def each(self, calls: list[Any], submit: Submit | None = None) -> list[AnyFuture[Any]]:
         """Return a task for each call; one that cannot be sent has failed already.
 
         Raises RuntimeError if the master is closed, RunError.
         """
+        submit = submit or self._submit
         futures: list[AnyFuture[Any]] = []
         for call in calls:
             try:
                 if isinstance(call, ArgumentError):
                     raise call
                 args, _ = load(call.item if isinstance(call, PackedCall) else call)
-                futures.append(self._submit(self._function, *args))
+                futures.append(submit(self._function, *args))
             except _CLOSED:
                 raise
             except Exception as error:
@@ -148,6 +152,7 @@ class Piece:
         self.first = first
         self._notes: dict[int, str] = {}  # for the exceptions, by the position of their call
         self._over = over
+        self._files_of_chunk: dict[str, Path] = {}  # if only some of its calls are repeated
         self._is_chunk = tasks.chunk is not None
         try:
             self._futures = [tasks.together(calls)]
@@ -195,8 +200,11 @@ class Piece:
         return size
 
     def files(self) -> dict[str, Path]:
-        """Return the output files of the task; {} if there are several tasks."""
-        return getattr(self._futures[0], "files", {}) if len(self._futures) == 1 else {}
+        """Return the output files of all its calls. Of equal names the last one counts, as in one task."""
+        files = dict(self._files_of_chunk)
+        for task in self.tasks():
+            files.update(task.files)
+        return files
 
     def outcomes(self) -> Outcomes:
         """Return how the calls have ended. Raises CancelledError."""
@@ -276,22 +284,43 @@ class Piece:
         """Look at the end of a chunk; returns whether other tasks have taken its place."""
         error = peek_error(future)
         if error is None:
-            values, _, *others = future.result()
+            values, failures, *others = future.result()
             self.seconds = others[1] if others else None
-            # A run may have stored a chunk that stopped at its first failure.
-            must_split = self._tasks.returns_errors and len(values) < self.size
+            # The task itself has succeeded, so neither the dispatcher nor a run repeats its failed calls.
+            is_repeated = bool(failures) and (self._tasks.retry is not None or _is_saved(future))
+            must_split = is_repeated or (self._tasks.returns_errors and len(values) < self.size)
         elif isinstance(future, Future) and future.end.is_function_unloadable:
             must_split = False  # each call would fail in the same way
         else:
-            must_split = self._tasks.returns_errors or isinstance(error, _SHARED)
-        if must_split and self.size > 1 and not self._tasks.is_stopped:
+            must_split = self.size > 1 and (self._tasks.returns_errors or isinstance(error, _SHARED))
+        if must_split and not self._tasks.is_stopped:
             with suppress(*_CLOSED):  # it stays as it is
-                self._futures = self._tasks.each(self._calls)
+                self._futures = self._completed(future) if error is None else self._tasks.each(self._calls)
                 self._is_chunk = False
                 unread.dismiss(error)
                 self.listen()
                 return True
         return False
+
+    def _completed(self, chunk: AnyFuture[Any]) -> list[AnyFuture[Any]]:
+        """Return a future for each call of a chunk: a new task unless the call has returned a value."""
+        values, failures, *_ = chunk.result()
+        self._files_of_chunk = self.files()
+        futures: list[AnyFuture[Any]] = []
+        for number, call in enumerate(self._calls):
+            if number in failures and not _is_saved(chunk):
+                futures += self._tasks.each([call], self._tasks.retry)
+            elif number in failures or number >= len(values):
+                futures += self._tasks.each([call])
+            else:
+                futures.append(AnyFuture())
+                futures[-1].set_result(values[number])
+        return futures
+
+
+def _is_saved(chunk: AnyFuture[Any]) -> bool:
+    """Return whether a finished task has its value from a run, and has not run for this program."""
+    return isinstance(chunk, Future) and chunk.end.is_saved
 
 
 def _checked(chunk: AnyFuture[Any], calls: int) -> AnyFuture[Any]:

@@ -356,6 +356,7 @@ class RunDispatcher(Dispatcher):
         if error is not None and not is_refused:
             log.warning("a saved value of %s cannot be used, running it again: %s", task.work.name, error)
             return False
+        end.is_saved = True
         self._saved_doubts.repeat(task, end)
         task.worker, task.started, task.attempts = stored.worker, end.started, stored.attempts
         with interrupts.delayed:

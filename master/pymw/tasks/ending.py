@@ -55,6 +55,7 @@ class Ending:
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
         is_provisional: whether it has lacked a module in a shared job, so that no other computer was tried.
+        is_saved: whether it was read from a run.
         is_local: whether it has failed for a reason on this computer, although its result may be whole.
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
         doubts: why its value or files may be wrong. The calls of a job share this list, as they do the log.
@@ -83,6 +84,7 @@ class Ending:
     doubts: list[str] = field(default_factory=list)
     findings: Findings | None = None
     is_provisional: bool = False
+    is_saved: bool = False
 
     @property
     def is_function_unloadable(self) -> bool:

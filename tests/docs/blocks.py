@@ -76,3 +76,9 @@ def shape(line: str) -> str:
     """Return a line of output without what differs from one time to the next: numbers, hashes, widths."""
     line = re.sub(r"(?<![^\W_])[0-9a-f]{16,}(?![^\W_])", "HASH", line)
     return " ".join(re.sub(r"\d[\d,.:]*", "0", line).split())
+
+
+def anchors_of(page: Path) -> set[str]:
+    """Return the names of a page's headings, as GitHub makes them."""
+    headings = re.findall(r"^#+ (.*)$", page.read_text(encoding="utf-8"), re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.blocks import PAGES, ROOT, blocks_of, inline_code_of, name_of
+from tests.docs.blocks import PAGES, ROOT, anchors_of, blocks_of, inline_code_of, name_of
 
 pytestmark = pytest.mark.moderate
 
@@ -115,9 +115,3 @@ def test_links_lead_somewhere(page: Path) -> None:
         if not file.exists() or (anchor and anchor not in anchors_of(file)):
             broken.append(target)
     assert broken == []
-
-
-def anchors_of(page: Path) -> set[str]:
-    """Return the names of a page's headings, as GitHub makes them."""
-    headings = re.findall(r"^#+ (.*)$", page.read_text(encoding="utf-8"), re.MULTILINE)
-    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}

@@ -24,7 +24,7 @@ from pymw_server.embedded.project import Project
 from pymw_worker import progress, report
 
 from tests.embedded.conftest import Lab, opened
-from tests.embedded.endings import Lost, die_at_once, fail, greet, unreturnable, wait_long
+from tests.embedded.endings import Lost, die_at_once, fail, greet, wait_long
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
@@ -111,7 +111,6 @@ class Answers:
     greeting: pymw.Future[dict[str, object]]
     failing: pymw.Future[None]
     place: pymw.Future[Point]
-    locked: pymw.Future[object]
     dying: pymw.Future[None]
     late: pymw.Future[None]
     leaving: pymw.Future[None]
@@ -170,7 +169,6 @@ def answers(shared_lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Iterat
             greeting=open_minded.submit(greet, "volunteer"),
             failing=open_minded.submit(fail, "lost"),
             place=open_minded.submit(point, 3),
-            locked=open_minded.submit(unreturnable),
             dying=open_minded.submit(die_at_once),
             # The limit includes the start of the task's Python, at the lowest priority.
             late=open_minded.options(timeout=15, outputs="*").submit(print_and_wait),
@@ -256,10 +254,6 @@ def test_records_of_the_program_come_back_and_other_instances_if_they_were_allow
 def test_the_error_for_a_large_value_names_the_option(answers: Answers) -> None:
     error = answers.large.exception(SOON)
     assert isinstance(error, errors.ValueLost) and "max_nbytes" in str(error)
-
-
-def test_an_unreturnable_value_raises_an_error(answers: Answers) -> None:
-    assert isinstance(answers.locked.exception(SOON), errors.ValueLost)
 
 
 def test_the_original_s_tasks_travel_as_source_and_come_back(answers: Answers) -> None:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -25,17 +23,6 @@ from tests.embedded.volunteering import work_on_all
 from tests.support.waiting import wait_for
 
 NewClient = Callable[..., FakeVolunteer]
-
-PROGRAM = """
-import sys
-import pymw
-
-def square(x):
-    return x * x
-
-with pymw.Master("boinc", project=sys.argv[1], run=sys.argv[2], portable=True) as master:
-    print(sum(master.map(square, range(10))))
-"""
 
 
 def part(number: int) -> float:
@@ -84,29 +71,6 @@ def test_calls_that_share_a_job_agree_one_by_one(
     assert (status["finished"], status["failed"]) == (9, 1)
     assert len(lines) < 20, "jobs with several calls"
     assert {line.validity for line in lines} == {Validity.VALID}
-
-
-def test_a_program_that_was_killed_finds_its_shared_jobs_again(
-    project: Project, new_client: NewClient, tmp_path: Path
-) -> None:
-    program = tmp_path / "program.py"
-    program.write_text(PROGRAM, encoding="utf-8")
-    command = [sys.executable, str(program), str(project.folder), str(tmp_path / "run")]
-    client = new_client()
-    client.ask()  # with one known processor, seven jobs are made before the first has ended
-    with subprocess.Popen(command) as first:
-        try:
-            wait_for(lambda: project.counts().results_unsent, "the first job", 120, str)
-            work_on_all(project, client, tmp_path, 0)
-            wait_for(lambda: has_job_with_the_rest(project), "a job with all other calls", 120, str)
-        finally:
-            first.kill()
-    assert project.counts().workunits < 10
-    while work_on_all(project, client, tmp_path, 0):
-        pass
-    # No client is left that could compute anything again.
-    done = subprocess.run(command, capture_output=True, text=True, check=True, timeout=60)
-    assert done.stdout == f"{sum(x * x for x in range(10))}\n"
 
 
 @pytest.mark.usefixtures("quick_polls")

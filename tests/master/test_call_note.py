@@ -52,12 +52,6 @@ def test_large_arguments_are_shortened(master, chunksize):
     assert "fit(41, 'xxx" in line and len(line) < 300
 
 
-def test_a_pool_names_the_call_too():
-    with pymw.Pool(1) as pool, pytest.raises(ValueError, match="no fit") as raised:
-        pool.map(fit, range(30, 50), chunksize=4)
-    assert "index 11: fit(41)" in printed(raised.value)
-
-
 def test_a_call_in_a_thread_is_named_too():
     with concurrent.futures.ThreadPoolExecutor(1) as threads, pymw.Master(threads) as master:
         (error,) = master.map(fit, [41], errors="return")

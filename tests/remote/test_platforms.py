@@ -6,7 +6,6 @@ has a real one.
 
 from __future__ import annotations
 
-import logging
 import os
 import pickle
 from collections.abc import Iterator
@@ -273,20 +272,6 @@ def test_an_overflow_behind_another_exception_is_repeated(unlike: Site) -> None:
     with pymw.Master("boinc", project=unlike.project.folder) as master:
         future = first_on_32_bits(unlike, lambda: master.submit(fails_because_it_overflows))
         assert future.result(SOON) == WIDE
-
-
-def test_a_narrower_integer_of_numpy_is_told_once(unlike: Site, caplog: pytest.LogCaptureFixture) -> None:
-    def told() -> list[str]:
-        return [each.message for each in caplog.records if "default integer" in each.message]
-
-    with caplog.at_level(logging.WARNING), pymw.Master("boinc", project=unlike.project.folder) as master:
-        master.options(platforms=WIDE).submit(sum_of_squares).result(SOON)
-        master.options(platforms=NARROW).submit(platform_here).result(SOON)
-        assert not told()
-        assert len(set(master.options(platforms=NARROW).map(sum_of_squares, range(4), timeout=SOON))) == 1
-    (warning,) = told()
-    assert f"sum_of_squares uses numpy, and has run on {NARROW}" in warning
-    assert all(remedy in warning for remedy in ("dtype=numpy.int64", 'platforms="64-bit"', "a new run"))
 
 
 def uses_pandas() -> int:

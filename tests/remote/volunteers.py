@@ -43,12 +43,17 @@ class Client(FakeVolunteer):
         running: The name of the job in its slot; "" for none.
         started: How many jobs it has started itself. Guests are not among them.
         lock: Held during each step.
+        is_resting: Whether it asks for no jobs.
+        options, variables: What a launcher and a join script would add for the worker.
     """
 
     def __init__(self, http: httpx.Client, key: str, number: int, folder: Path, can_stay: bool) -> None:
         super().__init__(http, key, f"{number:032x}")
         self.running, self.started = "", 0
         self.lock = threading.Lock()
+        self.is_resting = False
+        self.options: list[str] = []
+        self.variables: dict[str, str] = {}
         self._folder = folder / f"client{number}"
         url = str(http.base_url.join(self.path))
         self._project = self._folder / "projects" / re.sub(r"[^\w.-]", "_", url.partition("://")[2][:-1])
@@ -73,7 +78,7 @@ class Client(FakeVolunteer):
             return
         self._next_request = time.monotonic() + _REQUEST_PAUSE
         files = "".join(f"<file_info>\n<name>{name}</name>\n</file_info>\n" for name in sorted(self._sticky))
-        self._take(self.ask(0 if self.tasks else 1e-3, message + files))
+        self._take(self.ask(0 if self.tasks or self.is_resting else 1e-3, message + files))
         if self.running and self.running not in self.tasks:  # the project has aborted it
             self._end("<abort/>")
         if self.tasks and not self.running:
@@ -142,7 +147,7 @@ class Client(FakeVolunteer):
         if "--python" in words:  # the launcher's own option
             del words[words.index("--python") : words.index("--python") + 2]
         start = [sys.executable, "-E", "-c", names.START % "__main__", str(self._project / "worker.zip")]
-        self._worker = self._slot.start([*start, *words])
+        self._worker = self._slot.start([*start, *self.options, *words], self.variables)
         self._slot.heartbeat()
 
     def _attend(self) -> str:

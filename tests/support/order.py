@@ -28,7 +28,7 @@ LONGEST = (
     "tests/windows/test_master.py",
     "tests/docs/test_blocks.py",
 )
-_WAITING = frozenset({"boinc_client", "browser", "join_script"})  # fixtures whose tests mostly wait
+_WAITING = frozenset({"boinc_client", "browser", "join_script", "labs"})  # fixtures whose tests mostly wait
 
 
 class _Kind(NamedTuple):

@@ -14,6 +14,7 @@ PARTS = {
     "layers": ("tests/layers/", "tests/reach/", "tests/libraries/"),
     "master": ("tests/master/", "tests/test_pythons.py"),
     "embedded": ("tests/embedded/", "tests/remote/", "tests/gpu/", "tests/join/"),
+    "roads": ("tests/roads/",),
     "stock": ("tests/stock/",),
     "wasi": ("tests/wasi/",),
     "windows": ("tests/windows/", "tests/real_parts/"),

@@ -2,6 +2,7 @@
 
 It reads a request from each line, and answers with a line for the process id and one for the exit status.
 A fork ends as any program does, by the end of this script, so threads and exit handlers get their turn.
+The environment variable WARM_MODULES can name further modules of PyMW to import.
 """
 
 import builtins
@@ -91,6 +92,8 @@ def run(first: str, *words: str) -> None:
 
 
 if __name__ == "__main__":
+    for module in os.environ.get("WARM_MODULES", "").split():
+        __import__(module)
     HiddenPyMW()
     request = serve(int(sys.argv[1]))
     take_surroundings(request)

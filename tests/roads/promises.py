@@ -1,0 +1,361 @@
+"""The manual's promises about a call. Each is a small program, and what must come of it on every road.
+
+A program defines `call(number)`, which reports to the witness with `begin(number)`, and passes it to
+`driver.run` with its options. A check may depend on the road only through a limit of limits.py.
+"""
+
+from collections.abc import Callable
+from decimal import Context
+from typing import NamedTuple
+
+from tests.roads import limits
+from tests.roads.driver import NUMBERS, PATIENCE
+from tests.roads.labs import NARROW, WIDE
+from tests.roads.limits import Limit
+from tests.roads.trip import Trip
+from tests.roads.witness import Execution
+from tests.support.waiting import wait_for
+
+ONCE_EACH = [1, 1, 1, 1]
+
+
+class Promise(NamedTuple):
+    """A row of the table.
+
+    Attributes:
+        page: The section of docs/scientists that makes it.
+        unless: The roads on which it does not hold.
+        platforms: Those of a project's computers.
+    """
+
+    check: Callable[[Trip], None]
+    page: str
+    unless: tuple[Limit, ...]
+    platforms: tuple[str, ...]
+
+
+PROMISES: dict[str, Promise] = {}
+
+
+def promise(page: str, unless: tuple[Limit, ...] = (), platforms: tuple[str, ...] = (WIDE,)):
+    def add(check: Callable[[Trip], None]) -> None:
+        PROMISES[check.__name__] = Promise(check, page, (limits.NEEDS_PROGRAM, *unless), platforms)
+
+    return add
+
+
+def holds_none(execution: Execution) -> bool:
+    """For calls that run again after the last one, and so cannot come back before it."""
+    return False
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def values(trip: Trip) -> None:
+    (trip.folder / "config.py").write_text("STEPS = 10\n")
+    trip.run("""
+        import dataclasses, config
+        config.STEPS, SCALE = 500, 3
+
+        @dataclasses.dataclass
+        class Fit:
+            numbers: list
+
+        def with_offset(offset):
+            def call(number):
+                begin(number)
+                return [Fit([SCALE + offset, config.STEPS]), None, 2**70, {"größe": b"\\0"}][number]
+            return call
+
+        driver.run(with_offset(0.5))
+    """)
+    texts = ["Fit(numbers=[3.5, 500])", "None", str(2**70), "{'größe': b'\\x00'}"]
+    assert [outcome.text for outcome in trip.outcomes] == texts
+    assert trip.counts == ONCE_EACH
+    assert "Warning" not in trip.output
+
+
+@promise("what-travels.md#settings")
+def settings(trip: Trip) -> None:
+    trip.run("""
+        import calendar, decimal, warnings
+        decimal.getcontext().prec = 50
+        calendar.setfirstweekday(6)
+        warnings.filterwarnings("error", "diverges")
+
+        def call(number):
+            begin(number)
+            try:
+                warnings.warn("diverges")
+            except UserWarning:
+                return decimal.Decimal(number + 1) / 7, calendar.firstweekday()
+
+        driver.run(call)
+    """)
+    trip.expect([(Context(50).divide(number + 1, 7), 6) for number in NUMBERS])
+    assert trip.counts == ONCE_EACH
+
+
+@promise("programs.md#when-something-fails")
+def exceptions(trip: Trip) -> None:
+    trip.run("""
+        class Diverged(ArithmeticError):
+            def __init__(self, step, reason):
+                super().__init__(reason)
+                self.step = step
+
+            def __str__(self):
+                return f"{self.args[0]} at step {self.step}"
+
+        def solve():
+            raise Diverged(17, "too stiff")
+
+        def call(number):
+            begin(number)
+            return solve() if number == 1 else number
+
+        driver.run(call)
+    """)
+    shown = trip.failure(1, "Diverged").shown
+    assert shown.count("Diverged: too stiff at step 17") >= 2, "in the worker's traceback, and in ours"
+    assert ", in solve\n" in shown
+    assert shown.count("In the map's call at index 1: call(1)") == (not limits.IS_NO_MAP.applies(trip.road))
+    assert trip.counts[1] == 1 + limits.HAS_FINISHED.applies(trip.road), "only a new start repeats it"
+
+
+@promise("programs.md#options", unless=(limits.RETRIES_NEED_PROGRAM,))
+def retries(trip: Trip) -> None:
+    trip.holds = holds_none
+    trip.run("""
+        def call(number):
+            if begin(number) == 1 and number == 1:
+                raise RuntimeError("the licence server is busy")
+            return number
+
+        driver.run(call, retries=1)
+    """)
+    trip.expect([0, 1, 2, 3])
+    assert trip.counts == [1, 2, 1, 1]
+
+
+@promise("what-travels.md#warnings-from-tasks")
+def doubts(trip: Trip) -> None:
+    trip.run("""
+        import random, warnings
+        warnings.simplefilter("ignore")
+        generator = random.Random(1)
+
+        def call(number):
+            begin(number)
+            sys.stderr = open(os.devnull, "w")
+            return generator.random() < 1
+
+        driver.run(call)
+    """)
+    trip.expect([True] * 4)
+    assert trip.output.count("the same numbers") == 1
+
+
+@promise("programs.md#what-you-see-while-you-wait", unless=(limits.HAS_FINISHED,))
+def output(trip: Trip) -> None:
+    trip.run("""
+        def call(number):
+            begin(number)
+            sys.stdout.write(f"größe {number}\\n")
+            sys.stderr.write(f"caution {number}\\n")
+            return number
+
+        driver.run(call, in_terminal=True)
+    """)
+    trip.expect([0, 1, 2, 3])
+    for word in "größe", "caution":
+        assert [trip.output.count(f"{word} {number}\n") for number in NUMBERS] == ONCE_EACH
+
+
+@promise("files.md#output-files")
+def files(trip: Trip) -> None:
+    (trip.folder / "results").mkdir()
+    (trip.folder / "unit.txt").write_text("mm")
+    (trip.folder / "calls.log").write_text("head\n")
+    trip.holds = holds_none
+    trip.run("""
+        from pathlib import Path
+
+        def call(number):
+            begin(number)
+            path = Path(f"results/{number}.txt")
+            path.write_text(f"{number} " + Path("unit.txt").read_text())
+            with open("calls.log", "a") as log:
+                log.write(f"{number}\\n")
+            return str(path.absolute())
+
+        driver.run(call, files=True)
+    """)
+    paths = [trip.folder / "results" / f"{number}.txt" for number in NUMBERS]
+    trip.expect(list(map(str, paths)))
+    assert [path.read_text() for path in paths] == ["0 mm", "1 mm", "2 mm", "3 mm"]
+    assert sorted((trip.folder / "calls.log").read_text().split()) == ["0", "1", "2", "3", "head"]
+    assert trip.counts == ONCE_EACH
+
+
+@promise("files.md#if-a-task-lacks-a-file", unless=(limits.SEES_ALL_FILES, limits.SEES_SHARED_FILES))
+def missing_file(trip: Trip) -> None:
+    (trip.folder / "table.csv").write_text("1")
+    trip.run("""
+        def call(number):
+            begin(number)
+            return open("table.csv").read() if number == 1 else number
+
+        driver.run(call)
+    """)
+    assert "files=True" in trip.failure(1, "FileNotFoundError").shown + trip.output
+
+
+@promise("troubleshooting.md#my-task-failed")
+def lost_value(trip: Trip) -> None:
+    trip.run("""
+        def call(number):
+            begin(number)
+            return (step for step in range(3)) if number == 1 else number
+
+        driver.run(call)
+    """)
+    assert "generator" in trip.failure(1, "ValueLost").text
+    assert trip.counts[0] == 1 or limits.REPEATS_CHUNK.applies(trip.road)
+
+
+@promise("what-travels.md#what-volunteers-may-return", unless=(limits.TRUSTS_VALUES,))
+def refused_value(trip: Trip) -> None:
+    trip.run("""
+        import textwrap
+
+        def call(number):
+            begin(number)
+            return textwrap.TextWrapper() if number == 1 else number
+
+        driver.run(call)
+    """)
+    if limits.MAY_BE_REFUSED_FIRST.applies(trip.road):
+        assert "TextWrapper" in trip.outcomes[1].shown
+        for number in 0, 2, 3:
+            outcome = trip.outcomes[number]
+            assert outcome.text == str(number) or "not computed, because" in outcome.text
+    else:
+        assert "TextWrapper" in trip.failure(1, "UntrustedResult").text
+        assert trip.counts[0] == 1
+
+
+@promise("interfaces.md#short-calls")
+def crash(trip: Trip) -> None:
+    trip.holds = holds_none
+    trip.run("""
+        def call(number):
+            begin(number)
+            return os._exit(7) if number == 2 else number
+
+        driver.run(call, max_error_results=0)
+    """)
+    trip.failure(2, "WorkerDied")
+
+
+@promise("interfaces.md#short-calls", unless=(limits.REPEATS_GROUP,))
+def effects(trip: Trip) -> None:
+    """A finished call is not repeated because its neighbour fails."""
+    trip.holds = holds_none
+    trip.run("""
+        def call(number):
+            begin(number)
+            return os._exit(7) if number == 3 else number
+
+        driver.run(call, network=True, max_error_results=0)
+    """)
+    trip.failure(3, "WorkerDied")
+    assert trip.counts[:3] == [1, 1, 1]
+
+
+@promise("long-tasks.md#checkpoints")
+def checkpoints(trip: Trip) -> None:
+    is_restarted = not limits.IS_NOT_RESTARTED.applies(trip.road)
+    victims = list(trip.site.clients) if is_restarted else []
+
+    def until_killed(execution: Execution) -> bool:
+        is_victim = is_restarted and (execution.number, execution.count) == (2, 1)
+        if is_victim and victims:
+            victims.pop().tell("<quit/>")
+        return is_victim
+
+    trip.holds = until_killed
+    trip.run("""
+        from pymw_worker import checkpoint
+
+        def call(number):
+            state = checkpoint.load("new")
+            checkpoint.save(f"saved by {number}")
+            begin(number)
+            return state
+
+        driver.run(call)
+    """)
+    trip.expect(["new", "new", "saved by 2" if is_restarted else "new", "new"])
+    assert trip.counts == [1, 1, 1 + is_restarted, 1]
+
+
+@promise("runs.md#stop-cancel-and-retry", unless=(limits.HAS_FINISHED, limits.KEEPS_PROMISED_CALLS))
+def cancelling(trip: Trip) -> None:
+    program = "driver.run(begin, cancels=True)"
+    executions = trip.witness.executions
+    trip.holds = lambda _: True
+    if trip.road.keeping == "away":
+        trip.leave(program)
+        wait_for(lambda: executions, "a call to begin", PATIENCE)
+        trip.python("-c", "from pymw.cli.main import main; exit(main())", "cancel", "sweep")
+    else:
+        trip.run(program)
+    trip.wait_for_project()
+    wait_for(lambda: all(each.has_died for each in executions), "the running calls to end", PATIENCE)
+    assert max(trip.counts) == 1
+
+
+@promise("interfaces.md#unlike-computers", unless=(limits.NO_VOLUNTEERS,), platforms=(NARROW,))
+def narrow_integers(trip: Trip) -> None:
+    trip.run("""
+        def call(number):
+            import numpy
+            begin(number)
+            return int(numpy.arange(number + 1).max())
+
+        driver.run(call)
+    """)
+    trip.expect([0, 1, 2, 3])
+    doubt = "numpy's default integer has 32 bits"
+    assert trip.output.count(doubt) == 1
+    assert all(remedy in trip.output for remedy in ("dtype=numpy.int64", 'platforms="64-bit"', "a new run"))
+    assert trip.output.index(doubt) < trip.output.index("got an outcome")
+
+
+@promise("interfaces.md#unlike-computers", unless=(limits.NO_VOLUNTEERS,), platforms=(NARROW, WIDE))
+def overflow(trip: Trip) -> None:
+    wide = trip.site.clients[1]
+    wide.is_resting = True
+    wide.tell("<quit/>")  # a worker that stays would ask for jobs by itself
+    wait_for(lambda: not wide.tasks, "its stay to end", PATIENCE)
+
+    def wake_wide_computer(execution: Execution) -> bool:
+        if execution.number == 1 and not limits.HAS_EFFECTS.applies(trip.road):
+            wide.is_resting = False
+        return trip.waits_for_parts(execution) and not wide.running
+
+    trip.holds = wake_wide_computer
+    trip.run("""
+        def call(number):
+            begin(number)
+            if number == 1 and "client0" in os.environ["PYMW_SLOT"]:
+                raise OverflowError("cannot fit 'int' into an index-sized integer")
+            return number
+
+        driver.run(call)
+    """)
+    if limits.HAS_EFFECTS.applies(trip.road):
+        assert 'platforms="64-bit"' in trip.failure(1, "OverflowError").shown
+    else:
+        trip.expect([0, 1, 2, 3])
+        assert trip.counts[1] >= 2

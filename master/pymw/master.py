@@ -121,6 +121,10 @@ class Master(concurrent.futures.Executor):
         )
         self._interface.allow += tuple(allow)
         self._interface.trusted = checks.flag("trusted", trusted)
+        self._open(progress, checked_share)
+
+    def _open(self, progress: bool | None, checked_share: float) -> None:
+        """Open the interface, and start all that serves its tasks."""
         self._task_class = self.task_class or self._interface.task_class
         self._functions = UserFunctions(self._describe_workers())
         self._named_files = NamedFiles(self._interface)
@@ -129,10 +133,10 @@ class Master(concurrent.futures.Executor):
         self._maps: set[Map] = set()  # those that have more to submit
         self._dispatcher = self._make_dispatcher(None)
         self._reference = program_end.Reference(self._dispatcher)
+        displays.start(self._dispatcher, progress)
         if checked_share and self._interface.kind in Interfaces.WITH_WORKER:
             checker = interrupts.import_module("pymw.spot_checks.checker")
             self._dispatcher.spot_checks = checker.Checker(checked_share, self._interface, self._dispatcher)
-        displays.start(self._dispatcher, progress)
 
     def _describe_workers(self) -> Workers:
         is_local = not (self._interface.has_runtimes or self._interface.on_volunteers)

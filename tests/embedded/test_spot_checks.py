@@ -107,7 +107,11 @@ def test_an_overflow_on_one_32_bit_client_is_found(
     def with_numpy(name):
         platform = pymw_platforms.load(name)
         recipe = Recipe(
-            platform, "1.00", prefer="embedded", requirements=("numpy",), allow_different_versions=True
+            platform=platform,
+            version="1.00",
+            prefer="embedded",
+            requirements=("numpy",),
+            allow_different_versions=True,
         )
         app_version.build(recipe, tmp_path / "apps", Progress())
         return next((tmp_path / "apps").rglob(name))

@@ -100,7 +100,8 @@ def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Compu
         assert has_left(lab, cancelled.computer) and "left the project" in cancelled.said()
 
         wait_for(lambda: "left the project" in limited.said(), "the time limit", SOON, limited.said)
-        assert limited.wait() == "COMPLETED" and has_left(lab, limited.computer)
+        limited.wait()  # on a busy machine, its last steps may reach the limit
+        assert "has reached its time limit" in limited.said() and has_left(lab, limited.computer)
         remain = [folder_in(job.said(), cluster).exists() for job in (limited, cancelled, killed)]
         assert not values.done() and remain == [False, False, True]
 

@@ -419,9 +419,10 @@ note_job() {
 # Prints "memory" if the batch system has ended the job for its memory, "other" if not, and nothing if that is unknown.
 kind_of_end() {
     [ -e job ] || { echo other; return; }
-    read -r job output <job
+    read -r job_id output <job
     ending=$(timeout -s KILL 2 tail -n 50 "$output" 2>/dev/null) || return 0
-    if printf '%s\n' "$ending" | grep -q "[ =]${job}[. ].*exceeded memory limit"; then echo memory; else echo other; fi
+    words="[ =]${job_id}[. ].*exceeded memory limit"
+    if printf '%s\n' "$ending" | grep -q "$words"; then echo memory; else echo other; fi
 }
 
 # A second process leaves as soon as this one closes a pipe, so that even signal 9 cleans up.

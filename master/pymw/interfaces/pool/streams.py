@@ -137,6 +137,10 @@ class Streams:
             stderr += "".join(found)
         return (first.take() if first.size else ""), stderr
 
+    def keep(self, number: int, text: str) -> None:
+        """Save text as if the task had written it, without showing it."""
+        self._tails[number].keep(text.encode("utf-8", "backslashreplace"))
+
     def add_findings(self, lines: list[str]) -> None:
         """Save findings of the running task, each only once."""
         self._findings.update(dict.fromkeys(lines))

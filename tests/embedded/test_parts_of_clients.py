@@ -10,6 +10,7 @@ from contextlib import suppress
 import pymw
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
+from pymw.runs import at_project
 
 from tests.embedded.conftest import Lab
 from tests.embedded.control import task_processes
@@ -31,6 +32,8 @@ def instant_then_slow(number):
     is_first = "client0" in os.environ["PYMW_SLOT"]
     if number >= 40 and is_first:
         time.sleep(3)
+    if number in range(500, 1000, 50) and not is_first:
+        raise ValueError(number)
     return number * number, is_first
 
 
@@ -73,11 +76,17 @@ def test_a_run_keeps_the_calls_of_a_computer_that_is_killed_while_its_program_is
     wait_for(lambda: not processes_in(first.folder), "the computer to be gone")
     shutil.rmtree(first.folder / "slots")
     finished = total(lab, "delivered") + total(lab, "calls", "canonical IS NOT NULL")
+    with lab.project._reading() as db:
+        assert db.execute("SELECT min(credit) FROM result WHERE delivered_work NOT NULL").fetchone()[0] > 0
 
     second = lab.add_client(2)
     wait_for(lambda: not total(lab, "calls"), "all jobs to end", SECONDS, lab.tell)
     second.stop()
+    status = at_project.ask(lab.folder / "sweep", 0.0)
     with opened() as master:
-        values = list(master.map(instant_then_slow, range(1000), timeout=SECONDS))
-    assert [square for square, _ in values] == [number * number for number in range(1000)]
+        values = list(master.map(instant_then_slow, range(1000), timeout=SECONDS, errors="return"))
+    raised = [number for number, value in enumerate(values) if isinstance(value, ValueError)]
+    assert raised and (status.raised, status.unexamined) == (len(raised), 0)
+    values = [value for number, value in enumerate(values) if number not in raised]
+    assert [square for square, _ in values] == [each * each for each in range(1000) if each not in raised]
     assert sum(is_first for _, is_first in values) >= finished

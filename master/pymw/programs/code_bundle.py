@@ -309,6 +309,12 @@ class CodeBundle:
         return replace(self, data=data, digest=container.read(data, bundle.KIND).digest)
 
     @property
+    def head_size(self) -> int:
+        """Return the number of bytes before the contents of its files, such as their list."""
+        members = container.read(self.data, bundle.KIND).members.values()
+        return len(self.data) - sum(int(member.stored) for member in members)
+
+    @property
     def unpacked_size(self) -> int:
         """Return the number of bytes in its files and blobs, before any compression."""
         members = container.read(self.data, bundle.KIND).members.values()

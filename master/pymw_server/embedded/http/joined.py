@@ -44,7 +44,8 @@ async def _status(standings: Standings, writer: Writer, http: Request) -> Respon
         if seconds is not None and not _SECONDS.fullmatch(seconds):
             return PlainTextResponse(f"{name} must be a whole number of seconds\n", 400)
         times[name] = None if seconds is None else float(seconds)
-    return await _answer(partial(standings.status, **times), writer, http)
+    status = partial(standings.status, time_left=times["time_left"], age=times["age"])
+    return await _answer(status, writer, http)
 
 
 async def _leave(standings: Standings, writer: Writer, http: Request) -> Response:

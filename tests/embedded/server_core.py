@@ -90,16 +90,20 @@ class ServerCore:
 
     Args:
         is_checked: False leaves those checks out, for measurements with large projects.
+        can_download: False for an app version before PyMW 1.8.
 
     Attributes:
         allowance, pause, length: Those of the last answer to a worker.
     """
 
-    def __init__(self, folder: Path, settings: Settings, is_checked: bool = True) -> None:
+    def __init__(
+        self, folder: Path, settings: Settings, is_checked: bool = True, can_download: bool = True
+    ) -> None:
         self.settings = settings
         self.allowance: float | None = None
         self.pause = self.length = None
         self._is_checked = is_checked
+        self._can_download = can_download
         self.db = database.connect(empty_project(folder))
         self.db.execute("PRAGMA synchronous = OFF")
         self.db.execute("INSERT INTO input_file (name, nbytes, md5, created) VALUES ('bundle', 1, '', 0)")
@@ -107,7 +111,9 @@ class ServerCore:
 
     def restart(self) -> None:
         """Lose all that is not in the database."""
-        self._scheduler = Scheduler(self.settings, "key", b"secret", str)
+        self._scheduler = Scheduler(
+            self.settings, "key", b"secret", str, can_download=lambda _: self._can_download
+        )
         self._exchange = Exchange(self._scheduler)
 
     def stage(self, name: str, nbytes: int) -> None:

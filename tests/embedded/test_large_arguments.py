@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import random
+import zlib
 from contextlib import suppress
 from functools import partial
 
 import pymw
 from pymw_server.embedded.project import Input, Project, Workunit
 
+from tests.embedded.books import guests_done
 from tests.embedded.conftest import Lab
 from tests.support.waiting import wait_for
 
@@ -44,6 +46,21 @@ def test_rounds_with_new_weights_download_the_rest_once_and_fill_no_disk(lab: La
         assert on_client().count(30) == 1
         lab.clients[0].answer("--project", lab.project.settings.url, "update")
         wait_for(lambda: on_client().count(2) <= 6, "the client to delete earlier weights", SOON)
+
+
+def checksum(data: bytes) -> int:
+    return zlib.crc32(data)
+
+
+def test_calls_with_their_own_large_arguments_run_in_a_stay(lab: Lab) -> None:
+    lab.add_client()
+    arguments = [random.Random(seed).randbytes(9_000_000) for seed in range(7)]
+    with lab.explaining(), pymw.Master("boinc", lab.project.folder) as master:
+        values = [master.submit(checksum, data).result(SOON) for data in arguments[:3]]
+        values += master.map(checksum, arguments[3:])
+        guests = guests_done(lab.project)
+    assert values == [checksum(data) for data in arguments]
+    assert len(guests) >= 3
 
 
 def test_a_released_file_stays_while_an_unfinished_workunit_of_any_program_names_it(project: Project) -> None:

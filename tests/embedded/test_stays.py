@@ -205,22 +205,19 @@ def test_a_task_that_reads_the_secret_cannot_open_the_stay_without_a_value(
     assert worker.ask().next == LEAVE
 
 
-def misfits(project: Project) -> dict[str, dict[str, object]]:
-    bundle = Input(project.stage(b"code", "bundle"), names.BUNDLE, sticky=True)
-    large = Input(project.stage(bytes(messages.MOST_FILES + 1), "large"), "pymw_data_0")
+def misfits() -> dict[str, dict[str, object]]:
     return {
         "disk": {"disk_bound": 3e9},
         "cores": {"cores": 2},
         "Python": {"command_line": "--python 2.7"},
         "long": {"rsc_fpops_est": 1e9 * 3600},
-        "own large file": {"inputs": (bundle, large)},
     }
 
 
 def test_for_a_job_that_does_not_fit_one_stay_makes_way(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
-    client, kinds = new_client(ncpus=2 * 7), misfits(project)
+    client, kinds = new_client(ncpus=2 * 7), misfits()
     own = [submit(f"own{number}") for number in range(len(kinds) + 1)]
     witness, *workers = start_workers(client)
     assert [worker.finish().next for worker in (witness, *workers)] == [NOTHING] * len(own)

@@ -3,12 +3,11 @@
 from contextlib import closing
 
 import pytest
-from pymw.boinc.protocol.jobs import Input
 from pymw_server.embedded.settings import Settings
-from pymw_worker.stay.messages import DONE, JOB, LEAVE, MOST_FILES, NOTHING, RUNNING
+from pymw_worker.stay.messages import DONE, JOB, LEAVE, NOTHING, RUNNING
 
 from tests.embedded.core_volunteer import MB, NOW, Volunteer
-from tests.embedded.server_core import INPUTS, ServerCore
+from tests.embedded.server_core import ServerCore
 
 pytestmark = pytest.mark.moderate
 
@@ -78,10 +77,3 @@ def test_a_successor_must_fit_into_the_memory_beside_the_guests(computer):
     computer.submit(1, 700 * MB)
     ending.ask(RUNNING, LATER, left=12)
     assert not computer.fetch(LATER)
-
-
-def test_jobs_that_are_too_large_for_a_stay_begin_none(computer):
-    computer.server.stage("large", MOST_FILES + 1)
-    computer.submit(8, 10 * MB, inputs=(*INPUTS, Input("large", "pymw_data_0")))
-    workers = computer.fetch()
-    assert len(workers) > 2 and not any(worker.own.secret for worker in workers)

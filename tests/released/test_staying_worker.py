@@ -13,6 +13,7 @@ import tarfile
 from pathlib import Path
 
 import pytest
+from pymw_server.embedded.records import app_versions
 
 from tests.embedded.books import guests_done
 from tests.embedded.conftest import opened
@@ -63,6 +64,9 @@ def test_a_released_app_version_runs_several_maps_as_guests(
     work.mkdir()
     (work / "program.py").write_text(PROGRAM)
     with opened(tmp_path, packages, version=version) as lab, lab.explaining():
+        with lab.project._reading() as db:
+            (added,) = app_versions.all_versions(db)
+        assert not app_versions.can_download(lab.project._layout, added)
         lab.add_client()
         command = [sys.executable, "program.py", lab.project.folder]
         with subprocess.Popen(

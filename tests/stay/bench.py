@@ -52,6 +52,12 @@ class _Handler(BaseHTTPRequestHandler):
         self.close_connection = not reply.startswith(b"HTTP/1.1 200 OK")
         self.wfile.write(reply)
 
+    def do_GET(self):
+        offset = int(self.headers.get("Range", "0").removeprefix("bytes=").removesuffix("-"))
+        self.server.project.offsets.append(offset)
+        self.close_connection = True
+        self.wfile.write(self.server.project.downloads[self.path](offset))
+
     def log_message(self, *_):
         pass
 
@@ -77,11 +83,13 @@ class ScriptedProject:
 
     raw: bytes that it sends once, in the place of the next reply. to_beats: its answer to them.
     signs: the asks that only announce a start or a transfer; they are not among `asks`.
+    downloads: by path, a function that returns the reply for an offset. offsets: those that were asked for.
     """
 
     def __init__(self, certificate=None):
         self.asks, self.paths, self.uploads, self.raw = [], [], [], []
         self.signs = []
+        self.downloads, self.offsets = {}, []
         self.to_beats = messages.NOTHING
         self.expects_work = False
         self._offers = queue.Queue()

@@ -23,6 +23,13 @@ def an_ask():
     return ask
 
 
+def with_download(name="large"):
+    answer = an_answer()
+    answer.job.inputs["pymw_data_0"] = "large"
+    answer.job.downloads[name] = messages.Download(10**10, "0" * 32)
+    return answer
+
+
 def test_an_ask_arrives_as_it_was_written():
     assert vars(messages.read_ask(an_ask().pack())) == vars(an_ask())
 
@@ -41,6 +48,12 @@ def test_no_file_s_name_leads_out_of_its_folder(name):
         messages.read_answer(answer.pack())
 
 
+@pytest.mark.parametrize("name", ["../large", "other", "b"])
+def test_only_an_input_that_the_answer_lacks_is_downloaded(name):
+    with pytest.raises(FormatError, match="does not lack"):
+        messages.read_answer(with_download(name).pack())
+
+
 def test_a_small_message_cannot_unpack_to_a_large_one():
     members = {"files/b": bytes(messages.MOST_BYTES + 1)}
     with pytest.raises(FormatError, match="too large"):
@@ -49,7 +62,7 @@ def test_a_small_message_cannot_unpack_to_a_large_one():
 
 @pytest.mark.parametrize(
     ("kind", "message", "read"),
-    [("ask", an_ask(), messages.read_ask), ("answer", an_answer(), messages.read_answer)],
+    [("ask", an_ask(), messages.read_ask), ("answer", with_download(), messages.read_answer)],
 )
 def test_a_changed_message_is_refused_or_can_be_written_again(kind, message, read):
     chance, box = random.Random(76), container.read(message.pack(), kind)

@@ -1,6 +1,6 @@
 """Sends requests to the attached project in threads, so that the supervisor can obey the client meanwhile.
 
-It follows no redirection, and reads no more of a reply than a message may have.
+It follows no redirection, and reads no more of a reply than a message may have, or than its caller wants.
 """
 
 import os
@@ -47,6 +47,7 @@ class Connection(object):
         self._prefix = project.path
         self._has_looked_for_proxy = proxy is not None
         self._is_closed = self.is_receiving = False
+        self._file = None  # the response to `get`
         try:
             host, port = proxy or (project.host, project.port)
             if project.scheme == "https":
@@ -71,7 +72,15 @@ class Connection(object):
             pieces: a function that returns the body as an iterable of bytes.
             size: of the body.
         """
-        return Exchange(lambda: self._attempt(route, pieces, size))
+        return Exchange(lambda: self._attempt(self._post, route, pieces(), size))
+
+    def get(self, route, offset):
+        """Begin to ask for a file from an offset on. When that Exchange is over, `read` brings the bytes."""
+        return Exchange(lambda: self._attempt(self._get, route, offset))
+
+    def read(self, size):
+        """Return an Exchange whose reply has exactly this many further bytes of the file."""
+        return Exchange(lambda: self._attempt(self._read, size))
 
     def close(self):
         """End the connection, and a request that is under way."""
@@ -86,10 +95,14 @@ class Connection(object):
         """Return whether an earlier request has left it connected. The server may have closed it since."""
         return self._http.sock is not None
 
-    def _attempt(self, route, pieces, size):
+    def _attempt(self, request, *arguments):
         try:
             try:
-                return self._request(route, pieces(), size)
+                return request(*arguments)
+            except self._errors:
+                reason = message_of(sys.exc_info()[1])
+                self._http.close()
+                raise Unreachable("the project cannot be reached: %s" % reason)
             except Exception:
                 self._http.close()  # the rest of a reply may still be in it
                 raise
@@ -110,29 +123,39 @@ class Connection(object):
                 self._http.close()
                 raise Broken("tasks cannot read the client's files, and the project does not use HTTPS")
 
-    def _request(self, route, body, size):
-        headers = {
-            "Content-Type": "application/octet-stream",
-            "Content-Length": "%d" % size,
-            "User-Agent": _USER_AGENT,
-        }
-        try:
-            if self.is_open() and select.select([self._http.sock], [], [], 0)[0]:
-                self._http.close()  # the other side has closed it during a pause
-            if self._http.sock is None and not self._is_closed:
-                self._connect()
-            if self._is_closed:
-                raise Broken("the connection was closed")
-            self._http.sock.settimeout(messages.HOLD + messages.SILENCE + min(size, _BUFFERED) / SLOWEST)
-            self._http.request("POST", self._prefix + route, body, headers)
-            response = self._http.getresponse()
-            if response.status != 200:
-                kind = Unreachable if response.status in _BUSY else Broken
-                raise kind("the project has answered with the HTTP status %d" % response.status)
-            self.is_receiving = True
-            data = response.read(messages.MOST_BYTES + 1)
-        except self._errors:
-            raise Unreachable("the project cannot be reached: %s" % message_of(sys.exc_info()[1]))
+    def _request(self, method, route, headers, body=None, size=0):
+        """Send a request with a body of this size, and return the response, whose own body is unread."""
+        if self.is_open() and select.select([self._http.sock], [], [], 0)[0]:
+            self._http.close()  # the other side has closed it during a pause
+        if self._http.sock is None and not self._is_closed:
+            self._connect()
+        if self._is_closed:
+            raise Broken("the connection was closed")
+        self._http.sock.settimeout(messages.HOLD + messages.SILENCE + min(size, _BUFFERED) / SLOWEST)
+        headers["User-Agent"] = _USER_AGENT
+        self._http.request(method, self._prefix + route, body, headers)
+        response = self._http.getresponse()
+        if response.status != (206 if "Range" in headers else 200):
+            kind = Unreachable if response.status in _BUSY else Broken
+            raise kind("the project has answered with the HTTP status %d" % response.status)
+        return response
+
+    def _get(self, route, offset):
+        headers = {"Range": "bytes=%d-" % offset} if offset else {}
+        self._file = self._request("GET", route, headers)
+        return "".encode("ascii")
+
+    def _read(self, size):
+        data = self._file.read(size)
+        if len(data) != size:
+            raise Unreachable("the download was cut short")
+        return data
+
+    def _post(self, route, body, size):
+        headers = {"Content-Type": "application/octet-stream", "Content-Length": "%d" % size}
+        response = self._request("POST", route, headers, body, size)
+        self.is_receiving = True
+        data = response.read(messages.MOST_BYTES + 1)
         if len(data) > messages.MOST_BYTES:
             raise Broken("the project's answer is too long")
         if response.length:

@@ -18,15 +18,16 @@ from pymw_worker.boinc import init_data
 from pymw_worker.boinc.slot import FINISH_FILE, Slot
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container, digests
-from pymw_worker.stay import messages
+from pymw_worker.stay import downloads, messages
 from pymw_worker.supervisor import options, workspace
 from pymw_worker.supervisor.options import NotUnderstood
-from pymw_worker.system import durable
+from pymw_worker.system import disk_space, durable
 from pymw_worker.text import message_of
 
 FOLDER = "pymw_stay"
 _RECORD = "guest"  # the name of that file, and its kind of container
 _MOST_FILES = 50  # that are kept
+_LEFT_FREE = 100 << 20  # bytes of the disk that no download takes, whatever the project believes
 # The only options that a guest's command line can set. The others are the launcher's, or the volunteer's.
 _OF_GUEST = ("task", "run", "data", "max_result", "memory")
 _OUTPUTS = (names.RESULT, names.LOG, names.FILES)
@@ -107,8 +108,8 @@ class GuestRoom(object):
             raise Unfit("it has other input files than a task")
         return result
 
-    def admit(self, job, program):
-        """Put a job's files in place, and return its GuestSlot. Raises Unfit, EnvironmentError.
+    def admit(self, job, program, downloader):
+        """Put a job's files in place, and return its GuestSlot. Raises Unfit, and what a Downloader does.
 
         Args:
             program: the name of its program. No process of another one may be left.
@@ -118,8 +119,10 @@ class GuestRoom(object):
             self.program = program
         self.vacate()
         self._remove_forgotten()
-        inputs = dict([(name, self._input(job, name)) for name in job.inputs])
         self._empty_job()
+        if job.downloads:
+            self._download(job, downloader)
+        inputs = dict([(name, self._input(job, name)) for name in job.inputs])
         durable.write_in_place(os.path.join(self._job, init_data.NAME), self._invitation.init_data)
         if names.SPLIT in job.inputs:  # the task itself looks for this file
             durable.write_in_place(os.path.join(self._job, names.SPLIT), "".encode("ascii"))
@@ -157,7 +160,10 @@ class GuestRoom(object):
             path = os.path.join(self.inputs, name)
             if not os.path.isfile(path):  # the client has it; if it was lost instead, the digests differ
                 continue
-            self._digests[name] = digests.sha256_of(durable.read_plain(path, messages.MOST_BYTES))
+            if name in job.downloads:
+                self._digests[name] = downloads.md5_of(path)
+            else:
+                self._digests[name] = digests.sha256_of(durable.read_plain(path, messages.MOST_BYTES))
             self._kept.append((name, os.path.getsize(path)))
         # After a power failure, files that were not synced may have any contents.
         return job if box.facts.get("inputs") == self._digest_of(job) else None
@@ -176,11 +182,11 @@ class GuestRoom(object):
         return dict([(name, path) for name, path in paths if _is_plain_file(path)])
 
     def tidy(self, job):
-        """Stop keeping the guest's arguments, and old inputs if there are too many.
+        """Stop keeping the guest's arguments and downloads, and old inputs if there are too many.
 
         The files stay until the next guest comes, because this one's result may not have arrived yet.
         """
-        self._forget([job.inputs.get(names.ARGUMENTS)])
+        self._forget([job.inputs.get(names.ARGUMENTS)] + list(job.downloads))
         room = messages.MOST_KEPT - messages.MOST_FILES
         while len(self._kept) > _MOST_FILES or sum([size for _, size in self._kept]) > room:
             self._forget(self.kept()[:1])
@@ -207,6 +213,20 @@ class GuestRoom(object):
                 workspace.empty(path)
             else:
                 workspace.remove(path)
+
+    def _download(self, job, downloader):
+        nbytes = sum([download.nbytes for download in job.downloads.values()])
+        bound = init_data.InitData(init_data.decode(self._invitation.init_data)).number("rsc_disk_bound")
+        if nbytes > bound:  # the client would notice that only after minutes
+            raise Unfit("its input files exceed the disk space that the client allows")
+        free = disk_space.free(self.inputs)
+        if free is not None and free - nbytes < _LEFT_FREE:
+            raise Unfit("the disk has no room for its input files")
+        self._forget(job.downloads)
+        for name, download in sorted(job.downloads.items()):
+            downloader.fetch(name, download, os.path.join(self.inputs, name))
+            self._digests[name] = download.md5
+            self._kept.append((name, download.nbytes))
 
     def _input(self, job, logical_name):
         """Return the path of an input file; write it if the project has sent it."""
@@ -243,7 +263,7 @@ class GuestRoom(object):
 
     def _packed(self, job):
         """Return the record of a job whose files are in place."""
-        without_files = messages.Job(job.name, job.command_line, job.inputs, job.outputs, {})
+        without_files = messages.Job(job.name, job.command_line, job.inputs, job.outputs, {}, job.downloads)
         answer = messages.Answer(messages.JOB, without_files).pack()
         return container.pack(_RECORD, {"inputs": self._digest_of(job)}, {"answer": answer})
 

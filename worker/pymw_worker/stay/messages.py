@@ -44,6 +44,7 @@ _SECRET = re.compile("[0-9a-f]{32}\\Z")
 _NAME = re.compile("[A-Za-z0-9_][A-Za-z0-9._+-]{0,249}\\Z")
 _NUMBER = re.compile("[0-9]{1,9}(\\.[0-9]{1,9})?\\Z")
 _OUTPUT = re.compile("([^ ]+) ([^ ]+) ([0-9]{1,18}) ([0-9a-f.]{1,600})\\Z")
+_DOWNLOAD = re.compile("[^ ]+ [0-9]{1,18} [0-9a-f]{32}\\Z")
 _PIECE = re.compile("[0-9a-f]{32}( [0-9]{1,12}){4}\\Z")
 _NUMBERS = ("cpu", "elapsed", "progress", "wait", "left")
 _BYTES = re.compile("[0-9]{1,18}\\Z")
@@ -189,6 +190,14 @@ class Output(object):
         self.certificate = "".join(certificate.split())
 
 
+class Download(object):
+    """The size and the MD5 of an input file that the worker downloads itself."""
+
+    def __init__(self, nbytes, md5):
+        self.nbytes = nbytes
+        self.md5 = md5
+
+
 class Job(object):
     """A job for a worker that stays.
 
@@ -198,14 +207,16 @@ class Job(object):
         inputs: names of files by logical name.
         outputs: an Output for each logical name.
         files: the bytes of the inputs that the worker lacks, by name.
+        downloads: a Download for each such input that is too large for an answer, by name.
     """
 
-    def __init__(self, name, command_line, inputs, outputs, files):
+    def __init__(self, name, command_line, inputs, outputs, files, downloads=None):
         self.name = name
         self.command_line = command_line
         self.inputs = inputs
         self.outputs = outputs
         self.files = files
+        self.downloads = downloads or {}
 
 
 class Answer(object):
@@ -257,6 +268,8 @@ class Answer(object):
             facts["command"] = job.command_line
             facts["inputs"] = "\n".join(["%s %s" % pair for pair in sorted(job.inputs.items())])
             facts["outputs"] = _lines(job.outputs)
+            if job.downloads:
+                facts["downloads"] = _download_lines(job.downloads)
             for name, data in job.files.items():
                 members["files/" + name] = data
         return container.pack(_ANSWER, facts, members)
@@ -284,7 +297,25 @@ def read_answer(data):
         inputs[_name(logical_name)] = _name(file)
     name = _name(box.facts.get("job", ""))
     answer.job = Job(name, box.facts.get("command", ""), inputs, outputs, _members_below(box, "files/"))
+    answer.job.downloads = _downloads(box, answer.job)
     return answer
+
+
+def _downloads(box, job):
+    downloads = {}
+    for line in _parts(box, "downloads", "\n"):
+        file, nbytes, md5 = _matching(_DOWNLOAD, line).split(" ")
+        if file not in job.inputs.values() or file in job.files:
+            raise FormatError("the job does not lack the file %r" % (file[:50],))
+        downloads[file] = Download(int(nbytes), md5)
+    return downloads
+
+
+def _download_lines(downloads):
+    lines = []
+    for file, download in sorted(downloads.items()):
+        lines.append("%s %d %s" % (file, download.nbytes, download.md5))
+    return "\n".join(lines)
 
 
 def _lines(outputs):

@@ -27,6 +27,7 @@ from pymw_worker.stay.client_fields import Forbidden
 from pymw_worker.stay.connection import Broken
 from pymw_worker.stay.contact import Contact
 from pymw_worker.stay.delivery import Delivery
+from pymw_worker.stay.downloads import Downloader
 from pymw_worker.stay.guest import Guest
 from pymw_worker.stay.guest_room import GuestRoom, Unfit
 from pymw_worker.stay.kept_processes import KeptMemory
@@ -276,7 +277,7 @@ class Stay(object):
         try:
             options = self._room.options_of(job)
             slot = self._room.readmit(job) if is_resumed else self._admit(job, options)
-        except (Unfit, EnvironmentError):
+        except (Unfit, Broken, Forbidden, EnvironmentError):
             guest.drop(message_of(sys.exc_info()[1]))
         else:
             guest.run(
@@ -313,7 +314,17 @@ class Stay(object):
         program = options.task.rpartition("_")[0]  # the signed arguments repeat the task's name
         if program != self._room.program:
             self._starter.close()
-        return self._room.admit(job, program)
+        self._keeper.job_memory = 0  # or a heartbeat during a download would report that of the last guest
+        patience = self._lease.patience_in_outage()
+        downloader = Downloader(self._contact, self._clock, patience, self._attend_download)
+        slot = self._room.admit(job, program, downloader)
+        self._guest_began = self._lease.active_seconds()  # a slow line must not look like a long task
+        return slot
+
+    def _attend_download(self):
+        """Do what must be done while a guest's inputs arrive. Raises Unfit if that guest must end."""
+        if self._attend_guest() is not None or self._interruption.signal is not None:
+            raise Unfit("it was stopped during its download")
 
     def _deliver(self, ask, job):
         """Begin the Delivery of a guest that has ended."""

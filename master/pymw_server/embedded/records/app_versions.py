@@ -17,7 +17,7 @@ from pymw.system import files
 from pymw_packager import hashing, launcher_config, names, task_keys, version_xml
 from pymw_packager.errors import PackagerError
 from pymw_packager.layers import targets as described
-from pymw_platforms import PlatformError, this_host
+from pymw_platforms import BROWSER, PlatformError, this_host
 from pymw_worker.gpu.cards import TITLES
 
 from pymw_server.embedded.layout import Layout
@@ -265,6 +265,13 @@ def share_disks(layout: Layout, versions: Sequence[AppVersion]) -> bool:
 def can_tidy(layout: Layout, version: AppVersion) -> bool:
     """Return whether an app version's worker can remove unused layers without running a task."""
     return _any_has(layout, [version], "supervisor/tidying.")
+
+
+def can_download(layout: Layout, version: AppVersion) -> bool:
+    """Return whether an app version's worker downloads its guests' large inputs."""
+    if version.platform == BROWSER:  # there the page stays, and not the worker
+        return False
+    return _any_has(layout, [version], "stay/downloads.")
 
 
 def outdated(layout: Layout, versions: Sequence[AppVersion]) -> list[AppVersion]:

@@ -148,6 +148,7 @@ class Scheduler:
         browsers: bool = True,
         can_tidy: Callable[[AppVersion], bool] = lambda version: False,
         awaited: Awaited = nothing_awaited,
+        can_download: Callable[[AppVersion], bool] = lambda version: False,
     ) -> None:
         """Create a scheduler.
 
@@ -159,11 +160,13 @@ class Scheduler:
             browsers: whether they get tasks.
             can_tidy: whether an app version knows tidying tasks (volunteer_disk.py).
             awaited: has a client's best app version built, if the project lacks it (on_demand.py).
+            can_download: whether an app version's worker downloads large inputs (stays/guest_inputs.py).
         """
         self._awaited = awaited
         self._joined: set[int] = set()  # the computers that have asked since the start
         self._browsers = browsers
         self._can_tidy = can_tidy
+        self.can_download = can_download
         self.settings = settings
         self._first_key = code_sign_key.strip()
         self.secret = secret
@@ -171,7 +174,7 @@ class Scheduler:
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
         self._speculations = SpeculationCache(settings)
-        self._carriers = Carriers(settings, forget)
+        self._carriers = Carriers(settings, forget, can_download)
         self._processors = UsedProcessors()
         self.fetches = Fetches()
         self.standings = Standings(self._speculations)

@@ -19,6 +19,7 @@ from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.stay import messages, project_url
 
 from pymw_server.embedded.records import attendance, stays
+from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier
@@ -28,7 +29,7 @@ from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX, ReportedRes
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
 from pymw_server.embedded.scheduling.work_choice import Assignment
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.stays import client_queue, fitting, guests
+from pymw_server.embedded.stays import client_queue, fitting, guest_inputs, guests
 
 _RETRY_SECONDS = 60.0  # between two invitations for a computer whose workers have not asked
 _ENDING_SECONDS = 60.0  # that a client may take to notice that a worker has ended
@@ -59,11 +60,15 @@ class Carriers:
 
     Args:
         forget: Removes an uploaded file, if it exists.
+        can_download: Returns whether an app version's worker downloads large inputs.
     """
 
-    def __init__(self, settings: Settings, forget: Callable[[str], None]) -> None:
+    def __init__(
+        self, settings: Settings, forget: Callable[[str], None], can_download: Callable[[AppVersion], bool]
+    ) -> None:
         self._settings = settings
         self._forget = forget
+        self._can_download = can_download
 
     def any_on(self, db: sqlite3.Connection, host: Host) -> bool:
         """Return whether a client still has an invited job, which `note` may hide."""
@@ -220,6 +225,13 @@ class Carriers:
             stays.change(db, carrier, active_time=origin, remaining=remaining)
         return request.clocks.active_time - origin
 
+    def _max_download(self, assignment: Assignment, request: SchedulerRequest) -> float:
+        """Return the bytes that a job's worker could download for a guest like that job."""
+        if not self._can_download(assignment.version):
+            return 0.0
+        workunit = assignment.workunit
+        return fitting.lent_for_downloads(request.computer, workunit, workunit.disk_bound)
+
     def _invited(
         self,
         db: sqlite3.Connection,
@@ -230,7 +242,8 @@ class Carriers:
     ) -> Assignment:
         if not fitting.may_carry(assignment.workunit, host.fpops):
             return assignment
-        if not fitting.has_small_inputs(db, assignment.workunit):
+        download_bytes = guest_inputs.own_download_bytes(db, assignment.workunit.inputs)
+        if download_bytes > self._max_download(assignment, request):
             return assignment  # each further job of its map would end a stay; a client's queue is faster
         known = _of_host(db, host)
         has_just_failed = known["stays"] == 0 and 0 <= now - known["invited"] < _RETRY_SECONDS
@@ -239,7 +252,8 @@ class Carriers:
         if has_just_failed and not needs_heartbeat:
             return assignment  # each worker behind a firewall would lose seconds
         db.execute("UPDATE host SET invited = ? WHERE id = ?", (now, host.id))
-        workunit, secret = fitting.with_room(assignment.workunit, request.computer), secrets.token_hex(16)
+        workunit = fitting.with_room(assignment.workunit, request.computer, download_bytes)
+        secret = secrets.token_hex(16)
         carrier = Carrier(
             name=assignment.name,
             nonce=assignment.nonce,

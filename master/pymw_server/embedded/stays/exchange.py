@@ -243,7 +243,10 @@ class Exchange:
                 return Fit.NO
             if not memory.has_room_for_guest(workunit.memory_bound):
                 return Fit.NO
-            fit = fitting.fit(db, carrier, worker.request, files, workunit, version, fetches, now)
+            can_download = self._scheduler.can_download(version)
+            fit = fitting.fit(
+                db, carrier, worker.request, files, workunit, version, can_download, fetches, now
+            )
             if fit is Fit.SOON:
                 downloading.append(workunit.name)
             if fit is Fit.NOW and not memory.is_free(carrier, workunit.memory_bound):

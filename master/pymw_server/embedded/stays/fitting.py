@@ -7,10 +7,9 @@ Memory has its own account (scheduling/volunteer_memory.py).
 
 from __future__ import annotations
 
-import json
+import math
 import re
 import sqlite3
-from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from pymw.boinc.protocol.jobs import MOST_FPOPS, Workunit
@@ -25,14 +24,13 @@ from pymw_server.embedded.scheduling import learning
 from pymw_server.embedded.scheduling.cached_data import CachedData
 from pymw_server.embedded.scheduling.request import Computer, SchedulerRequest
 from pymw_server.embedded.scheduling.work_choice import Fit
-from pymw_server.embedded.stays import client_files
+from pymw_server.embedded.stays import client_files, guest_inputs
 from pymw_server.embedded.stays.client_files import ClientFiles, Fetches
 
 _LONGEST_SECONDS = 300.0  # a longer job gains nothing from a stay, and its client can plan with it
 _DISK_MARGIN = 2  # times a carrier's own bound: those of guests differ with their arguments
 _SHORTEST_LIMIT, _INSTEAD = 120.0, 12 * 3600.0  # seconds; a client replaces a shorter time limit (app.cpp)
 _PYTHON = re.compile(r"(?:^| )--python[ =](\S+)")
-_BYTES = "SELECT total(nbytes) FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
 
 
 def may_carry(workunit: Workunit, fpops: float) -> bool:
@@ -42,17 +40,22 @@ def may_carry(workunit: Workunit, fpops: float) -> bool:
     return is_task and not workunit.gpu and (workunit.in_parts or _is_short(workunit, fpops))
 
 
-def has_small_inputs(db: sqlite3.Connection, workunit: Workunit) -> bool:
-    """Return whether an answer could bring the inputs that only this job needs."""
-    return _fit_into_an_answer(db, {file.file for file in workunit.inputs if not file.sticky})
+def lent_for_downloads(computer: Computer, guest: Workunit, in_slot: float) -> float:
+    """Return the bytes that a worker may download for a guest that needs `in_slot` bytes besides them.
+
+    All workers of a computer may download at once, so each gets only the share of its processors.
+    """
+    if not computer.lent_disk:
+        return math.inf
+    return max(0.0, computer.lent_disk - in_slot) * guest.cores / computer.processors
 
 
-def with_room(workunit: Workunit, computer: Computer) -> Workunit:
-    """Return a carrier's workunit with bounds that leave room for guests.
+def with_room(workunit: Workunit, computer: Computer, download_bytes: int) -> Workunit:
+    """Return a carrier's workunit with bounds that leave room for guests with downloads of this size.
 
     Its memory bound stays as it is: a client does not enforce it, but waits until that much is free.
     """
-    disk = _DISK_MARGIN * workunit.disk_bound
+    disk = _DISK_MARGIN * (workunit.disk_bound + download_bytes)
     return replace(
         workunit,
         rsc_fpops_bound=max(workunit.rsc_fpops_bound, MOST_FPOPS),  # see `time_limit`
@@ -87,16 +90,6 @@ def kind(carrier: Carrier) -> object:
     return carrier.host, carrier.app_version, shared_files, own.cores, _python(own), own.disk_bound
 
 
-def files_to_send(db: sqlite3.Connection, guest: Workunit, present: Collection[str]) -> set[str]:
-    """Return the inputs of a guest that an answer brings, given those that its worker can find.
-
-    If they are too large, the client has deleted a file since the guest was chosen. Then the answer brings
-    none, and the worker gives the guest back.
-    """
-    missing = {file.file for file in guest.inputs} - set(present)
-    return missing if _fit_into_an_answer(db, missing) else set()
-
-
 def fit(
     db: sqlite3.Connection,
     carrier: Carrier,
@@ -104,6 +97,7 @@ def fit(
     files: ClientFiles,
     workunit: Workunit,
     version: AppVersion,
+    can_download: bool,
     fetches: Fetches,
     now: float,
 ) -> Fit:
@@ -113,6 +107,7 @@ def fit(
         request: The last one of the carrier's client.
         version: The computer's app version for the workunit. It decides the runtime, and whether the
             volunteer sees the mark "(network)".
+        can_download: Whether the worker of that version downloads large inputs.
     """
     own, guest, computer = carrier.workunit, workunit.on(version.platform), request.computer
     if version.id != carrier.app_version or not may_carry(guest, computer.fpops):
@@ -123,9 +118,11 @@ def fit(
         return Fit.NO
     # Layers are in the project's directory, which a client does not count towards a job's bound.
     in_slot = guest.disk_bound - _disk_of_one_platform(db, workunit)
-    if in_slot > own.disk_bound - messages.MOST_KEPT:
+    room = own.disk_bound - messages.MOST_KEPT - in_slot
+    if room < 0:
         return Fit.NO
-    return _fit_of_files(db, carrier, request, files, guest, in_slot, fetches, now)
+    max_download = min(room, lent_for_downloads(computer, guest, in_slot)) if can_download else 0.0
+    return _fit_of_files(db, carrier, request, files, guest, in_slot, max_download, fetches, now)
 
 
 def _fit_of_files(
@@ -135,16 +132,18 @@ def _fit_of_files(
     files: ClientFiles,
     guest: Workunit,
     in_slot: float,
+    max_download: float,
     fetches: Fetches,
     now: float,
 ) -> Fit:
     """Return whether a worker can get a guest's inputs. `in_slot` is its disk space without its layers."""
     missing = [file for file in guest.inputs if file.file not in files.held]
     has_layers = not any(file.is_layer for file in missing)
-    if has_layers and _fit_into_an_answer(db, {file.file for file in missing}):
+    transfer = guest_inputs.plan(db, missing)
+    if has_layers and not transfer.for_client and transfer.download_bytes <= max_download:
         return Fit.NOW
     lacking = {file.file for file in missing if file.sticky}
-    if not _fit_into_an_answer(db, {file.file for file in missing} - lacking):
+    if guest_inputs.own_download_bytes(db, missing) > max_download:
         return Fit.NO
     # A client with other projects asks so seldom that an ordinary job brings the files sooner.
     if not carrier.is_lasting or request.has_other_projects:
@@ -167,11 +166,6 @@ def _disk_of_one_platform(db: sqlite3.Connection, workunit: Workunit) -> float:
         return 0.0
     choices = [workunit.on(platform) for platform in workunit.platforms] or [workunit]
     return max(client_files.disk_of_layers(db, [file.file for file in each.inputs]) for each in choices)
-
-
-def _fit_into_an_answer(db: sqlite3.Connection, files: Iterable[str]) -> bool:
-    nbytes: float = db.execute(_BYTES, (json.dumps(sorted(files)),)).fetchone()[0]
-    return nbytes <= messages.MOST_FILES
 
 
 def _includes(versions: str, chosen_from: str) -> bool:

@@ -8,7 +8,7 @@ import json
 import logging
 import sqlite3
 import time
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
@@ -28,8 +28,9 @@ from pymw_server.embedded.records import last_requests, stays
 from pymw_server.embedded.records.stays import Carrier, HeldJob
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.scheduler import Scheduler
-from pymw_server.embedded.stays import exchange, fitting, outputs
+from pymw_server.embedded.stays import exchange, guest_inputs, outputs
 from pymw_server.embedded.stays.exchange import Exchange, Next
+from pymw_server.embedded.stays.guest_inputs import Transfer
 from pymw_server.embedded.stays.long_polls import LongPolls
 from pymw_server.embedded.validation.validator import Validator
 
@@ -100,7 +101,7 @@ class StayHandler:
             log.info("%s: outputs refused: %s", address, error)
             return request_limits.busy()
         if step.guest is not None:
-            files = fitting.files_to_send(self._files.reader, step.guest.workunit, {*step.held, *ask.has})
+            files = guest_inputs.plan(self._files.reader, step.guest.workunit.inputs, {*step.held, *ask.has})
             return _response(await self._files.disk.run(partial(self._packed, step, step.guest, files)))
         answer = step.answer()
         answer.expects_work = exchange.wants_job(ask) and self._expects_work(carrier)
@@ -159,14 +160,20 @@ class StayHandler:
         request = last_requests.find(self._files.reader, carrier.host)
         return request is not None and not request.others_have_work
 
-    def _packed(self, step: Next, guest: HeldJob, missing: Collection[str]) -> bytes:
-        """Return the answer with a guest and these files. Raises OSError."""
+    def _packed(self, step: Next, guest: HeldJob, transfer: Transfer) -> bytes:
+        """Return the answer with a guest and its files. Raises OSError.
+
+        If the client has deleted a large file since the guest was chosen, the worker gives the guest back.
+        """
         workunit = guest.workunit
         inputs = {file.logical_name: file.file for file in workunit.inputs}
         certified = outputs.certified(guest.name, guest.nonce, workunit, self._files.secret)
-        files = {name: self._layout.download(name).read_bytes() for name in missing}
-        job = wire.Job(guest.name, workunit.command_line, inputs, certified, files)
-        packed: bytes = step.answer(job).pack()
+        files = {name: self._layout.download(name).read_bytes() for name in transfer.in_answer}
+        job = wire.Job(guest.name, workunit.command_line, inputs, certified, files, transfer.downloads)
+        answer = step.answer(job)
+        # Downloads are in the slot, and so take room from the files of kept processes.
+        answer.disk = max((step.disk or 0.0) - transfer.download_bytes, wire.MOST_KEPT)
+        packed: bytes = answer.pack()
         return packed
 
 

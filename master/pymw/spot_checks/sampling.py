@@ -137,7 +137,8 @@ def _identified(work: UserFunction) -> tuple[Function, str]:
     with suppress(TypeError):  # a callable object need not be hashable
         called = partials.wrapped.get(called, called)  # without a pool's initializer
     called = without_partials(called)
-    if getattr(called, "__qualname__", None) == "BatchedCalls.__call__":
+    unnamed = getattr(called, "func", called)  # outside of a run, a partial gives joblib's batches their name
+    if getattr(unnamed, "__qualname__", None) == "BatchedCalls.__call__":
         form = BATCH
     return Function(work.name, getattr(called, "__code__", None)), form
 

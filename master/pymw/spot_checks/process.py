@@ -14,12 +14,12 @@ import stat
 import sys
 import threading
 import time
+import traceback
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pymw_worker import names
 from pymw_worker.pickling import values
 from pymw_worker.task_process import function
 from pymw_worker.wrappers import calls
@@ -38,6 +38,8 @@ CHANGED = "its input files have changed"
 # Audit events that change a file. Their first argument is its path, and most end with a dir_fd.
 _CHANGES = frozenset(["os.mkdir", "os.remove", "os.rename", "os.rmdir"])
 _CHANGES_OF_METADATA = frozenset(["os.chmod", "os.chown", "os.utime", "os.setxattr", "os.removexattr"])
+_LISTINGS = frozenset(["os.listdir", "os.scandir"])
+_MODULE_FINDERS = ("importlib", "_frozen_importlib", "pkgutil")
 _NOT_FILES = ("/dev/", "/proc/", "/sys/")
 _MAX_ARGUMENTS = 120  # characters
 
@@ -49,7 +51,7 @@ class Request(NamedTuple):
         bundle, arguments: Paths of the worker's files.
         directory: The program's.
         submitted: The unix time of the call. A younger file is not the one that its worker had.
-        probes_writing: Whether to make the call in an empty directory, to see whether it writes there.
+        probes_writing: Whether the call is made with copies of its files, to see whether it writes there.
     """
 
     bundle: str
@@ -118,22 +120,22 @@ def _leave_guard_behind() -> None:
 def _call(request: Request, slot: Path, reply: Reply) -> None:
     os.chdir(slot / FOLDER)
     sys.path[0] = str(slot)  # the worker's archive has this place in a task
-    sys.addaudithook(_FileWatch(slot.parent, request.submitted, reply).note)
+    watch = _FileWatch(slot.parent, request.submitted, reply)
+    sys.addaudithook(watch.note)
     called, args, kwargs = function.load(request.bundle, request.arguments, str(slot / FOLDER))
     with suppress(Exception):  # from the user's __repr__
         reply.arguments = [_shown(*call) for call in _calls_in(request.form, args, kwargs)]
-    empty = slot / names.SCRATCH / "empty"
-    empty.mkdir()
-    os.utime(empty, (0, 0))
-    if request.probes_writing:
-        os.chdir(empty)
+    probed = [slot / FOLDER, *(slot / FOLDER).rglob("*")] if request.probes_writing else []
+    for path in probed:
+        os.utime(path, (0, 0), follow_symlinks=False)
     began = time.monotonic()
     try:
         value = function.call(called, args, kwargs)
     finally:
-        if empty.stat().st_mtime:
+        if any(not os.path.lexists(path) or path.lstat().st_mtime for path in probed):
             reply.obstacle = WRITES
     reply.seconds = time.monotonic() - began
+    watch.examine_listings()
     (slot / VALUE).write_bytes(values.dumps(value))
 
 
@@ -152,6 +154,12 @@ def _shown(args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
     return text if len(text) <= _MAX_ARGUMENTS else text[:_MAX_ARGUMENTS] + "..."
 
 
+def _is_finding_modules() -> bool:
+    """Return whether this thread looks for modules, which lists the directory of the program's results."""
+    frames = traceback.walk_stack(sys._getframe())
+    return any(str(frame.f_globals.get("__name__")).startswith(_MODULE_FINDERS) for frame, _ in frames)
+
+
 class _FileWatch:
     """Notices refused writes, which the call may catch, and files that are younger than the call."""
 
@@ -159,6 +167,7 @@ class _FileWatch:
         self._ignored = (f"{own_folder}/", *_NOT_FILES)
         self._submitted = submitted
         self._reply = reply
+        self._listed: set[Path] = set()
 
     def note(self, event: str, arguments: tuple[Any, ...]) -> None:
         """Look at an audit event. Raises PermissionError for the changes that Landlock does not stop."""
@@ -166,6 +175,10 @@ class _FileWatch:
             name, _, flags = arguments
             if path := self._users_path(name):
                 self._note_opening(path, flags)
+        elif event in _LISTINGS:
+            path = self._users_path(arguments[0] or os.curdir)
+            if path and not _is_finding_modules():
+                self._listed.add(path)
         elif event in _CHANGES:
             path = arguments[-1] == -1 and self._users_path(arguments[0])
             if path and not (event == "os.mkdir" and path.exists()):
@@ -173,6 +186,14 @@ class _FileWatch:
         elif event in _CHANGES_OF_METADATA and self._users_path(arguments[0]):
             self._reply.obstacle = WRITES
             raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
+
+    def examine_listings(self) -> None:
+        """Treat the files of each listed directory as inputs, if it has changed since the call."""
+        for directory in list(self._listed):
+            with suppress(OSError, ValueError):
+                if not self._reply.obstacle and directory.stat().st_mtime > self._submitted:
+                    for path in directory.iterdir():
+                        self._note_opening(path, os.O_RDONLY)
 
     def _users_path(self, name: Any) -> Path | None:
         with suppress(OSError, TypeError, ValueError):  # such as a descriptor

@@ -5,6 +5,7 @@ A kept process would be faster. But a generator that a module creates at its imp
 
 from __future__ import annotations
 
+import copy
 import json
 import os
 import shutil
@@ -60,6 +61,9 @@ class Repeater:
         if os.name != "posix":
             raise UncheckedError(process.NO_SANDBOX)
         _check_inputs(sample)
+        if probes_writing:
+            sample = copy.copy(sample)
+            sample.is_in_place = False
         # A TemporaryDirectory would vanish at the program's exit, which may still wait for this check.
         slot = Path(tempfile.mkdtemp(dir=self._folder.path.resolve(), prefix=""))
         try:

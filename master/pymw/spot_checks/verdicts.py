@@ -64,7 +64,7 @@ class Check:
 
         The sandbox refuses that without telling anyone.
         """
-        if not self._sample.is_in_place or self._sample.options.files:
+        if not self._sample.is_in_place:
             return ""
         try:
             reason = self._repeater.repeat(self._sample, probes_writing=True).reply.obstacle

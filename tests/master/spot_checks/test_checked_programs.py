@@ -113,6 +113,15 @@ def test_each_function_of_joblib_is_checked_before_the_program_ends(run, name):
     assert "urandom cannot be spot-checked" in output and output.count(AGREED) == 1
 
 
+def test_a_batch_of_joblib_counts_as_its_calls(run):
+    output = run("""
+        import joblib
+        with joblib.parallel_config("pymw", **options):
+            joblib.Parallel(2, batch_size=3, pre_dispatch="all")(joblib.delayed(abs)(n) for n in range(6))
+    """)
+    assert "3 values agreed (3 from generic), 0 differed, and 3 stayed unchecked" in output
+
+
 def test_the_map_command_takes_it(tmp_path):
     (tmp_path / "a.txt").write_text("text")
     words = "map --interface generic --spot-check -- cat {} ::: a.txt"
@@ -226,3 +235,26 @@ def test_other_interfaces_accept_it_and_wrong_shares_are_refused(caplog):
     for share in (2, -0.1, float("nan"), "yes"):
         with pytest.raises((TypeError, ValueError), match="a share from 0 to 1"):
             pymw.Master(spot_check=share)
+
+
+def test_a_tool_that_writes_beside_sent_files_is_not_accused(run):
+    output = run("""
+        def split(name):
+            return subprocess.run(["split"], input=Path(name).read_bytes()).returncode
+        Path("a.txt").write_text("text")
+        with checked(files=True) as master: master.submit(split, "a.txt")
+    """)
+    assert "split on generic (it writes files)" in output
+
+
+def test_a_file_that_is_added_to_a_listed_directory_accuses_nobody(run):
+    output = run("""
+        def tables():
+            while is_check() and not os.path.exists("summary.csv"): time.sleep(0.05)
+            return sorted(path.name for path in Path().glob("*.csv"))
+        Path("a.csv").write_text("1")
+        with checked(files=True) as master:
+            master.submit(tables).result()
+            Path("summary.csv").write_text("1")
+    """)
+    assert "tables on generic (its input files have changed)" in output

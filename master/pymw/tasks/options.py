@@ -240,7 +240,7 @@ class Options:
         fresh: Run the task in a new process.
         keep_process: For boinc and generic, whether a process may run further jobs of the same function, so
             that its imports and caches remain. By default, joblib's calls share processes, and so do a map's
-            if they may share a job (docs/scientists/interfaces.md).
+            if they may share a job. True also lets short submits share jobs (docs/scientists/interfaces.md).
         live_output: Update future.stdout and future.stderr while the task runs.
         network: Let the task use the network on volunteers' computers. Elsewhere it always may.
         agreement: For boinc, when the results of several computers count as equal: "bitwise", "alike",

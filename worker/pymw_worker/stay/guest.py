@@ -39,6 +39,7 @@ class Guest(object):
     reads_stderr = True
     can_resume = True
     grace = clients.KILL_GRACE
+    is_guest = True
 
     def __init__(self, job, client, attend, is_resumed=False):
         self.job = job

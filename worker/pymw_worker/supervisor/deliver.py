@@ -41,6 +41,7 @@ class RunFacts(object):
         self.left = []  # names of files that are deleted with the task's folder
         self.packages = []  # of its environment, as NAME==VERSION
         self.series = ""  # of the parts that its process has sent
+        self.is_guest = False
 
 
 def settle(path, status, description, max_result, call=0):
@@ -142,6 +143,8 @@ def log_facts(workspace, run):
         facts["python"] = dict([pin.split("==") for pin in run.packages]).get("python", facts["python"])
     if run.series:
         facts[parts.SERIES] = run.series
+    if run.is_guest:
+        facts["guest"] = "yes"
     return facts
 
 

@@ -682,6 +682,7 @@ class Supervisor(object):
         self._runner.release()
         facts.packages = self._packages()
         facts.series = self.journal.series if self.journal else ""
+        facts.is_guest = getattr(self._client, "is_guest", False)
         sends_files = arguments.ask_for_files(self._arguments)
         delivered = deliver.deliver(self._workspace, self._result, self._log, self._files, facts, sends_files)
         self._has_delivered = True

@@ -22,7 +22,7 @@ _OF_WORKER = "pymw_"  # begins the names of its files in the slot
 _FOR_LIBRARIES = (".cache", ".config", ".local", ".local/share")  # in the home folder
 _CACHE_OF_PROGRAM = "joblib"  # has the values of the program's own functions
 
-_watches = []  # the Watch of this process, if it is kept
+_watches = []  # the Watch of this process, if it has one
 
 
 def note_unpacked():
@@ -35,6 +35,13 @@ def accept():
     """Take note that a new process would have the present files, too."""
     for watch in _watches:
         watch.accept()
+
+
+def watch_of_process(slot):
+    """Return the Watch of this process. One that is not kept gets a new one, which accepts its files."""
+    if not _watches:
+        Watch(slot).accept()
+    return _watches[0]
 
 
 class Watch(object):

@@ -50,7 +50,7 @@ class Calls(object):
         self.__name__ = getattr(function, "__name__", type(function).__name__)
         self.__globals__ = getattr(function, "__globals__", {})  # for older workers
 
-    def __call__(self, calls, seconds=None, stops=False, survives=False, in_parts=False):
+    def __call__(self, calls, seconds=None, stops=False, survives=False, in_parts=False, token=None):
         """Make the calls.
 
         Args:
@@ -59,6 +59,7 @@ class Calls(object):
             stops: Whether no call begins after one that raises.
             survives: Whether the worker should go on with the next call if one crashes its process.
             in_parts: Whether the project may get calls before the job ends, and have these left out later.
+            token: For the marks of task_process/call_ends.py; None if the calls may share their output.
 
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
@@ -73,13 +74,13 @@ class Calls(object):
         if task_changes is not None:
             task_changes.begin_series()
         try:
-            return self._call_all(ended, stops, survives)
+            return self._call_all(ended, stops, survives, token and _call_ends(token))
         finally:
             ended.close()
             if task_changes is not None:
                 task_changes.end_series()
 
-    def _call_all(self, ended, stops, survives):
+    def _call_all(self, ended, stops, survives, call_ends):
         function, getpid, process = self.function, os.getpid, os.getpid()
         returned = ended.values
         marker = _CallMarker()
@@ -91,6 +92,8 @@ class Calls(object):
                 continue
             marker.set(number, survives and ended.may_go_on())
             earlier_lookups = lookups and lookups.count()
+            if call_ends:
+                call_ends.begin()
             try:
                 if type(call) is tuple:
                     value = function(*call)
@@ -113,6 +116,8 @@ class Calls(object):
             if getpid() != process:
                 return None
             returned.append(value)
+            if call_ends and not call_ends.end(number - 1):
+                break
             if stops and ended.failures:
                 break
         marker.close()
@@ -373,6 +378,24 @@ def _open_journal(slot):
         return Journal(os.path.join(slot, names.JOURNAL))
     except (EnvironmentError, ValueError):
         return None
+
+
+def _call_ends(token):
+    try:
+        from pymw_worker.task_process.call_ends import CallEnds
+    except ImportError:
+        return _NoCallEnds()
+    return CallEnds(os.environ[names.SLOT_VARIABLE], token)
+
+
+class _NoCallEnds(object):
+    """Stands in for CallEnds in an older worker, whose job then stops after one call."""
+
+    def begin(self):
+        pass
+
+    def end(self, position):
+        return False
 
 
 def _saved_calls(first):

@@ -38,6 +38,7 @@ from pymw.interfaces.boinc.reporter import Reporter
 from pymw.interfaces.boinc.submitter import Submitter
 from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.job_table import Job, Stage
+from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts, patience
 from pymw.tasks import agreement as agreements
@@ -496,8 +497,8 @@ class BOINCInterface(Interface):
         return {"jobs": self._table.count_submitted(), **self._backend.status()}
 
     def _live(self, task: Task) -> Live | None:
-        """Return the messages that a task should send: none for a map's calls, which have no futures."""
-        if task.work.shares_jobs:
+        """Return the messages that a task should send: none unless a single future could show them."""
+        if task.work.shares_jobs or isinstance(task, PackedJob):
             return None
         return Live(self.message_seconds if self._backend.takes_messages else 0, task.options.live_output)
 
@@ -557,6 +558,7 @@ class BOINCInterface(Interface):
         self._reporter.read_messages(self._batch, self._batches)
         names = list(self._table.submitted())
         self._replacer.replace_lost_and_outdated(self._delays.look(names))
+        self._replacer.stop_cancelled_submits()
         self._replacer.copy_overdue(self.max_copies)
         self._reporter.tell_progress(self._batch, self._batches)
         self._reporter.advise(self._batch)

@@ -21,6 +21,7 @@ from pymw.interfaces.boinc.terms import Terms
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.advance import PORTION
+from pymw.interfaces.packing.job import PackedJob
 from pymw.system import doubts
 from pymw.tasks.options import Options
 
@@ -70,6 +71,14 @@ class Replacer:
             stranded = [self._table.named(name) for name, why in reasons.items() if why.needs_other_computers]
             candidates = dict.fromkeys([*self._unstarted_doubtful(), *filter(None, stranded)])
             self._replace(self._outdated(list(candidates)), "its options or packages have changed")
+
+    def stop_cancelled_submits(self) -> None:
+        """Move the companions of cancelled submits into new jobs, because only a whole job can be stopped."""
+        jobs = self._table.submitted(Stage.SENT, Stage.TAKEN).values()
+        to_stop = [job for job in jobs if isinstance(job.task, PackedJob) and job.task.has_cancelled_submit()]
+        with self._turn() as has_turn:
+            if has_turn:
+                self._replace(to_stop, "one of its calls was cancelled")
 
     def replace_wrong_sizes(self) -> None:
         """Let the packer replace waiting jobs whose numbers of calls have turned out wrong."""

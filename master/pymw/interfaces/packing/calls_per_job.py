@@ -125,6 +125,7 @@ class Sizes:
     Attributes:
         cost: The seconds that a job takes besides its calls.
         has_failed: Whether a job with several calls has failed.
+        has_had_guest: Whether a job has run in a stay, where it could have delivered parts.
         may_stop: Whether a job may return before making all of its calls.
         first_end: The time.monotonic() at which the first job has ended; infinite before.
         timed_jobs, timed_calls: How many jobs have ended with a value, and their calls.
@@ -133,6 +134,7 @@ class Sizes:
     def __init__(self, may_stop: bool = False) -> None:
         self.cost = USUAL_COST
         self.has_failed = False
+        self.has_had_guest = False
         self.may_stop = may_stop
         self.first_end = math.inf
         self.timed_jobs = 0

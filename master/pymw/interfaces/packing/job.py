@@ -12,8 +12,10 @@ from pymw_worker.pickling import values
 from pymw.files import parcels
 from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
+from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.interfaces.packing.calls_per_job import Group
 from pymw.interfaces.packing.parts import Parts, share_of_facts
+from pymw.interfaces.packing.submits import SubmitGroup
 from pymw.programs.bundles.several_calls import SeveralCalls, pack_several
 from pymw.results import call_record, grouped_calls
 from pymw.results.call_record import CallLog, CallRecord
@@ -26,6 +28,7 @@ _DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_w
 class _Finished(NamedTuple):
     """A task whose call a job has made, with its share of the job's facts."""
 
+    position: int
     task: Task
     record: CallRecord
     facts: dict[str, str]
@@ -83,7 +86,7 @@ class PackedJob(GroupJob):
         parts: What it has delivered before its end.
     """
 
-    __slots__ = ("_survives", "each", "is_adopted", "packed_calls", "parts")
+    __slots__ = ("_submits", "_survives", "each", "is_adopted", "packed_calls", "parts")
 
     def __init__(
         self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes], survives: bool = False
@@ -93,18 +96,26 @@ class PackedJob(GroupJob):
         self.each = group.sizes.pace.seconds * group.speed
         self.is_adopted = not arguments
         self.packed_calls = len(arguments)
-        self.parts = Parts()
+        self._submits = dict(tasks) if isinstance(group, SubmitGroup) else {}  # also those that leave it
+        self.parts = Parts(CallOutputs(len(arguments)) if self._submits else None)
         self._survives = survives
 
     def _joined_arguments(self) -> bytes:
         calls = list(self._arguments)
         seconds = self.group.time_limit(len(calls))
-        pickled = pack_several(self.group.bundle(), calls, seconds, self._survives, self.group.in_parts)
+        group, outputs = self.group, self.parts.outputs
+        token = outputs.token if outputs else None
+        pickled = pack_several(group.bundle(), calls, seconds, self._survives, group.in_parts, token)
         return parcels.joined(pickled, calls)
 
     def seconds(self, estimated: float | None) -> float | None:
         """Return its run time on a typical computer, as measured or from the user's estimate for a call."""
         return (self.each or estimated or 0.0) * len(self.tasks) or None
+
+    def has_cancelled_submit(self) -> bool:
+        """Return whether it may still make a call whose future the program has cancelled."""
+        delivered = self.parts.calls
+        return any(task.cancelled() for position, task in self._submits.items() if position >= delivered)
 
     def faulty(self, end: Ending) -> Task | None:
         """Return the task during whose call the job's process died; None if the worker does not say."""
@@ -122,7 +133,7 @@ class PackedJob(GroupJob):
         finished = []
         for position, call in self.parts.take(wanted).items():
             if (record := grouped_calls.of_part(call.record, read)) is not None:
-                finished.append(_Finished(tasks[position], record, call.facts))
+                finished.append(_Finished(position, tasks[position], record, call.facts))
         return self._endings_of(finished)
 
     def endings(
@@ -139,23 +150,27 @@ class PackedJob(GroupJob):
         for position, task in sorted(self.tasks.items()):
             if (record := result.record(position)) is None:
                 continue
+            if isinstance(self.group, SubmitGroup) and self.parts.lacks_output(position):
+                self.group.needs_own_jobs = True
+                continue
             if to_keep and record.status == ending.VALUE and record.data is None:
                 with suppress(Exception):  # then the run pickles it itself
                     record.data = values.dumps(record.value, restore=False)
-            finished.append(_Finished(task, record, facts))
+            finished.append(_Finished(position, task, record, facts))
         return self._endings_of(finished, end.started)
 
     def _endings_of(
         self, finished: list[_Finished], started: float | None = None
     ) -> list[tuple[Task, Ending]]:
         """Return the endings of some calls, with the job's findings and its new output."""
-        # It is unknown which call has printed. One that has failed may run again, and would lose the output.
+        # In a map, any call may have printed. One that has failed may run again, and would lose the output.
         printer = min(finished, key=lambda call: call.record.status != ending.VALUE, default=None)
         silent = CallLog(findings=self.parts.findings)
         doubts: list[str] = []
         ends = []
         for call in finished:
-            call.record.log = self.parts.take_log() if call is printer else silent
+            shared_log = self.parts.take_log() if call is printer else silent
+            call.record.log = self.parts.own_log(call.position) or shared_log
             end = call_record.ending_of(call.record, call.facts)
             end.started, end.doubts = started, doubts
             ends.append((call.task, end))

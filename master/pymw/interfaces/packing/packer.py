@@ -6,7 +6,8 @@ a run separately. calls_per_job.py decides how many calls a job gets, and job_ta
 If jobs outlive the program, all calls get theirs in advance (advance.py). Such jobs never end early, not
 even after a crash, because only the program could send their remaining calls out again.
 
-On an embedded project, calls also end while their job runs (parts.py).
+On an embedded project, calls also end while their job runs (parts.py). There, calls that the program
+submits one by one may share jobs, too (submits.py).
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ import time
 import weakref
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from pymw_packager.layers.plan import Plan
@@ -31,6 +33,7 @@ from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.files import parcels
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.job_table import Job, JobSize, Lane
+from pymw.interfaces.packing import submits
 from pymw.interfaces.packing.advance import PORTION, Reserve
 from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
 from pymw.interfaces.packing.job import GroupJob, PackedJob, calls_of
@@ -75,6 +78,7 @@ class Packer(Interface):
         # By function, and the digest of its bundle. The groups of one list differ in their options.
         self._groups: weakref.WeakKeyDictionary[UserFunction, dict[str, list[Group]]]
         self._groups = weakref.WeakKeyDictionary()
+        self._submits = submits.SubmitGroups()
         self._reserves: weakref.WeakKeyDictionary[Group, Reserve] = weakref.WeakKeyDictionary()
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
         self._own_jobs = Lane()  # the tasks that wait for a job of their own
@@ -214,7 +218,8 @@ class Packer(Interface):
 
     def records(self, task: Task) -> bytes:
         """Return the task's reports; nothing for a call that shares a job."""
-        return self._interface.records(task)
+        job = self._job_of(task)
+        return self._interface.records(task if job is None else job.task)
 
     def output(self, task: Task) -> tuple[str, str]:
         """Return the end of the task's output; nothing for a call that shares a job."""
@@ -285,7 +290,7 @@ class Packer(Interface):
         """Return as few jobs for these calls as their present options allow."""
         jobs: list[Job] = []
         with self._lock:
-            for group, tasks in self._by_group(calls, _may_share).items():
+            for group, tasks in self._by_group(calls, self._may_share).items():
                 if group is None:
                     jobs += map(Job.own, tasks)
                 elif job := self._new_job(group, Calls(tasks, _size_of(tasks))):
@@ -314,6 +319,23 @@ class Packer(Interface):
         for by_digest in list(self._groups.values()):
             for groups in by_digest.values():
                 yield from groups
+        yield from self._submits.waiting()
+
+    def _may_share(self, task: Task) -> bool:
+        """Return whether a task may share a job with others.
+
+        False if an option applies to each call, or if it has failed before.
+        """
+        if task.attempts - task.repairs > 1:
+            return False
+        if task.work.shares_jobs:
+            return task.options.may_share_job
+        # A run gives each submit to the project at once, so none waits until others have proved short.
+        return submits.may_share(task) and not self._to_keep and self._interface.takes_parts(task.options)
+
+    def _may_share_any_worker(self, task: Task) -> bool:
+        """Return the same for a task that has not started: its `worker` is then the one that must run it."""
+        return task.worker is None and self._may_share(task)
 
     def _job_of(self, task: Task) -> Job | None:
         """With or without the lock: return the job of a task; None if it has none."""
@@ -322,18 +344,24 @@ class Packer(Interface):
 
     def _wait(self, tasks: list[Task]) -> None:
         """Let tasks wait for jobs, each in the lane of its function and options."""
-        for group, calls in self._by_group(tasks, _may_share_any_worker).items():
+        for group, calls in self._by_group(tasks, self._may_share_any_worker).items():
             self._table.wait(calls, group.lane if group else self._own_jobs)
             if group:
                 group.note_arrival()
+                self._submits.note_waiting(group)
                 self._separate_unrepaired(calls, group)
+
+    def _wait_again(self, tasks: list[Task], group: Group, most_calls: float = math.inf) -> None:
+        """Put calls that a job has not made before the others of their group."""
+        self._table.wait_again(tasks, group.lane, most_calls)
+        self._submits.note_waiting(group)
 
     def _separate_unrepaired(self, calls: list[Task], group: Group) -> None:
         """Give separate jobs to calls that still lack a module, so that the project tries other computers."""
         for task in calls if self._provisional else ():
             end = self._provisional.pop(task, None)
             if end is not None and not end.is_repaired:
-                self._table.wait_again([task], group.lane, most_calls=1)
+                self._wait_again([task], group, most_calls=1)
 
     def _by_group(
         self, tasks: list[Task], may_share: Callable[[Task], bool]
@@ -348,6 +376,8 @@ class Packer(Interface):
     def _group(self, task: Task) -> Group:
         """Return the group of tasks that this one may share a job with."""
         assert task.bundle is not None
+        if not (task.work.shares_jobs or self._to_keep):
+            return self._submits.of(task, partial(self._sizes_of, may_stop=True))
         groups = self._groups.setdefault(task.work, {}).setdefault(task.bundle.digest, [])
         for group in groups:
             if group.options.job_key == task.options.job_key:
@@ -404,7 +434,7 @@ class Packer(Interface):
             self._table.claim(known, calls)
             return None
         first = next(iter(calls.values()))
-        if is_packed or _may_share(first):
+        if is_packed or self._may_share(first):
             group, tasks = self._group(first), dict(calls)
             task = PackedJob(group, tasks, ()) if is_packed else GroupJob(group, tasks, ())
             job = Job(task, tasks, group.lane, _size_of(list(tasks.values())))
@@ -560,7 +590,7 @@ class Packer(Interface):
                     _note_measurements(group, end, job.made_calls, size)
                 if len(ends) < len(tasks):
                     computed = {task for task, _ in ends}
-                    self._table.wait_again([task for task in tasks if task not in computed], group.lane)
+                    self._wait_again([task for task in tasks if task not in computed], group)
                 return self._without_crashes(job, ends)
             if not tasks or _concerns_all_calls(end):
                 return [(task, replace(end)) for task in tasks]
@@ -586,17 +616,17 @@ class Packer(Interface):
         for task, end in ends:
             if end.status == ending.DIED:
                 log.info("a call has crashed, retrying it in a separate job: %s", end.message)
-                self._table.wait_again([task], job.group.lane, most_calls=1)
+                self._wait_again([task], job.group, most_calls=1)
         return [(task, end) for task, end in ends if end.status != ending.DIED]
 
     def _divide(self, group: Group, tasks: list[Task], faulty: Task | None) -> None:
         """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""
         group.sizes.note_failure(len(tasks))
         if faulty is None:
-            self._table.wait_again(tasks, group.lane, most_calls=math.ceil(len(tasks) / _PIECES))
+            self._wait_again(tasks, group, most_calls=math.ceil(len(tasks) / _PIECES))
         else:
-            self._table.wait_again([task for task in tasks if task is not faulty], group.lane)
-            self._table.wait_again([faulty], group.lane, most_calls=1)
+            self._wait_again([task for task in tasks if task is not faulty], group)
+            self._wait_again([faulty], group, most_calls=1)
 
 
 def _urgency(waiting: Task | Group) -> float:
@@ -619,6 +649,7 @@ def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> No
     is_timed = "call" in end.facts and not _number(end, "restarts")
     call_seconds = _number(end, "call") if is_timed else None
     group.sizes.note(calls, seconds, call_seconds, nbytes, end.log.get("host", ""))
+    group.sizes.has_had_guest |= "guest" in end.facts
     group.speed = _number(end, "fpops", TYPICAL_FPOPS) / TYPICAL_FPOPS
 
 
@@ -633,21 +664,6 @@ def _concerns_all_calls(end: Ending) -> bool:
     if end.is_function_unloadable:
         return True
     return end.status == ending.UNLOADABLE and end.type in (Unloadable.PYTHON, Unloadable.UNTRUSTED)
-
-
-def _may_share(task: Task) -> bool:
-    """Return whether a task may share a job with others.
-
-    False if an option applies to each call, or if it has failed before.
-    """
-    if task.attempts - task.repairs > 1:
-        return False
-    return task.work.shares_jobs and task.options.may_share_job
-
-
-def _may_share_any_worker(task: Task) -> bool:
-    """Return the same for a task that has not started: its `worker` is then the one that must run it."""
-    return task.worker is None and _may_share(task)
 
 
 def _number(end: Ending, fact: str, default: float = 0.0) -> float:

@@ -15,6 +15,7 @@ from pymw_worker.errors import FormatError
 from pymw_worker.formats import parts
 
 from pymw.boinc.protocol.abilities import Piece
+from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.results.call_record import CallLog
 from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
@@ -42,9 +43,11 @@ class Parts:
         calls: The position after the last call that has arrived.
         nbytes: Of all pieces.
         findings: Of all the job's logs.
+        outputs: Of each call; None if the calls share their output, as those of a map do.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, outputs: CallOutputs | None = None) -> None:
+        self.outputs = outputs
         self.last_piece = self.calls = self.nbytes = 0
         self.findings = Findings()
         self._room = _MOST_BYTES
@@ -89,12 +92,22 @@ class Parts:
         """Remove and return those of these calls that have arrived. A program may ask for others later."""
         with self._lock:
             arrived = sorted(self._untaken.keys() & positions) if self._untaken else []
-            return {position: self._untaken.pop(position) for position in arrived}
+            complete = [position for position in arrived if not self.lacks_output(position)]
+            return {position: self._untaken.pop(position) for position in complete}
 
     def add_final_log(self, end: Ending) -> None:
         """Add what the job's log has beyond the logs of its parts."""
         with self._lock:
             self._add_log(CallLog(end.facts, end.stdout, end.stderr, end.findings), is_final=True)
+
+    def lacks_output(self, position: int) -> bool:
+        """Return whether a call needs its own output, and that has not arrived."""
+        return self.outputs is not None and self.outputs.of(position) is None
+
+    def own_log(self, position: int) -> CallLog | None:
+        """Return a log with only this call's output; None if that is unknown."""
+        printed = self.outputs.of(position) if self.outputs else None
+        return CallLog({}, *printed, self.findings) if printed else None
 
     def take_log(self) -> CallLog:
         """Return a log with all output that no call has got yet."""
@@ -111,9 +124,15 @@ class Parts:
                 start = int(logged.facts[f"{stream}-cut"])
             except (KeyError, ValueError):
                 start = 0
-            earlier = self._printed.setdefault((logged.facts.get(parts.SERIES, ""), stream), _Printed())
-            new_in = earlier.rest_of if is_final else earlier.add
-            self._unshown[stream] += new_in(start, getattr(logged, stream))
+            series, text = logged.facts.get(parts.SERIES, ""), getattr(logged, stream)
+            earlier = self._printed.setdefault((series, stream), _Printed())
+            if self.outputs is None:
+                new_in = earlier.rest_of if is_final else earlier.add
+                self._unshown[stream] += new_in(start, text)
+            elif is_final:
+                self.outputs.add(None, stream, start, text)
+            elif earlier.add(start, text):
+                self.outputs.add(series, stream, start, text)
 
 
 class _Printed:

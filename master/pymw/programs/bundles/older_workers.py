@@ -115,6 +115,11 @@ def with_source(function: bytes) -> bytes:
     return function + f"\n\nexec({_STAND_INS!r}, {{}})\n".encode()
 
 
+def has_stand_ins(function: bytes) -> bool:
+    """Return whether a pickle or a source has got these stand-ins, because its function may report."""
+    return _STAND_INS.encode() in function or repr(_STAND_INS).encode() in function
+
+
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
     modules = [call_checks, contents, task_changes, library_settings, program_state, unsent, blobs]

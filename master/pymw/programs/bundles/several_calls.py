@@ -77,11 +77,12 @@ def pack_several(
     seconds: float | None,
     survives: bool = False,
     in_parts: bool = False,
+    token: str | None = None,
 ) -> bytes:
     """Return the arguments of a job that makes these calls. The others are those of calls.Calls."""
     stops = False
     arguments = list(map(bytes, of_calls)), seconds, stops, survives, in_parts
-    pickled = code.pack(arguments, {calls.SEVERAL: True}).pickle
+    pickled = code.pack((*arguments, token) if token else arguments, {calls.SEVERAL: True}).pickle
     return blobs.naming(pickled, (blob for call in of_calls for blob in blobs.of(call)))
 
 

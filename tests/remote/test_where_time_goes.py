@@ -95,6 +95,26 @@ def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypat
     assert caplog.messages.count("use <map> & wait") == 1
 
 
+@pytest.mark.parametrize(
+    ("way", "keep_process", "ending"),
+    [
+        ("submit", None, "one by one: set keep_process=True if they may share a process, or use map"),
+        ("submit", False, "one by one: use map"),
+        ("submit", True, "load less"),
+        ("map", None, "load less"),
+    ],
+)
+def test_advice_fits_the_program(tmp_path, packages, monkeypatch, caplog, way, keep_process, ending) -> None:
+    monkeypatch.setattr(time_shares, "advice", lambda db, program: time_shares._ADVICE["starting"])
+    options = {"environment": False, "keep_process": keep_process}
+    with quick(), opened(tmp_path, packages, 0) as site:
+        with pymw.Master("boinc", site.project.folder, **options) as master:
+            _unread = getattr(master, way)(str, [1])
+            (advice,) = wait_for(lambda: [line for line in caplog.messages if "more work" in line])
+            master.cancel()
+        assert advice.endswith(ending) and "with map" not in advice
+
+
 def test_the_calls_of_a_killed_program_are_counted_once(
     tmp_path: Path, packages: Packages, monkeypatch
 ) -> None:

@@ -14,6 +14,7 @@ from pymw.boinc.protocol.endings import ending_of
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Interface, Task
+from pymw.interfaces.boinc.advice import fitted
 from pymw.interfaces.boinc.collected import CollectedJobs
 from pymw.interfaces.boinc.copies import Copies
 from pymw.interfaces.boinc.jobs import JobMaker, agreeing
@@ -145,11 +146,12 @@ class Reporter:
 
     def advise(self, batch: str) -> None:
         """Tell the author, once, if most of the processors' time goes to something that they can change."""
-        if not self._table.count_submitted() or time.monotonic() < self._next_advice:
+        jobs = self._table.submitted().values()
+        if not jobs or time.monotonic() < self._next_advice:
             return
         self._next_advice = time.monotonic() + _HEARTBEAT_SECONDS
         if advice := self._backend.advice(batch):
-            log.warning("%s", advice)
+            log.warning("%s", fitted(advice, [job.task for job in jobs]))
             self._next_advice = math.inf
 
     # From the program to the project.

@@ -11,14 +11,15 @@ from pymw.boinc.protocol.statuses import Outcome, State
 
 # Before this, a program's time is mostly the first downloads of its computers.
 _LEAST_SECONDS, _LEAST_ATTEMPTS_PER_COMPUTER = 60.0, 3
+# A program looks for "Give each call more work", and adds its own remedies (pymw/interfaces/boinc/advice.py).
 _ADVICE = {
     "starting": (
-        "starting its tasks and packing their values. Submit many calls with map, give each call more "
-        "work, or let it import and load less"
+        "starting its tasks and packing their values. Give each call more work, or let it import and load "
+        "less"
     ),
     "transferring": (
-        "handing its tasks over to computers, and their results back. Submit many calls with map, give each "
-        "call more work, or make arguments and values smaller"
+        "handing its tasks over to computers, and their results back. Give each call more work, or make "
+        "arguments and values smaller"
     ),
     "waiting": (
         "waiting for it to submit tasks. Submit more of them before you wait for a value, or split the "

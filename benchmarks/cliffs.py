@@ -4,7 +4,7 @@ python -m benchmarks.cliffs [PATTERN ...] [--list]
 
 A *cell* is one sweep, such as "map:argument=2000000" or "joblib+run". Patterns such as "*argument*" select
 cells. Both pools have two computers with four processors each, and the calls sleep. The clock starts when all
-processors are ready, and ends with the last value. All cells together take about ten minutes.
+processors are ready, and ends with the last value. All cells together take many minutes.
 """
 
 import argparse
@@ -24,6 +24,7 @@ import distributed
 import joblib
 import psutil
 import pymw
+from pymw.pymw import PyMW_Master
 
 from benchmarks.pools import Cluster, Volunteers
 from benchmarks.real_programs import processor_seconds
@@ -31,6 +32,7 @@ from benchmarks.real_programs import processor_seconds
 COMPUTERS, PROCESSORS = 2, 4
 WIDTH = COMPUTERS * PROCESSORS
 WORST = 5  # cells that are repeated at the end
+LOOPS = ("submit", "Executor.submit", "apply_async", "submit_task")  # ways that submit each call by itself
 
 
 class TwoVolunteers(Volunteers):
@@ -49,7 +51,9 @@ class Cell(NamedTuple):
     """One sweep.
 
     Attributes:
-        way: How the program makes its calls: "map", "submit", "Pool" or "joblib".
+        way: How the program makes its calls: "map", "Pool", "joblib", or one of LOOPS.
+        keeps_process: Whether it sets keep_process=True.
+        fits: Whether each call also fits a small model with scikit-learn.
         seconds, argument, value: The length of each call, and the bytes that it gets and returns.
     """
 
@@ -59,6 +63,13 @@ class Cell(NamedTuple):
     seconds: float = 0.1
     argument: int = 20
     value: int = 20
+    keeps_process: bool = False
+    fits: bool = False
+
+    @property
+    def function(self) -> Callable[..., bytes]:
+        """What a loop of submits calls."""
+        return fit_and_work if self.fits else work
 
     @property
     def name(self) -> str:
@@ -66,15 +77,22 @@ class Cell(NamedTuple):
         sizes = ("calls", "seconds", "argument", "value")
         varied = [size for size in sizes if getattr(self, size) != self._field_defaults[size]]
         details = "".join(f":{size}={getattr(self, size)}" for size in varied)
-        return self.way + "+run" * self.has_run + details
+        extras = "+run" * self.has_run + "+keep" * self.keeps_process + "+sklearn" * self.fits
+        return self.way + extras + details
 
 
 def cells() -> Iterator[Cell]:
     """Yield all cells. The largest sizes have fewer calls, and the largest numbers have shorter ones."""
-    for way in ("map", "submit", "Pool", "joblib"):
+    for way in ("map", "Pool", "joblib"):
         for has_run in (False, True):
             yield Cell(way, has_run)
         yield Cell(way, calls=1600, seconds=0.001)
+    yield Cell("submit", has_run=True)
+    for keeps_process in (False, True):
+        for way in LOOPS:
+            yield Cell(way, keeps_process=keeps_process)
+            yield Cell(way, keeps_process=keeps_process, calls=1600, seconds=0.001)
+        yield Cell("submit", keeps_process=keeps_process, fits=True)
     for seconds in (0.001, 0.01, 1.0):
         yield Cell(seconds=seconds)
     yield Cell(calls=16)
@@ -97,9 +115,27 @@ def work(call: Call) -> bytes:
     return random.Random(data[:8]).randbytes(size)
 
 
-def _by_submit(submit: Callable[..., Any], calls: list[Call]) -> list[bytes]:
-    futures = [submit(work, call) for call in calls]
+def fit_and_work(call: Call) -> bytes:
+    """Do the same after using a library that is slow to import."""
+    from sklearn.linear_model import Ridge  # noqa: PLC0415  the other cells must not need it
+
+    Ridge().fit([[0.0], [1.0], [2.0]], [0.0, 1.0, 2.0])
+    return work(call)
+
+
+def _by_submit(submit: Callable[..., Any], cell: Cell, calls: list[Call]) -> list[bytes]:
+    futures = [submit(cell.function, call) for call in calls]
     return [future.result() for future in futures]
+
+
+def _by_apply_async(processes: pymw.Pool, cell: Cell, calls: list[Call]) -> list[bytes]:
+    results = [processes.apply_async(cell.function, (call,)) for call in calls]
+    return [result.get() for result in results]
+
+
+def _by_submit_task(master: PyMW_Master, cell: Cell, calls: list[Call]) -> list[bytes]:
+    tasks = [master.submit_task(cell.function, (call,)) for call in calls]
+    return [master.get_result(task)[1] for task in tasks]
 
 
 def _by_joblib(calls: list[Call]) -> list[bytes]:
@@ -112,16 +148,27 @@ def on_volunteers(cell: Cell, pool: TwoVolunteers) -> Iterator[Sweep]:
     options: dict[str, Any] = {"interface": "boinc", "project": pool.lab, "progress": False}
     if cell.has_run:
         options["run"] = pool.lab.with_name(cell.name)
+    if cell.keeps_process:
+        options["keep_process"] = True
     if cell.way == "joblib":
         with joblib.parallel_config("pymw", **options):
             yield _by_joblib
     elif cell.way == "Pool":
         with pymw.Pool(**options) as processes:
             yield partial(processes.map, work)
+    elif cell.way == "apply_async":
+        with pymw.Pool(**options) as processes:
+            yield partial(_by_apply_async, processes, cell)
+    elif cell.way == "Executor.submit":
+        with pymw.Executor(**options) as executor:
+            yield partial(_by_submit, executor.submit, cell)
+    elif cell.way == "submit_task":
+        with PyMW_Master(**options) as original:
+            yield partial(_by_submit_task, original, cell)
     else:
         with pymw.Master(**options) as master:
             if cell.way == "submit":
-                yield partial(_by_submit, master.submit)
+                yield partial(_by_submit, master.submit, cell)
             else:
                 yield lambda calls: list(master.map(work, calls))
 
@@ -133,8 +180,8 @@ def on_dask(cell: Cell, pool: TwoWorkers) -> Iterator[Sweep]:
         if cell.way == "joblib":
             with joblib.parallel_config("dask"):
                 yield _by_joblib
-        elif cell.way == "submit":
-            yield partial(_by_submit, partial(client.submit, pure=False))
+        elif cell.way in LOOPS:
+            yield partial(_by_submit, partial(client.submit, pure=False), cell)
         else:
             yield lambda calls: client.gather(client.map(work, calls, pure=False))
 
@@ -173,7 +220,7 @@ def measure(cell: Cell, volunteers: TwoVolunteers, cluster: TwoWorkers) -> tuple
         spent = ", ".join(f"{part} {total - before[part]:.1f}" for part, total in costs(volunteers).items())
     ratio = ours / theirs
     times = f"PyMW {ours:5.1f} s, Dask {theirs:5.1f} s: {ratio:4.1f} times"
-    return ratio, f"{cell.name:32} {times}; processor seconds: {spent}"
+    return ratio, f"{cell.name:46} {times}; processor seconds: {spent}"
 
 
 def main() -> None:

@@ -33,7 +33,7 @@ CACHED_VALUE = "cached-value"
 OVERWRITTEN_VALUE = "overwritten-value"  # task_changes.py finds it
 LEFT_SETTING = "left-setting"
 REFUSED_SETTING = "refused-setting"  # library_settings/in_force.py finds it
-FOREIGN_LOCALE = "foreign-locale"  # library_settings/standard_library.py finds it
+FOREIGN_LOCALE = "foreign-locale"  # library_settings/in_force.py finds it
 UNSENT_MODULE = "unsent-module"
 LOADED_MODULE = "loaded-module"  # not a difference: a run compares these. The name is "module:checksum".
 

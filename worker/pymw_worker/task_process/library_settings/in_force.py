@@ -16,6 +16,7 @@ from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.kinds import MISSING, same
 from pymw_worker.task_process.library_settings.place import Place
+from pymw_worker.task_process.library_settings.standard_library import Locale
 from pymw_worker.task_process.library_settings.watch import SettingWatch
 
 
@@ -110,6 +111,7 @@ class _Process(object):
             if old_value is MISSING or not same(old_value, setting.value):
                 self._replaced.setdefault(setting.place, old_value)
                 table.write(setting.place, setting.value)
+                _report_foreign_locale(setting)
         except Exception:
             _complain(setting.kind.describe(setting.place))
             return False
@@ -202,6 +204,13 @@ class _Loader(object):
         self._loader.exec_module(module)
         if self._process.settings is self._settings:
             self._process.write_module(self._settings, name)
+
+
+def _report_foreign_locale(setting):
+    kind = table.KINDS[setting.place.kind]
+    system = isinstance(kind, Locale) and kind.foreign_system(setting.value)
+    if system:
+        call_checks.report(call_checks.FOREIGN_LOCALE, system)
 
 
 def _complain(name):

@@ -4,7 +4,6 @@ import os
 import sys
 import time
 
-from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.library_settings.kinds import Kind, Options, PristineModule
 from pymw_worker.task_process.library_settings.place import find
 
@@ -90,13 +89,17 @@ class Locale(Kind):
         count = len(self._CATEGORIES)
         locale_names, origin = value[:count], value[count:]
         if origin:
-            ctype, system = origin
+            ctype, _ = origin
             # Python decodes the names of months by LC_CTYPE. A locale of the others has their encoding, too.
             _set_ctype(locale, [ctype] + [each for each in locale_names if each != "C"])
         for category, locale_name in zip(self._CATEGORIES, locale_names):
             locale.setlocale(getattr(locale, category), locale_name)
-        if origin and system != _system_of_locales():
-            call_checks.report(call_checks.FOREIGN_LOCALE, _system_of_locales())
+
+    def foreign_system(self, value):
+        """Return the name of this process's system if a value comes from another one; otherwise None."""
+        origin = value[len(self._CATEGORIES) :]
+        system = _system_of_locales()
+        return system if origin and origin[-1] != system else None
 
     def read_replaced(self, place, new_value):
         value = Kind.read_replaced(self, place, new_value)

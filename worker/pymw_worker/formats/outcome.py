@@ -104,6 +104,20 @@ def read(source, limit=None):
         limit: bytes that the value may have; None for no limit.
     """
     box = container.read(source, KIND, limit)
+    result = _head_of(box)
+    if "value" in box.members:
+        result.value_bytes = box.read("value")
+    if "exception" in box.members:
+        result.exception_bytes = box.read("exception")
+    return result
+
+
+def read_head(source):
+    """Return a result's Outcome without its pickles, which stay unchecked. Raises FormatError."""
+    return _head_of(container.read(source, KIND))
+
+
+def _head_of(box):
     status = str(box.facts.get("status", ""))
     if status not in STATUSES:
         raise FormatError("the result has the unknown status %r" % (status,))
@@ -112,17 +126,13 @@ def read(source, limit=None):
     )
     if sorted(box.members) not in expected:
         raise FormatError("the result with the status %s must not have these members" % status)
-    contents = {}
-    for name, member in box.members.items():
+    for member in box.members.values():
         if member.encoding != "none":
             raise FormatError("the result is compressed, which results never are")
-        contents[name] = box.read(name)
     return Outcome(
         status,
         box.facts.get("type", ""),
         box.facts.get("message", ""),
-        contents.get("value"),
-        contents.get("exception"),
-        box.facts.get(AGREEMENT, ""),
-        str(box.facts.get(_FILES, "")),
+        agreement=box.facts.get(AGREEMENT, ""),
+        files=str(box.facts.get(_FILES, "")),
     )

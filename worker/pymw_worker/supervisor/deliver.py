@@ -101,7 +101,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     for path in (result, log_path, files):
         durable.sweep(os.path.dirname(path), os.path.basename(path) + ".")
     data = _read(workspace.path(names.OUTCOME))
-    delivered = outcome.read(workspace.path(names.OUTCOME))
+    delivered = outcome.read_head(workspace.path(names.OUTCOME))  # `settle` has checked the rest
     if delivered.files and os.path.isfile(workspace.path(names.PACKED)):
         outputs.move(workspace.path(names.PACKED), files)
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
@@ -257,7 +257,7 @@ def note_unfit_python(slot, workspace, status, run, mark):
         run: the RunFacts, for stderr.
         mark: identifies this Python to the launcher.
     """
-    left = outcome.read(workspace.path(names.OUTCOME))
+    left = outcome.read_head(workspace.path(names.OUTCOME))
     if left.status == outcome.UNLOADABLE and left.type == Unloadable.MODULE:
         kind = Unloadable.MODULE
     elif left.status == outcome.DIED and status in process.UNFIT:

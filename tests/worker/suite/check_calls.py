@@ -71,6 +71,12 @@ class Calls(running.TaskCase):
         self.assertEqual(outcome.read(self.path(names.OUTCOME)).type, "ZeroDivisionError")
         self.assertFalse("pymw_calls" in self.traceback(), self.traceback())
 
+    def test_the_log_names_a_call_whose_value_cannot_be_pickled(self):
+        code = bundle_of("def one(x):\n    return x or (lambda: 0)\ntask = pymw_calls.OneOrSeveral(one)\n")
+        several = ([(1,), (0,), (2,)], None), {"pymw_calls": True}
+        running.finish(self.start_bundle(code, pickle.dumps(several, 2)))
+        self.assertTrue(self.traceback().startswith("in call 2 of this job:\n"), self.traceback())
+
     def test_a_job_makes_no_other_call_when_its_time_is_over(self):
         source = (
             "class Clock:\n"

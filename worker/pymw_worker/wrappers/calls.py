@@ -288,6 +288,8 @@ class _Ended(object):
         message = _ADDRESS.sub("", text.message_of(error))
         if kind is errors.Unreturnable:
             self.failures[number] = (UNRETURNABLE, message, None)
+            if len(self._traces) < MAX_TRACEBACKS:  # a project counts the failures that the log names
+                self._traces[number] = message + "\n"
             return
         try:
             pickler = _host() or values  # a process pool of the master's can send the program's classes

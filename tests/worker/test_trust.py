@@ -246,6 +246,30 @@ def test_a_journal_that_the_server_brings_between_two_starts_is_not_loaded(jobs:
     assert job.value() == (0, [(1, "xx", True)], {}) and not (job.slot / "ran").exists()
 
 
+@pytest.mark.slow
+def test_a_server_gains_nothing_from_the_folder_s_name_in_a_part(jobs: Jobs) -> None:
+    source = AFTER_A_CALL + IN_PARTS.replace("[()]", "[(0,), (1,)]")
+    job = stopped_at_its_checkpoint(jobs, source, in_parts=True)
+    (folder,) = job.slot.glob("*.tsk")
+    (written,) = job.slot.glob("*.jnl")
+    assert written.stem != folder.stem
+    (folder / "colorsys.py").write_text("open('../ran', 'w').close()")
+    later = written.stat().st_mtime + 1
+    os.utime(folder / "colorsys.py", (later, later))
+    assert job.run(*TRUST, *TASK) == 0
+    assert job.value() == (0, [True, True], {}) and not (job.slot / "ran").exists()
+
+
+AFTER_A_CALL = """
+import os, time
+def original(number):
+    if number == 1 and not os.path.exists("../step"):
+        open("../step", "a").write("1\\n")
+        time.sleep(600)
+    import colorsys
+    return hasattr(colorsys, "hls_to_rgb")
+"""
+
 GO_ON = """
 import os, time
 from pymw_worker import checkpoint
@@ -261,12 +285,14 @@ def task():
 """
 
 
-def stopped_at_its_checkpoint(jobs: Jobs, source: str = GO_ON) -> Job:
+def stopped_at_its_checkpoint(jobs: Jobs, source: str = GO_ON, in_parts: bool = False) -> Job:
     job = jobs(source)
     sign_files(job)
+    assert job.client
+    if in_parts:
+        job.client.link(parts.mark(0), str(job.path("pymw_bundle")))
     job.start(*TRUST, *TASK)
     job.until("step")
-    assert job.client
     job.client.send("<quit/>")
     assert job.wait() == 0
     return job

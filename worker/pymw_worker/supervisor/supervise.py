@@ -404,7 +404,7 @@ class Supervisor(object):
             return True
         if self._tree is not None:  # the client copies files only before it starts the worker
             return True
-        if self._workspace.state.kept and trust.may_have_planted(self._workspace, self._bundle):
+        if trust.may_have_planted(self._workspace, self._bundle):
             self._say("starting from the beginning, code in the task's folder is newer than its checkpoint")
             return False
         return self._is_sealed or self._client.previous_elapsed > 0

@@ -131,12 +131,15 @@ def network_refusal(slot, arguments_path):
 def may_have_planted(files, bundle_path):
     """Return whether a server may have put code into the task's folder since its checkpoint or journal.
 
-    The name of a KeptFolder is random, but the traceback of an earlier job may have shown it. A server can
-    send files only before a start of the worker, so these are newer than the checkpoint.
+    The folder's name is random, but a traceback may have shown it: in a part, or from an earlier job in a
+    KeptFolder. A server can send files only before a start of the worker, so these are newer than the
+    checkpoint.
 
     Args:
         files: the job's Workspace.
     """
+    if not files.state.kept and not os.path.lexists(files.journal):  # nothing has shown the name
+        return False
     if not files.saved_work():  # the folder is not used again
         return False
     try:

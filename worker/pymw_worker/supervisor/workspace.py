@@ -67,8 +67,8 @@ class JobState(object):
         started: unix time of the first start.
         reported: number of the last report that was sent.
         checked: the position before which the failures in the journal are not those of a damaged computer.
-        secret: the part of the names of the task's folder and checkpoint that no server can know; "" if they
-            need none.
+        secret: the part of the checkpoint's name that no server can know; "" if it needs none.
+        folder_stem: the same for the task's folder. It differs, because a traceback in a part may show it.
         kept: the name of the KeptFolder in which the task's files are; "" if they are in the job's slot.
     """
 
@@ -83,11 +83,13 @@ class JobState(object):
         self.reported = 0
         self.checked = 0
         self.secret = new_secret() if sealed else ""
+        self.folder_stem = new_secret() if sealed else ""
         self.kept = ""
 
     def write(self, path):
         """Write it durably; with a secret as a note of `seals`. Raises EnvironmentError."""
         lines = ["job: %s\n" % self.job, "secret: %s\n" % self.secret, "kept: %s\n" % self.kept]
+        lines.append("folder: %s\n" % self.folder_stem)
         lines += ["%s: %r\n" % (name, getattr(self, name)) for name in _NUMBERS + _NEWER]
         if self.secret:
             system_seals().write(path, "".join(lines))
@@ -125,6 +127,7 @@ def read_state(path, job, sealed=False):
                 setattr(state, name, type(getattr(state, name))(facts[name]))
         if sealed:
             state.secret = str(facts["secret"])
+            state.folder_stem = str(facts.get("folder", state.secret))  # an older worker has only one name
         state.kept = _kept_name(facts.get("kept", ""))
     except (KeyError, ValueError):
         return JobState(job, sealed)
@@ -204,7 +207,8 @@ class Workspace(object):
         self.state.kept, secret = kept, self.state.secret
         self.folder = self.outbox = os.path.join(self._kept_in, kept) if kept else self._slot.folder
         # Later jobs must find the task's folder, and the name of a KeptFolder is random already.
-        self.task_folder = self._own(secret + _SECRET_FOLDER if secret and not kept else names.TASK_FOLDER)
+        stem = self.state.folder_stem
+        self.task_folder = self._own(stem + _SECRET_FOLDER if stem and not kept else names.TASK_FOLDER)
         self.scratch = self._own(names.SCRATCH)
         self.checkpoint = self._own(secret + _SECRET_CHECKPOINT if secret else names.CHECKPOINT)
         self.journal = journal.path_beside(self.checkpoint)

@@ -47,6 +47,8 @@ failures = import_failures(json.loads(open("modules", encoding="utf-8").read()))
 with open("failures", "w", encoding="utf-8") as file:
     json.dump(failures, file)
 """
+# Folders that many packages install beside their code. They can be imported even if that code cannot.
+_ACCESSORIES = frozenset({"benchmarks", "doc", "docs", "examples", "scripts", "test", "tests"})
 _EXTENSION = re.compile(r"(\w+)\.cp[\w-]+\.(?:so|pyd)")
 MODULE = re.compile(r"(\w+)(?:/.+\.(?:py|so|pyd)|(?:\.[\w-]+)?\.(?:py|so|pyd))")
 
@@ -55,7 +57,7 @@ class BuiltIn(NamedTuple):
     """The packages of a runtime.
 
     Attributes:
-        modules: the top-level modules of each package, by its name.
+        modules: the outermost modules of each package, by its name.
         required: the packages that must work. The others may only be there for another one.
     """
 
@@ -119,9 +121,24 @@ def _top_level_modules(package: metadata.Distribution) -> set[str]:
 
 
 def _modules(name: str, package: metadata.Distribution) -> list[str]:
-    """Return the modules at the top of a package; only the one with its name, if it has that."""
+    """Return the modules that users import of a package; only the one with its name, if it has that."""
     modules = _top_level_modules(package)
-    return [module for module in modules if canonicalize_name(module) == name] or sorted(modules)
+    if named := [module for module in modules if canonicalize_name(module) == name]:
+        return named
+    own = (modules - _ACCESSORIES) or modules
+    return [inner for module in sorted(own) for inner in _below_namespace(module, package)]
+
+
+def _below_namespace(module: str, package: metadata.Distribution) -> list[str]:
+    """Return a top-level module, or its outermost packages if it is a namespace such as `google`.
+
+    Importing a namespace runs no code, so it always succeeds.
+    """
+    folders = {file.parent for file in package.files or () if file.name == "__init__.py"}
+    inside = {folder for folder in folders if folder.parts[:1] == (module,)}
+    outermost = [folder for folder in inside if inside.isdisjoint(folder.parents)]
+    names = [".".join(folder.parts) for folder in outermost if _ACCESSORIES.isdisjoint(folder.parts)]
+    return sorted(names) or [module]
 
 
 def _failures(runtime: Runtime, modules: dict[str, list[str]]) -> dict[str, str]:

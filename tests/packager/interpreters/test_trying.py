@@ -1,6 +1,9 @@
 """A build imports its packages where this computer can run its Python."""
 
+import json
 import shutil
+import subprocess
+import sys
 import zipfile
 from dataclasses import replace
 from pathlib import Path
@@ -36,3 +39,26 @@ def test_a_package_that_cannot_be_imported_is_refused_unless_it_only_came_along(
     with pytest.raises(InterpreterError, match=r"^broken cannot be imported on x86_64.*FileNotFoundError"):
         list(trying.import_packages(python, LINUX))
     assert list(trying.import_packages(python, pymw_platforms.load("arm64-apple-darwin"))) == []
+
+
+@pytest.mark.parametrize("code", ["", "import absent"], ids=["good", "broken"])
+@pytest.mark.parametrize(
+    ("module", "others"),
+    [
+        ("single.py", {}),
+        ("space/inner/__init__.py", {}),
+        ("space/cloud/inner/__init__.py", {"space/cloud/inner/data/more/__init__.py": ""}),
+        ("other/__init__.py", {"tests/__init__.py": "", "docs/conf.py": ""}),
+        ("other/__init__.py", {"a_script.py": "raise SystemExit"}),
+        ("examples/__init__.py", {}),
+    ],
+)
+def test_only_a_packages_own_code_decides_whether_it_works(module, others, code, tmp_path):
+    folder = tmp_path / "site-packages"
+    files = {module: code, **others, "wanted-1.dist-info/METADATA": "Name: wanted\n"}
+    files["wanted-1.dist-info/RECORD"] = "".join(f"{name},,\n" for name in files)
+    for name, text in files.items():
+        runtime.write(folder / name, text.encode())
+    (folder / "modules").write_text(json.dumps(trying.built_in(tmp_path).modules))
+    subprocess.run([sys.executable, "-ES", "-c", trying.PROGRAM], cwd=folder, check=True, timeout=60)
+    assert list(json.loads((folder / "failures").read_text())) == (["wanted"] if code else [])

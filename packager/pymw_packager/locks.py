@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import errno
 import os
 import sys
 import tempfile
@@ -37,12 +36,12 @@ def lock(handle: int, *, wait: bool = True) -> bool:
 def are_supported(folder: Path) -> bool:
     """Return False if a folder's disk refuses the locks that SQLite uses, as some network file systems do."""
     if sys.platform != "win32":
-        try:
-            # Not the database: closing it would release the locks that this process has on it.
-            with tempfile.TemporaryFile(dir=folder, prefix="lock") as probe:
+        # Not the database: closing it would release the locks that this process has on it.
+        with contextlib.suppress(OSError), tempfile.TemporaryFile(dir=folder, prefix="lock") as probe:
+            try:
                 fcntl.lockf(probe, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as error:
-            return error.errno not in (errno.ENOLCK, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP)
+            except OSError:  # nobody else has this file, and file systems refuse with many numbers
+                return False
     return True
 
 

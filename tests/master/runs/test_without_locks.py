@@ -36,7 +36,7 @@ for command in ("status ./copied", "project create other", "project status lab",
 """
 
 
-@pytest.mark.parametrize("refusal", ["ENOLCK", "ENOSYS"], ids=["NFS without lockd", "Lustre with noflock"])
+@pytest.mark.parametrize("refusal", ["ENOLCK", "ENOSYS", "524"], ids=["NFS", "Lustre", "Linux's ENOTSUPP"])
 def test_each_way_to_a_run_or_a_project_names_the_cause(tmp_path, refusal):
     library = tmp_path / "without_locks.so"
     compiler = [sys.executable, "-m", "ziglang", "cc", "-mcpu=baseline", "-shared", "-fPIC"]

@@ -36,12 +36,25 @@ USES = {
     "run('only_here || true', shell=True)": "other-program:only_here",
     "run(['python'])": "other-program:python",
     "run('solver'); [shutil.which(f'x{n}') for n in range(99)]": SOLVER,
+    "os.environb[b'DATASET']": DATASET,
+    "run(['job/bin/srun', '-p', 'short', '-n1', 'solver', 'python'])": SOLVER,
+    "run('timeout -s KILL 9 solver', shell=True)": SOLVER,
+    "run('./run.sh', cwd='case')": f"{SOLVER} {DATASET}",
+    "run(['sh', '-e', 'case/run.sh'])": f"{SOLVER} {DATASET}",
+    "run('case/analyse')": "other-program:python",
+    "os.system('DATASET=${DATASET:-mice}; echo $DATASET')": DATASET,
+    "os.system('ONLY_HERE=1; for DATASET in a b; do echo $DATASET $ONLY_HERE; done')": "",
+    "run(['cat', 'case/run.sh']); dict(os.environb)": "",
     "dict(os.environ), {**os.environ}, os.environ.copy(), list(os.environ.items())": "",
     "[os.getenv(name) for name in ('SAME', 'ONLY_THERE', 'SLURM_JOB_ID', 'TMPDIR', 'OMP_NUM_THREADS')]": "",
     "os.environ['DATASET'] = 'own'; os.environ['DATASET']": "",
     "os.environ.setdefault('ONLY_HERE', 'yes')": "",
     "run('only_there; linked; job/bin/solver', shell=True); run(['echo', '$DATASET'])": "",
     "run('solver', env={'PATH': 'program/bin'})": "",
+}
+SCRIPTS = {
+    "run.sh": '#!/bin/sh\n# slow; python reads $ONLY_HERE\ntrue || ./run.sh\nnice \\\n solver "$DATASET"\n',
+    "analyse": "#!/usr/bin/env python\nsolver = '$DATASET'\n",
 }
 
 
@@ -63,6 +76,7 @@ def described(tmp_path):
     with pytest.MonkeyPatch.context() as patch:
         for name, value in (variables_of(tmp_path / "program", "only_here") | {"ONLY_HERE": "yes"}).items():
             patch.setenv(name, value)
+        patch.setattr(other_environment.whole_process, "is_set_by_program", lambda _: False)  # as if exported
         other_environment.describe(tmp_path)
     return tmp_path / program_environment.NAME
 
@@ -70,7 +84,12 @@ def described(tmp_path):
 @pytest.mark.usefixtures("described")
 @pytest.mark.parametrize("use", USES)
 def test_a_call_reports_the_differences_that_it_uses(tmp_path, use):
-    job = variables_of(tmp_path / "job", "only_there") | {"ONLY_THERE": "1", names.SLOT_VARIABLE: tmp_path}
+    (tmp_path / "case").mkdir()
+    for name, source in SCRIPTS.items():
+        (tmp_path / "case" / name).write_text(source)
+        (tmp_path / "case" / name).chmod(0o755)
+    job = variables_of(tmp_path / "job", "only_there", "srun")
+    job |= {"ONLY_THERE": "1", names.SLOT_VARIABLE: tmp_path}
     subprocess.run([sys.executable, "-c", CALL + use], env=job, cwd=tmp_path, check=True)
     entries = missing_list.read(str(tmp_path / names.LACKS)).split()
     assert [entry for entry in entries if entry.startswith("other-")] == USES[use].split()

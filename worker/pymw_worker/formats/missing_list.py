@@ -54,21 +54,30 @@ _KEYWORDS = ("do", "elif", "else", "exec", "if", "then", "until", "while")
 # These start the command that follows their options.
 _STARTERS = ("env", "mpiexec", "mpirun", "nice", "nohup", "stdbuf", "taskset", "time", "timeout", "xargs")
 SHELLS = ("bash", "dash", "sh", "zsh")
+# With these, only a look at the disk tells that command from other words, as in `srun -p short solver`.
+_WORDY_STARTERS = ("numactl", "srun") + SHELLS
 
 
-def commands_in(line):
-    """Return the names and paths of the programs that a line for the shell starts."""
+def commands_in(line, is_program=None):
+    """Return the names and paths of the programs that a line for the shell starts, as `programs_in` does."""
     programs = []
     for command in re.split(_SEPARATORS, line):
-        programs += programs_in(command.split(")")[0].split())
+        programs += programs_in(command.split(")")[0].split(), is_program)
     return programs
 
 
-def programs_in(words):
-    """Return the programs that one command starts: both of them for `timeout 60 blastn`."""
+def programs_in(words, is_program=None):
+    """Return the programs that one command starts: both of them for `timeout 60 blastn`.
+
+    Args:
+        is_program: takes a word, and tells a starter's command from the values of its options.
+    """
+    starters = _STARTERS + _WORDY_STARTERS if is_program else _STARTERS
     programs = []
     for position, word in enumerate(words):
         if word in _KEYWORDS or re.match(_BEFORE_PROGRAM, word):
+            continue
+        if programs and is_program and not is_program(word):
             continue
         if not re.match(_PROGRAM_WORD, word):
             break
@@ -76,8 +85,8 @@ def programs_in(words):
         name = os.path.basename(word)
         arguments = words[position + 1 :]
         if name in SHELLS and arguments[1:] and re.match(r"-\w*c\Z", arguments[0]):
-            programs += commands_in(arguments[1].strip("'\""))
-        if name not in _STARTERS:
+            return programs + commands_in(arguments[1].strip("'\""), is_program)
+        if name not in starters:
             break
     return programs
 

@@ -136,11 +136,11 @@ def _note_commands(programs, variables):
             _note(missing_list.PROGRAM, program)
 
 
-def _compare_command(args, is_for_shell, variables):
+def _compare_command(args, is_for_shell, variables, directory):
     """On a shared disk, compare what a command uses with the program's. The arguments are those of Popen."""
     for comparison in _comparisons:
         words = [_as_text(word) for word in (args if isinstance(args, (list, tuple)) else [args])]
-        comparison.check_command(["/bin/sh", "-c"] + words if is_for_shell else words, variables)
+        comparison.check_command(["/bin/sh", "-c"] + words if is_for_shell else words, variables, directory)
 
 
 def _note_exit(status, command):
@@ -296,7 +296,7 @@ def _watch_popen(subprocess):
     original = subprocess.Popen.__init__
 
     def start(self, args, *more, **options):
-        _compare_command(args, options.get("shell"), options.get("env"))
+        _compare_command(args, options.get("shell"), options.get("env"), options.get("cwd"))
         if options.get("shell"):
             _note_commands(missing_list.commands_in(_first_word(args)), options.get("env") or os.environ)
         elif isinstance(args, (list, tuple)):
@@ -367,7 +367,7 @@ def _watch_system():
     original = os.system
 
     def system(command):
-        _compare_command(command, True, None)
+        _compare_command(command, True, None, None)
         _note_commands(missing_list.commands_in(_first_word(command)), os.environ)
         status = original(command)
         _note_exit(status & 0xFFFFFFFF if os.name == "nt" else status >> 8, command)

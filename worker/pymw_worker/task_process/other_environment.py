@@ -6,16 +6,15 @@ Only their names reach the log. This runs in the program's own Python, and looku
 """
 
 import os
-import re
 import sys
 
 from pymw_worker.formats import missing_list, program_environment
+from pymw_worker.task_process import command_uses
 
 _OF_PYTHON = getattr(sys, "stdlib_module_names", ())
 # These read variables for their callers, as in getenv, expandvars and Template.substitute.
 _READERS = (__name__, "os", "posixpath", "string", "collections", "collections.abc", "_collections_abc")
 _SETTINGS = "pymw_worker.task_process.library_settings"
-_IN_SHELL = re.compile(r"\$\{?([A-Za-z_]\w*)")
 
 
 class Comparison(object):
@@ -51,7 +50,7 @@ class Comparison(object):
                 value = get(variables, name)
                 return value
             finally:
-                if isinstance(name, str) and name in self._differing:
+                if isinstance(name, (str, bytes)) and os.fsdecode(name) in self._differing:  # novm
                     self._check_read(name, value)
 
         def watched_iterate(variables):
@@ -72,6 +71,9 @@ class Comparison(object):
     def _check_read(self, name, value):
         if self._listed.pop(name, None) is name:  # as in dict(os.environ), which asks for none by its name
             return
+        name = os.fsdecode(name)  # novm: os.environb has bytes
+        if value is not None:
+            value = os.fsdecode(value)  # novm
         reader = _frame_of_reader()
         module = str(reader.f_globals.get("__name__"))
         package = module.partition(".")[0]
@@ -88,22 +90,27 @@ class Comparison(object):
         if name in self._differing and is_from_job:
             self._note(missing_list.OTHER_VARIABLE, name)
 
-    def check_command(self, words, variables):
-        """Compare what a command uses, given its variables; None for those of this process."""
+    def check_command(self, words, variables, directory):
+        """Compare what a command uses, given its variables and directory; None for those of this process."""
+        if not self._differing and self._of_job.get("PATH") == self._program.path:
+            return
         variables = dict(os.environ if variables is None else variables)
-        programs = missing_list.programs_in(words)
-        for program in programs:
-            self.check_tool(program, variables.get("PATH", os.defpath))
-        if set(map(os.path.basename, programs)) & set(missing_list.SHELLS):
-            for name in _IN_SHELL.findall(" ".join(words)):
-                self._check_variable(name, variables.get(name))
+        path = os.fsdecode(variables.get("PATH", os.defpath))  # novm
+        both_paths = path + os.pathsep + self._program.path
+        uses = command_uses.Uses(words, both_paths, os.fsdecode(directory or ""))  # novm
+        for program in uses.programs:
+            self.check_tool(program, path)
+        # Many installed tools are scripts, which read routine variables as libraries do.
+        of_scripts = [name for name in uses.script_variables if name in self._program.for_libraries]
+        for name in uses.variables + of_scripts:
+            self._check_variable(name, variables.get(name))
 
     def check_tool(self, name, path):
         """Compare the tool that a name leads to in a PATH."""
         job_path = self._of_job.get("PATH", os.defpath)
         if "/" in name or job_path == self._program.path:
             return
-        used = _tool_in(os.fsdecode(path), name)  # novm
+        used = _tool_in(path, name)
         is_from_job = used == _tool_in(job_path, name)  # or the call or its program has chosen it
         if is_from_job and _tool_in(self._program.path, name) not in (None, used):
             self._note(missing_list.OTHER_PROGRAM, name)

@@ -130,7 +130,7 @@ def test_a_server_without_a_mirror_packs_apt_s_client_and_that_joins(
     (tmp_path / "apt.conf").write_text(
         f'Dir::Etc::SourceList "{tmp_path}/sources.list"; Dir::Etc::SourceParts "/dev/null";\n'
     )
-    monkeypatch.setattr("pymw_packager.debian.apt.debian_mirror", lambda _: None)  # as on Ubuntu
+    monkeypatch.setattr("pymw_packager.debian.apt.archives", lambda _: {})  # as on Ubuntu
     monkeypatch.setenv("APT_CONFIG", str(tmp_path / "apt.conf"))
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.delitem(client_archive.ARCHITECTURES, "aarch64")  # it would double the time

@@ -92,10 +92,13 @@ with lab.master(run="second", shared_disk=True) as master:
     master.submit(innocent).result()
 """
 SLEEPER = """
-import lab, subprocess
+import lab, os, subprocess, time
 
 with lab.master(shared_disk=True) as master:
-    master.submit(subprocess.run, "sleep 987 & sleep 987", shell=True, start_new_session=True).result()
+    master.submit(subprocess.run, "sleep 987 & sleep 987", shell=True, start_new_session=True)
+    while not os.path.exists("enough"):
+        time.sleep(0.1)
+    master.cancel()
 """
 # Each step ends only when the other one has begun.
 STEPS = """
@@ -212,6 +215,8 @@ def test_a_call_ends_with_the_script(node: Computer) -> None:
     wait_for(lambda: sleepers() == 2, "the call", SOON, program.said)
     node.run("kill $(cat script.pid)")
     assert script.wait() == 0 and not sleepers()
+    node.run("touch enough")  # or the call would occupy the jobs of later tests
+    program.wait()
 
 
 def test_a_study_says_when_it_has_used_the_job_of_another(node: Computer) -> None:

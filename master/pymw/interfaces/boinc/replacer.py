@@ -29,7 +29,7 @@ _MOST_AT_A_TIME = 10 * PORTION  # jobs; results are collected between two such s
 _NOT_IN_PART = (
     "waiting calls with shared_disk=True or network=True keep their earlier options, because they travel "
     "with calls that this start has not asked for, and must not run twice: to change that, ask for all "
-    "calls, or withdraw them with `pymw cancel RUN`"
+    "calls, or stop this program, which then prints the command that withdraws them"
 )
 
 log = logging.getLogger("pymw")

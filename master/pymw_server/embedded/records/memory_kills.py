@@ -40,8 +40,8 @@ UPDATE workunit SET too_little_memory = coalesce((
     ORDER BY lent_memory DESC LIMIT 1 OFFSET (SELECT min_quorum - 1 FROM workunit WHERE id = ?1)), 0)
 WHERE id = ?1"""
 _SILENT = f"""
-SELECT result.id FROM result INDEXED BY result_host CROSS JOIN host ON host.id = result.host
-WHERE {IN_PROGRESS} AND cause = '{Cause.MEMORY.value}' AND max(last_rpc, script_heard) < ?"""
+SELECT result.id FROM host CROSS JOIN result INDEXED BY result_host ON host.id = result.host
+WHERE last_rpc BETWEEN 0 AND ?1 AND script_heard < ?1 AND {IN_PROGRESS} AND cause = '{Cause.MEMORY.value}'"""
 _EXCEEDED = f"""
 SELECT max(lent_memory) FROM result JOIN host ON host.id = result.host
 WHERE workunit = ? AND cause = '{Cause.MEMORY.value}' AND NOT {SUCCESS}"""

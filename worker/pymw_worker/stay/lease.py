@@ -74,7 +74,7 @@ class Lease(object):
 
     def is_suspended_for_long(self):
         """Return whether it has been suspended for longer than a stay waits for a job."""
-        return self._clock.now() - self._active_at > PAUSE + self._throttled_for()
+        return self.is_suspended() and self._clock.now() - self._active_at > PAUSE + self._throttled_for()
 
     def active_seconds(self):
         """Return the seconds for which the job has run without being suspended."""

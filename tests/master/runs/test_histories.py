@@ -483,7 +483,6 @@ def test_a_job_that_has_just_started_is_not_replaced_for_its_size():
         history.teardown()
 
 
-@pytest.mark.timeout(3600 if SOAKING else 1200)  # it computes for a minute, and may get a tenth of a core
 def test_the_rules_hold_in_every_history(monkeypatch):
     # Most of the histories would be near copies of another.
     monkeypatch.setattr(ConjectureRunner, "generate_mutations_from", lambda *_: None, raising=False)

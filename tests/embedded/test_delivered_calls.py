@@ -8,7 +8,7 @@ from types import SimpleNamespace
 
 import pymw
 import pytest
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli.main import main
@@ -339,7 +339,7 @@ def test_a_server_cannot_send_pieces_without_end():
 
     def pieces(after):
         assert after["job"] < 2000, "the program is still reading"
-        return [Piece("job", after["job"] + 1, "part", False, 1, data)]
+        return [StoredPiece("job", after["job"] + 1, "part", False, 1, data)]
 
     part_reader._read(SimpleNamespace(pieces=pieces), {"job": of_job})
     assert 0 < of_job.nbytes <= 1 << 30

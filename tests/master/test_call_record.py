@@ -9,7 +9,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from pymw import results
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.interfaces.packing.parts import Parts
 from pymw.results import call_record, grouped_calls, pickled_items
 from pymw.results.call_record import CallLog, CallRecord
@@ -77,7 +77,7 @@ def test_output_and_findings_of_parts_arrive_once(is_old_worker):
     for number in range(3):
         written = log.Log({"stderr-cut": str(len(stream))}, b"", printed[number] + found[number], "")
         data = parts.Part(number, [parts.Record(parts.VALUE, b"N.")], written).pack()
-        of_job.add(Piece("job", number + 1, str(number), True, 1, data))
+        of_job.add(StoredPiece("job", number + 1, str(number), True, 1, data))
         stream += written.stderr if is_old_worker else printed[number]
     stream += printed[3] + (found[3] if is_old_worker else b"".join(found))
     final = CallLog.of_file(log.Log({"stderr-cut": "0"}, b"", stream, ""))

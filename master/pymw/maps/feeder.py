@@ -24,7 +24,7 @@ from typing import Protocol
 from pymw.dispatching.marks import Marks, Series
 from pymw.dispatching.width import Width
 from pymw.maps.chunking import BYTES_AT_ONCE, Arguments, Chunking
-from pymw.maps.map_piece import Outcomes, Piece, Tasks
+from pymw.maps.map_piece import MapPiece, Outcomes, Tasks
 from pymw.programs.graph.call_arguments import are_atoms
 from pymw.system import interrupts, thread_state
 from pymw.tasks import dependence
@@ -75,7 +75,7 @@ class Feeder:
         self._submitted = 0  # pieces
         self._is_over = self._is_withdrawn = False
         self._changed = interrupts.Condition(threading.RLock())
-        self._unfinished: dict[Piece, None] = {}
+        self._unfinished: dict[MapPiece, None] = {}
         self._unfinished_bytes = 0
 
     @property
@@ -178,7 +178,7 @@ class Feeder:
             if not calls:
                 self._cancel_earlier()
                 return
-            piece = Piece(self._tasks, calls, first, partial(self._pass_on, receiver, number))
+            piece = MapPiece(self._tasks, calls, first, partial(self._pass_on, receiver, number))
         except BaseException as error:
             if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
                 raise
@@ -205,7 +205,7 @@ class Feeder:
     def _packed(self, call: Arguments) -> object:
         return call if are_atoms(call) else self._tasks.pack(call)
 
-    def _pass_on(self, receiver: Receiver, number: int, piece: Piece) -> None:
+    def _pass_on(self, receiver: Receiver, number: int, piece: MapPiece) -> None:
         size = piece.result_size() if self._chunking.learns else 0
         with self._changed:
             self._chunking.end(piece.size, 0, size, piece.seconds)
@@ -219,5 +219,5 @@ class Feeder:
         receiver.take(number, outcomes)
 
 
-def _bytes_of(piece: Piece) -> int:
+def _bytes_of(piece: MapPiece) -> int:
     return piece.sent + sum(size for _, size in piece.stored)

@@ -124,7 +124,7 @@ class Tasks:
         return futures
 
 
-class Piece:
+class MapPiece:
     """Some calls of a map.
 
     Attributes:
@@ -138,7 +138,7 @@ class Piece:
         stored: The number and size of each of its large arrays.
     """
 
-    def __init__(self, tasks: Tasks, calls: list[Any], first: int, over: Callable[[Piece], None]) -> None:
+    def __init__(self, tasks: Tasks, calls: list[Any], first: int, over: Callable[[MapPiece], None]) -> None:
         """Submit the map's calls from the index `first` on. Raises as Tasks.together, but no ArgumentError.
 
         `over` is called when all have ended, but not before `listen`.

@@ -16,7 +16,7 @@ from typing import Any
 from pymw.dispatching.marks import Marks, Series
 from pymw.errors import NotFinished
 from pymw.maps.chunking import BYTES_AT_ONCE, MOST_AT_ONCE, CallSource, Chunking
-from pymw.maps.map_piece import Piece, Tasks
+from pymw.maps.map_piece import MapPiece, Tasks
 from pymw.system import interrupts
 from pymw.system.unread import note_read
 from pymw.tasks import dependence
@@ -79,10 +79,10 @@ class Map:
         self._series = None if marks is None else Series(marks, source.any_thread)
         chunking.hands_over = marks is not None and source.any_thread
         self._ordered = ordered
-        self._pieces: dict[Piece, None] = {}  # not read yet
-        self._turns: deque[Piece] = deque()  # the same in the order of reading, as far as that is known
-        self._running: dict[Piece, None] = {}  # not ended yet, whether or not their values will be read
-        self._awaited: Piece | None = None  # by the reader
+        self._pieces: dict[MapPiece, None] = {}  # not read yet
+        self._turns: deque[MapPiece] = deque()  # the same in the order of reading, as far as that is known
+        self._running: dict[MapPiece, None] = {}  # not ended yet, whether or not their values will be read
+        self._awaited: MapPiece | None = None  # by the reader
         # The reader may be collected as garbage by a thread that has the lock, and stops us then.
         self._lock = threading.RLock()
         self._changed = interrupts.Condition(self._lock)
@@ -177,7 +177,7 @@ class Map:
             for piece in self._stop_submitting():
                 piece.cancel()
 
-    def _stop_submitting(self) -> list[Piece]:
+    def _stop_submitting(self) -> list[MapPiece]:
         """Submit no more; return the pieces whose values were not read."""
         with self._lock:
             self._submission = Submission.STOPPED
@@ -258,14 +258,14 @@ class Map:
         """Return whether there is room that only the reader's thread can fill."""
         return not self._source.any_thread and self._has_room()
 
-    def _submit_next(self) -> Piece | None:
+    def _submit_next(self) -> MapPiece | None:
         calls = self._source.take(
             self._chunking.size(self._source.left, self._source.taken), self._tasks.pack
         )
         piece, error = None, self._source.error
         try:
             if calls:
-                piece = Piece(self._tasks, calls, self._source.taken - len(calls), self._note_end)
+                piece = MapPiece(self._tasks, calls, self._source.taken - len(calls), self._note_end)
                 # The user hears of it at once, not after all other calls.
                 if self._reading is Reading.NOT_RETURNED and not self._tasks.returns_errors:
                     error = piece.refused or error
@@ -299,7 +299,7 @@ class Map:
         if self._series is not None and self._reading is not Reading.NOT_RETURNED:
             self._series.cancel_earlier(self._submission is Submission.COMPLETE)
 
-    def _note_end(self, piece: Piece) -> None:
+    def _note_end(self, piece: MapPiece) -> None:
         """Note that all calls of a piece have ended."""
         size = piece.result_size()
         with self._lock:
@@ -418,7 +418,7 @@ class Map:
         """Return whether it is known which piece comes next, or that none does."""
         return bool(self._turns) or not (self._pieces or self._is_open)
 
-    def _take(self) -> Piece | None:
+    def _take(self) -> MapPiece | None:
         """Return the next piece, for which the reader waits from now on; None after the last."""
         with self._lock:
             # Where there is none, another thread is about to submit it.

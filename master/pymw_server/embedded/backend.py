@@ -15,7 +15,14 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Comparison, Computer, FailedCalls, Overview, Piece, PlatformOffer
+from pymw.boinc.protocol.abilities import (
+    Comparison,
+    Computer,
+    FailedCalls,
+    Overview,
+    PlatformOffer,
+    StoredPiece,
+)
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
@@ -167,7 +174,7 @@ class EmbeddedBackend(Backend):
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         return self._project.failed_calls(names)
 
-    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+    def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
         return self._project.pieces(after)
 
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from pymw.boinc import missing_project
-from pymw.boinc.protocol.abilities import FailedCalls, Piece
+from pymw.boinc.protocol.abilities import FailedCalls, StoredPiece
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.endings import Attempt
 from pymw.boinc.protocol.jobs import Input, Output, Workunit
@@ -469,7 +469,7 @@ class Project:
         with self._reading() as db:
             return failed_calls.of_jobs(db, self._layout, names)
 
-    def pieces(self, after: Mapping[str, int]) -> list[Piece]:
+    def pieces(self, after: Mapping[str, int]) -> list[StoredPiece]:
         """Return the next pieces of some jobs' parts; see parts.pieces."""
         with self._reading() as db:
             return parts.pieces(db, after)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple
 
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, Unreachable, batch_of
 from pymw_worker.formats import arguments, container, log, outcome, parts
 from pymw_worker.pickling import values
@@ -51,7 +51,7 @@ class Workunit:
     end: FinishedJob | None = None
     tokens: list[Token] = field(default_factory=list)
     records: list[parts.Record] = field(default_factory=list)
-    pieces: list[Piece] = field(default_factory=list)
+    pieces: list[StoredPiece] = field(default_factory=list)
 
     @property
     def open_calls(self) -> list[int]:
@@ -126,9 +126,9 @@ class MemoryProject(Backend):
 
     def _send(self, workunit: Workunit, data: bytes, is_cut_off: bool = False) -> None:
         job, name, half = workunit.job.name, f"part{next(self._serials)}", len(data) // 2
-        workunit.pieces.append(Piece(job, next(self._serials), name, False, 1, data[:half]))
+        workunit.pieces.append(StoredPiece(job, next(self._serials), name, False, 1, data[:half]))
         if not is_cut_off:
-            workunit.pieces.append(Piece(job, next(self._serials), name, True, 1, data[half:]))
+            workunit.pieces.append(StoredPiece(job, next(self._serials), name, True, 1, data[half:]))
 
     def finish(self, workunit: Workunit) -> None:
         first, calls = len(workunit.tokens), workunit.open_calls

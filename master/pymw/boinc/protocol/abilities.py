@@ -214,8 +214,8 @@ class RelaysMessages:
 
 
 @dataclass(frozen=True)
-class Piece:
-    """Some bytes of a part (pymw_worker/formats/parts.py).
+class StoredPiece:
+    """Some bytes of a part (pymw_worker/formats/parts.py), as the project keeps them for the program.
 
     Attributes:
         number: Later pieces have higher ones.
@@ -254,7 +254,7 @@ class KeepsParts:
         """Return the failures in the parts and results of those of these jobs of which it can tell."""
         return {}
 
-    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+    def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
         """Return the next pieces of some jobs, given the number of the last one that was read of each."""
         return ()
 

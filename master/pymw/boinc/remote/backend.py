@@ -23,7 +23,7 @@ from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
-from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, Piece
+from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, StoredPiece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
     FinishedJob,
@@ -335,7 +335,7 @@ class RemoteBackend(DescribedBackend):
         except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
             return {}
 
-    def pieces(self, after: Mapping[str, int]) -> Sequence[Piece]:
+    def pieces(self, after: Mapping[str, int]) -> Sequence[StoredPiece]:
         return self._rpc.pieces(after)
 
     def note_calls(self, batch: str, functions: Mapping[str, FunctionCounts], earlier: Sequence[str]) -> bool:

@@ -18,7 +18,7 @@ _CHUNK = 1 << 16
 
 
 @dataclass(frozen=True)
-class Piece:
+class FileRange:
     """A range of a file's bytes."""
 
     path: Path
@@ -34,39 +34,39 @@ class Piece:
         return digest.hexdigest()
 
 
-Content = bytes | Path | Piece
+Content = bytes | Path | FileRange
 
 
 def size(content: Content) -> int:
     """Return the number of bytes. Raises ProjectError."""
     if isinstance(content, bytes):
         return len(content)
-    if isinstance(content, Piece):
+    if isinstance(content, FileRange):
         return content.size
     with error_context(content, "read"):
         return content.stat().st_size
 
 
-def cut(path: Path, most: int) -> list[Piece]:
+def cut(path: Path, most: int) -> list[FileRange]:
     """Divide a file into pieces of at most this many bytes. Raises ProjectError."""
     total = size(path)
-    return [Piece(path, start, min(most, total - start)) for start in range(0, total, most)]
+    return [FileRange(path, start, min(most, total - start)) for start in range(0, total, most)]
 
 
 def opened(content: Content) -> IO[bytes]:
     """Open content for reading. Raises ProjectError."""
     if isinstance(content, bytes):
         return io.BytesIO(content)
-    if isinstance(content, Piece):
-        return io.BufferedReader(_PieceReader(opened(content.path), content))
+    if isinstance(content, FileRange):
+        return io.BufferedReader(_RangeReader(opened(content.path), content))
     with error_context(content, "read"):
         return content.open("rb")
 
 
-class _PieceReader(io.RawIOBase):
+class _RangeReader(io.RawIOBase):
     """Presents a piece as a whole file. It has no `fileno`, from which httpx would take the wrong size."""
 
-    def __init__(self, file: IO[bytes], piece: Piece) -> None:
+    def __init__(self, file: IO[bytes], piece: FileRange) -> None:
         self._file = file
         self._piece = piece
         self._position = 0

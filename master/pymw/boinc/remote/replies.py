@@ -12,7 +12,7 @@ import re
 from dataclasses import dataclass
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.markup import Fields, elements
 from pymw.boinc.remote import limits
@@ -103,13 +103,13 @@ def elements_named(text: str, tag: str) -> list[Fields]:
     return [Fields(content) for name, content in elements(text) if name == tag]
 
 
-def piece(fields: Fields) -> Piece:
+def piece(fields: Fields) -> StoredPiece:
     """Read a piece of a part. Damaged data count as none, so that the part is refused."""
     try:
         data = base64.b64decode(fields.get("data", ""))
     except ValueError:
         data = b""
-    return Piece(
+    return StoredPiece(
         job=fields.name("job_name"),
         number=fields.integer("number", high=LARGEST_ID),
         part=fields.name("part"),

@@ -17,7 +17,7 @@ from urllib.parse import urlencode
 from pymw_packager.names import APP
 
 from pymw.boinc.protocol import rpc_format, task_messages
-from pymw.boinc.protocol.abilities import FailedCalls, Piece
+from pymw.boinc.protocol.abilities import FailedCalls, StoredPiece
 from pymw.boinc.protocol.backend import LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.markup import Fields, block, element, elements
@@ -210,7 +210,7 @@ class Rpc:
             failed[job.name("job_name")] = FailedCalls(positions, bool(job.integer("is_complete")))
         return failed
 
-    def pieces(self, after: Mapping[str, int]) -> list[Piece]:
+    def pieces(self, after: Mapping[str, int]) -> list[StoredPiece]:
         """Ask an embedded project what Backend.pieces returns."""
         wanted = [
             block("job", element("job_name", job), element("after", number)) for job, number in after.items()

@@ -17,7 +17,7 @@ from pymw.boinc.protocol.backend import UPLOAD_TITLE, LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import size
 from pymw.boinc.remote import contents, limits
-from pymw.boinc.remote.contents import Content, Piece
+from pymw.boinc.remote.contents import Content, FileRange
 from pymw.boinc.remote.http import Advance
 from pymw.boinc.remote.limits import LARGEST_PIECE, SMALLEST_PIECE, FileTooLarge
 from pymw.boinc.remote.replies import Rejected
@@ -49,7 +49,9 @@ class Submission:
         self._rpc = rpc
         self._executor = executor
         self._closing = closing
-        self._pieces: dict[str, list[tuple[str, Piece]]] = {}  # with their names, by that of the whole file
+        self._pieces: dict[
+            str, list[tuple[str, FileRange]]
+        ] = {}  # with their names, by that of the whole file
         self._largest_piece = 0  # bytes; 0 until the server was asked
         # Of one request. They fall if the server has lower limits than PHP's defaults.
         self._most_files = limits.MOST_FILES
@@ -209,7 +211,7 @@ def _taken_back_on_error(advance: Advance) -> Iterator[Advance]:
         raise
 
 
-def _name_of(piece: Piece) -> str:
+def _name_of(piece: FileRange) -> str:
     return job_names.remote_name("bundle", piece.sha256())
 
 

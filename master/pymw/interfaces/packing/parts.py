@@ -14,7 +14,7 @@ from typing import NamedTuple
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import parts
 
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.results.call_record import CallLog
 from pymw.tasks import log_facts
@@ -62,7 +62,7 @@ class Parts:
         """Whether further pieces should be fetched."""
         return self._room > 0
 
-    def add(self, piece: Piece) -> None:
+    def add(self, piece: StoredPiece) -> None:
         """Add a piece, unless it was added before."""
         with self._lock:
             if piece.number <= self.last_piece:
@@ -78,7 +78,7 @@ class Parts:
             except FormatError as error:
                 log.info("computer %d has sent a damaged part of %s: %s", piece.host, piece.job, error)
 
-    def _add_part(self, part: parts.Part, piece: Piece) -> None:
+    def _add_part(self, part: parts.Part, piece: StoredPiece) -> None:
         known = log_facts.of_computer(piece.host, piece.platform, piece.is_scripts)
         facts = log_facts.joined(part.log.facts, known)
         self._add_log(CallLog.of_file(part.log), is_final=False)

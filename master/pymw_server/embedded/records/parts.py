@@ -14,7 +14,7 @@ import sqlite3
 from collections.abc import Mapping
 from dataclasses import replace
 
-from pymw.boinc.protocol.abilities import Piece
+from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.boinc.protocol.jobs import LOG_NBYTES, Input, Workunit
 from pymw_worker.formats import parts
 from pymw_worker.stay import messages
@@ -116,9 +116,9 @@ def delivered_calls(db: sqlite3.Connection, prefix: str) -> dict[str, int]:
     return {row["name"]: row["delivered"] for row in db.execute(_OPEN, (prefix,))}
 
 
-def pieces(db: sqlite3.Connection, after: Mapping[str, int]) -> list[Piece]:
+def pieces(db: sqlite3.Connection, after: Mapping[str, int]) -> list[StoredPiece]:
     """Return the next pieces of some jobs, given the number of the last one that was read of each."""
-    unread, nbytes = list[Piece](), 0
+    unread, nbytes = list[StoredPiece](), 0
     for job, number in after.items():
         for row in db.execute(_PIECES, (job, number)):
             unread.append(_piece(job, row))
@@ -128,8 +128,8 @@ def pieces(db: sqlite3.Connection, after: Mapping[str, int]) -> list[Piece]:
     return unread
 
 
-def _piece(job: str, row: sqlite3.Row) -> Piece:
-    return Piece(
+def _piece(job: str, row: sqlite3.Row) -> StoredPiece:
+    return StoredPiece(
         job=job,
         number=row["id"],
         part=f"{row['result']}_{row['part']}",

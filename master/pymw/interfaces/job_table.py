@@ -131,7 +131,7 @@ class JobTable:
         self._named: dict[str, Job] = {}
         self._waiting = 0  # calls in lanes
         self._unconfirmed: set[Job] = set()
-        self._doubtful: dict[Job, None] = {}  # their terms may be out of date
+        self._to_review: dict[Job, None] = {}  # their terms may be out of date
         self._unclaimed = Counter[str]()  # by job: calls of earlier programs that this one has not submitted
         self._cancelled: set[str] = set()  # jobs of which the project has not been told that yet
 
@@ -166,12 +166,12 @@ class JobTable:
     def count_unconfirmed(self) -> int:
         """Return how many calls are in jobs that the project is not known to have with the present terms."""
         with self.lock:
-            return sum(len(job.open_calls()) for job in self._unconfirmed | self._doubtful.keys())
+            return sum(len(job.open_calls()) for job in self._unconfirmed | self._to_review.keys())
 
-    def doubtful(self) -> list[Job]:
+    def to_review(self) -> list[Job]:
         """Return the jobs whose terms must be compared with the present ones."""
         with self.lock:
-            return list(self._doubtful)
+            return list(self._to_review)
 
     def has_unclaimed_calls(self, job: Job) -> bool:
         """Return whether a job makes calls of the run that this program has not submitted."""
@@ -303,20 +303,20 @@ class JobTable:
                     self._cancelled.add(name)
             for job in old:
                 if not job.open_calls():
-                    self._doubtful.pop(job, None)
+                    self._to_review.pop(job, None)
                 if not job.calls and self._named.get(job.name) is job:
                     self._discard(job, reason)
 
-    def doubt(self, jobs: Iterable[Job]) -> None:
+    def request_review(self, jobs: Iterable[Job]) -> None:
         """Note that the terms of these jobs may be out of date."""
         with self.lock:
-            self._doubtful.update((job, None) for job in jobs if self._has(job) and job.name)
+            self._to_review.update((job, None) for job in jobs if self._has(job) and job.name)
 
-    def clear_doubt(self, jobs: Iterable[Job]) -> None:
+    def finish_review(self, jobs: Iterable[Job]) -> None:
         """Note that these jobs stay as they are."""
         with self.lock:
             for job in jobs:
-                self._doubtful.pop(job, None)
+                self._to_review.pop(job, None)
 
     def fail(self, error: PyMWError) -> list[Job]:
         """Remove and return all submitted jobs, and refuse new ones, because the project is unusable."""
@@ -418,7 +418,7 @@ class JobTable:
         if self._named.get(job.name) is job:
             del self._named[job.name]
         self._unconfirmed.discard(job)
-        self._doubtful.pop(job, None)
+        self._to_review.pop(job, None)
         if job.lane is not None:
             job.lane.untaken.pop(job, None)
             job.lane.quiet_since = time.monotonic()
@@ -431,7 +431,7 @@ class JobTable:
         job.lane.nbytes += sign * job.size.nbytes
 
     def _note_claimed(self, job: Job, calls: int) -> None:
-        self._doubtful[job] = None
+        self._to_review[job] = None
         self._unclaimed[job.name] -= calls
         if self._unclaimed[job.name] <= 0:
             del self._unclaimed[job.name]

@@ -259,7 +259,7 @@ class BOINCInterface(Interface):
 
     def renew(self, tasks: list[Task]) -> None:
         """Replace the waiting jobs of these tasks soon, if their terms have changed."""
-        self._table.doubt(filter(None, map(self._table.job_of, tasks)))
+        self._table.request_review(filter(None, map(self._table.job_of, tasks)))
 
     def attended_platforms(self, options: Options) -> Collection[str]:
         return self._jobs.attended_platforms(options)

@@ -69,7 +69,7 @@ class Replacer:
                 self._replace(list(lost.values()), "the project has lost it")
             self._find_new_platforms()
             stranded = [self._table.named(name) for name, why in reasons.items() if why.needs_other_computers]
-            candidates = dict.fromkeys([*self._unstarted_doubtful(), *filter(None, stranded)])
+            candidates = dict.fromkeys([*self._unstarted_to_review(), *filter(None, stranded)])
             self._replace(self._outdated(list(candidates)), "its options or packages have changed")
 
     def stop_cancelled_submits(self) -> None:
@@ -83,8 +83,8 @@ class Replacer:
     def replace_wrong_sizes(self) -> None:
         """Let the packer replace waiting jobs whose numbers of calls have turned out wrong."""
         packer = self._interface.packer
-        # It is not known yet whether computers have taken the doubtful jobs of an earlier program.
-        if packer is None or not self._interface.has_run or self._table.doubtful():
+        # It is not known yet whether computers have taken the unreviewed jobs of an earlier program.
+        if packer is None or not self._interface.has_run or self._table.to_review():
             return
         with self._turn() as has_turn:
             if not has_turn:
@@ -139,19 +139,19 @@ class Replacer:
         waiting = {job.task: job for job in self._table.submitted(Stage.SENT).values()}
         try:
             with self._jobs.environments.updated(list(waiting)) as outdated:
-                self._table.doubt(waiting[task] for task in outdated)
+                self._table.request_review(waiting[task] for task in outdated)
         except (PyMWError, OSError) as error:
             log.warning("waiting tasks cannot go to a new platform yet: %s", error)
 
-    def _unstarted_doubtful(self) -> list[Job]:
-        """Return the doubtful jobs that no computer has taken. The others stay as they are.
+    def _unstarted_to_review(self) -> list[Job]:
+        """Return the jobs to review that no computer has taken. The others stay as they are.
 
         So do jobs of releases that recorded no terms, until the project says that no computer can run them.
         """
-        self._table.clear_doubt([job for job in self._table.doubtful() if not job.terms])
-        jobs = [job for job in self._table.doubtful() if job.stage in (Stage.SENT, Stage.TAKEN)]
+        self._table.finish_review([job for job in self._table.to_review() if not job.terms])
+        jobs = [job for job in self._table.to_review() if job.stage in (Stage.SENT, Stage.TAKEN)]
         states = self._backend.job_states([job.name for job in jobs]) if jobs else {}
-        self._table.clear_doubt(job for job in jobs if states.get(job.name) is not JobState.UNSENT)
+        self._table.finish_review(job for job in jobs if states.get(job.name) is not JobState.UNSENT)
         return [job for job in jobs if states.get(job.name) is JobState.UNSENT]
 
     def _outdated(self, jobs: list[Job]) -> list[Job]:
@@ -173,8 +173,8 @@ class Replacer:
                 outdated.append(job)
                 continue
             with self._table.lock:
-                if job.open_calls() == calls and _options_of(job) == options:  # or there is a new doubt
-                    self._table.clear_doubt([job])
+                if job.open_calls() == calls and _options_of(job) == options:  # or it needs a new review
+                    self._table.finish_review([job])
         return outdated
 
     def _would_repeat_effects(self, job: Job) -> bool:
@@ -218,7 +218,7 @@ class Replacer:
             elif jobs[0].stage is Stage.LOST:
                 self._submitter.refuse(jobs, error.error if isinstance(error, Refused) else error)
             else:
-                self._table.clear_doubt(jobs)
+                self._table.finish_review(jobs)
                 self._warnings.warn(
                     f"waiting tasks keep their earlier options and packages: {error}", show=doubts.log
                 )

@@ -112,7 +112,7 @@ class Submitter:
             self.refuse([job for job, each in named.items() if each.request.name in error.jobs], error)
             self._start([job.task for job in named])
             return
-        self._doubt_renewed(named)
+        self._review_renewed(named)
         for job in named:
             self._table.confirm(job)
 
@@ -145,15 +145,15 @@ class Submitter:
             names = {job: (each.request.name, each.terms) for job, each in named.items()}
             with self._table.lock:  # the promise must not come between these steps
                 self._table.exchange(old, names, reason)
-                self._doubt_renewed(named)
+                self._review_renewed(named)
         return True
 
-    def _doubt_renewed(self, named: Mapping[Job, _Made]) -> None:
-        """Doubt the jobs whose calls have got other options while they were made: `renew` has missed them."""
+    def _review_renewed(self, named: Mapping[Job, _Made]) -> None:
+        """Request a review of jobs whose calls got other options meanwhile, which `renew` has missed."""
         for job, each in named.items():
             others = (call.options for call in job.open_calls() if call.options is not each.options)
             if any(options != each.options for options in others):
-                self._table.doubt([job])
+                self._table.request_review([job])
 
     def copy_of(self, task: Task) -> protocol.Job | None:
         """Return another job for a task that has one; None if it has ended. Raises PyMWError."""

@@ -86,7 +86,8 @@ class Job:
         blobs_size: the bytes in these.
         layers, platforms: more inputs, and the platforms for which these were chosen.
         layers_disk: bytes that its layers take on a computer.
-        function, calls, in_parts, network, priority, shared_disk, is_transient: as in Workunit.
+        has_effects: whether running it twice may do something twice; None if that is unknown.
+        function, calls, in_parts, priority, shared_disk, is_transient: as in Workunit.
     """
 
     name: str
@@ -100,7 +101,7 @@ class Job:
     layers_disk: int = 0
     function: str = ""
     calls: int = 1
-    network: bool | None = None
+    has_effects: bool | None = None
     priority: float = 0.0
     is_transient: bool = False
     own_data: frozenset[str] = frozenset()
@@ -158,7 +159,7 @@ class Job:
             function=self.function,
             calls=self.calls,
             in_parts=self.in_parts,
-            network=self.network,
+            network=self.has_effects,
             shared_disk=self.shared_disk,
             priority=float(max(-HIGHEST_PRIORITY, min(self.priority, HIGHEST_PRIORITY))),
             is_transient=self.is_transient,

@@ -139,7 +139,7 @@ class Workunit:
         in_parts: whether it may deliver finished calls while it runs, and be sent again without these.
         function, calls: the name of the function that it calls, and how often. They are not a part of its
             text.
-        network: whether its task may use the network, and so may have effects; None if that is unknown. This
+        network: the released name of `Job.has_effects`, so it is also true for a task on a shared disk. This
             is not a part of its text either, nor are the following.
         priority: workunits with a higher one are sent before the others of their program.
         is_transient: whether only its running program can collect its value, because that has no run.

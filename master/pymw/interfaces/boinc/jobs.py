@@ -342,7 +342,7 @@ class JobMaker:
             layers_disk=plan.disk,
             function=task.work.name,
             calls=task.packed_calls if isinstance(task, PackedJob) else 1,
-            network=task.options.has_effects,
+            has_effects=task.options.has_effects,
             shared_disk=task.options.place.digest if task.options.place else "",
             in_parts=isinstance(task, PackedJob) and task.group.in_parts and demand.target_nresults == 1,
             priority=self._priority(task),

@@ -24,7 +24,8 @@ from pymw_server.embedded.scheduling.work_choice import may_have_effects
 from pymw_server.embedded.scheduling.workload import Task, Workload, width
 
 _HELD = f"""
-SELECT result.name, result.card, result.sent, result.started, workunit.job, workunit.network
+SELECT result.name, result.card, result.sent, result.started, workunit.job,
+    workunit.network AS has_effects
 FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND canonical IS NULL AND error_mask = 0"""
 

@@ -24,7 +24,7 @@ _MAX_POSTPONED = 64
 
 COLUMNS = """
 result.id, result.name, result.nonce, result.workunit, result.created, result.stage, result.program,
-result.priority, result.retry, workunit.job, workunit.function, workunit.network,
+result.priority, result.retry, workunit.job, workunit.function, workunit.network AS has_effects,
 workunit.calls - workunit.delivered AS calls, workunit.delivered,
 workunit.too_little_memory, alike.kind"""
 JOINS = "CROSS JOIN workunit ON workunit.id = result.workunit LEFT JOIN alike ON alike.workunit = workunit.id"

@@ -534,7 +534,7 @@ def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: 
     if _has_enough_input(db, wanted.workload, workunit):
         return _Choice.LATER
     # It could not be withdrawn for a task whose turn comes meanwhile (overtaken.py).
-    if row["network"] and wanted.workload.lasts(wanted.share.soon):
+    if row["has_effects"] and wanted.workload.lasts(wanted.share.soon):
         return _Choice.LATER
     has_memory = wanted.has_memory([*(each.workunit for each in search.taken), workunit])
     return None if has_memory and search.has_free(offer.task.cores) else _Choice.NEEDS_ROOM
@@ -558,8 +558,8 @@ def _is_to_split(db: sqlite3.Connection, offer: _Offer, wanted: WorkRequest) -> 
 
 
 def may_have_effects(row: sqlite3.Row, version: AppVersion) -> bool:
-    """Return whether a task may use the network. Programs of earlier releases don't say it."""
-    return version.plan_class == "network" if row["network"] is None else bool(row["network"])
+    """Return whether a task may use the network or a shared disk. Earlier releases don't say it."""
+    return version.plan_class == "network" if row["has_effects"] is None else bool(row["has_effects"])
 
 
 def _repeats_download(row: sqlite3.Row, offer: _Offer, wanted: WorkRequest) -> bool:

@@ -32,7 +32,8 @@ _LONG_SECONDS = 300.0  # for which a computer has had a job, after which its nex
 
 _JOBS = f"""
 SELECT result.id, result.name, result.sent, result.started, result.app_version, workunit.job,
-    workunit.network, stay.name IS NOT NULL AS is_invited, stay.started IS NOT NULL AS is_announced
+    workunit.network AS has_effects,
+    stay.name IS NOT NULL AS is_invited, stay.started IS NOT NULL AS is_announced
 FROM result JOIN workunit ON workunit.id = result.workunit LEFT JOIN stay ON stay.name = result.name
 WHERE result.host = ? AND result.state = {State.IN_PROGRESS:d} AND result.stay = '' AND result.card = ''"""
 _STALLED_GUEST = f"""

@@ -19,6 +19,7 @@ from pymw.errors import PyMWError
 from pymw.interfaces.boinc import backends
 from pymw.runs import store
 from pymw.runs.run_folder import error_context
+from pymw.tasks import call_handles
 
 _PATIENCE = 30.0  # seconds: a network may swallow requests without refusing them
 _EXAMINING = 10.0  # seconds in which the project looks for failed calls
@@ -106,8 +107,8 @@ def ask(folder: Path, last_change: float) -> AtProject | None:
         row = connection.execute("SELECT value FROM settings WHERE name = 'interface'").fetchone()
         calls = defaultdict(list)
         for (handle,) in connection.execute(_HANDLES):
-            job, _, position = handle.partition(":")  # only calls that share their job have a position
-            calls[job].append(int(position or 0))
+            job, position = call_handles.read(handle)
+            calls[job].append(position or 0)
         left = _Left(calls, last_change, connection.execute(_SECONDS_EACH).fetchone()[0])
     origin = json.loads(row[0]) if row else {}
     if origin.get("name") != "boinc":

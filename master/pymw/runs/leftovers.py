@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pymw.interfaces.abilities import LeftJob
 from pymw.runs import run_folder
 from pymw.runs.store import Store
+from pymw.tasks import call_handles
 
 
 class StoredLeftovers:
@@ -36,7 +37,7 @@ class StoredLeftovers:
 
     def jobs(self) -> dict[str, LeftJob]:
         """Return the unfinished jobs of earlier programs, by their names. Raises RunError."""
-        calls = Counter(handle.partition(":")[0] for handle in self._store.left())
+        calls = Counter(call_handles.read(handle).job for handle in self._store.left())
         terms = self._store.terms()
         # Releases before 1.6.0 have saved no terms.
         return {name: LeftJob(count, frozenset(terms.get(name, "").split())) for name, count in calls.items()}

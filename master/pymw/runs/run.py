@@ -50,7 +50,7 @@ from pymw.runs.recorder import Recorder
 from pymw.runs.saved_doubts import SavedDoubts
 from pymw.runs.store import Change, Store, StoredTask
 from pymw.system import doubts, interrupts
-from pymw.tasks import dependence, ending, log_facts
+from pymw.tasks import call_handles, dependence, ending, log_facts
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
 from pymw.tasks.ending import Ending
@@ -242,7 +242,7 @@ class RunDispatcher(Dispatcher):
         if stored.state == store.HANDED:
             record.handed, record.handle = True, stored.handle or ""
             record.is_promised = self._adopts and bool(record.handle)
-            if self._adopts and ":" in record.handle:
+            if self._adopts and call_handles.read(record.handle).position is not None:
                 self._is_gathering = True
         elif stored.state == store.FAILED:
             self._recorder.write((Change.AGAIN, (stored.number,)))

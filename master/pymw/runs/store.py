@@ -37,6 +37,7 @@ from pymw.runs.run_folder import error_context
 from pymw.system import current_folder
 from pymw.system.claims import ClaimedConnection
 from pymw.system.files import sqlite_address, transaction
+from pymw.tasks import call_handles
 from pymw.tasks.ending import Ending
 
 WAITING, HANDED, FINISHED, FAILED = range(4)
@@ -77,10 +78,7 @@ _LOG_PAGES = 4000  # of 4 KiB; then the log is copied into the database, which c
 _HAS_VALUE = "(finished IS NOT NULL AND (SELECT kind FROM endings WHERE task = number) = '')"
 _RELEASED = f"CASE WHEN {_HAS_VALUE} THEN {FINISHED} ELSE {WAITING} END"
 _NO_HANDLE = "IFNULL(handle, '') = ''"
-# A handle may have the position of a call after the job's name.
-_UNFINISHED_JOBS = f"""SELECT SUBSTR(handle, 1, INSTR(handle || ':', ':') - 1) FROM tasks
-    WHERE state = {HANDED} AND handle > ''
-"""
+_UNFINISHED_JOBS = f"SELECT {call_handles.JOB_IN_SQL} FROM tasks WHERE state = {HANDED} AND handle > ''"
 
 _SETTINGS = "CREATE {}TABLE IF NOT EXISTS settings (name TEXT PRIMARY KEY, value TEXT NOT NULL)"
 # The last program that called each function. Each version of a function in the program's text is a row.

@@ -18,6 +18,7 @@ from pymw.files import parcels
 from pymw.interfaces.abilities import Leftovers
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import PackedJob
+from pymw.tasks import call_handles
 from pymw.tasks.ending import Ending
 
 _LARGE = 1 << 16  # bytes; smaller files take hardly more room than the job's log and records, which stay
@@ -64,8 +65,8 @@ class CollectedJobs:
     def _release(self, run: Leftovers | None) -> None:
         with self._lock:
             collected = set(self._names)
-        if run is not None:  # a handle may have the number of a call after the job's name
-            collected -= {handle.partition(":")[0] for handle in run.wanted()}
+        if run is not None:
+            collected -= {call_handles.read(handle).job for handle in run.wanted()}
         names = sorted(collected)
         for start in range(0, len(names), _PORTION):
             released = self._backend.release_jobs(names[start : start + _PORTION])

@@ -39,7 +39,7 @@ from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
 from pymw.interfaces.packing.job import GroupJob, PackedJob, calls_of
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
-from pymw.tasks import ending
+from pymw.tasks import call_handles, ending
 from pymw.tasks.dependence import NO_ROOM, Dependence
 from pymw.tasks.ending import Ending
 from pymw.tasks.options import Options
@@ -122,10 +122,10 @@ class Packer(Interface):
         calls_by_job: dict[str, dict[int, Task]] = {}
         packed = set[str]()
         for task, handle in tasks:
-            name, colon, position = handle.rpartition(":")
-            if colon:
+            name, position = call_handles.read(handle)
+            if position is not None:
                 packed.add(name)
-                calls_by_job.setdefault(name, {})[int(position)] = task
+                calls_by_job.setdefault(name, {})[position] = task
             elif handle:
                 calls_by_job[handle] = {0: task}
         with self._lock:
@@ -185,7 +185,7 @@ class Packer(Interface):
 
     def detach(self, wanted: Callable[[], Collection[str]]) -> None:
         """Leave jobs where they are, including those of which only some calls are needed."""
-        self._interface.detach(lambda: {handle.partition(":")[0] for handle in wanted()})
+        self._interface.detach(lambda: {call_handles.read(handle).job for handle in wanted()})
 
     def patience(self, options: Options) -> float | None:
         return self._interface.patience(options)
@@ -281,7 +281,9 @@ class Packer(Interface):
         noted = []
         for job, text in handles:
             if isinstance(job, PackedJob) and text:
-                noted += [(task, f"{text}:{number}") for number, task in job.tasks.copy().items()]
+                noted += [
+                    (task, call_handles.write(text, number)) for number, task in job.tasks.copy().items()
+                ]
             else:
                 noted += [(task, text) for task in calls_of(job)]
         self.listener.note(noted)

@@ -5,11 +5,10 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import task_keys
+from pymw_packager import project_paths, task_keys
 from pymw_packager.errors import PackagerError
 from pymw_packager.files import read_text
 from pymw_packager.names import APP, version_num
-from pymw_packager.private_files.own_keys import PROJECT_MARK
 
 _UNSIGNED = re.compile(r"^\s*unsigned\s*=\s*true\b", re.MULTILINE)
 _LAUNCHER = re.compile(rf"{APP}_(?P<version>\d+\.\d\d)_")
@@ -24,21 +23,21 @@ class ProjectFolder:
     @property
     def apps(self) -> Path:
         """The folder in which its server looks for app versions."""
-        return self.path / "apps"
+        return self.path / project_paths.APPS
 
     @property
     def key_file(self) -> Path:
         """The file of its public task key."""
-        return self.path / "keys" / "task.pub"
+        return self.path / project_paths.KEYS / project_paths.PUBLIC_TASK_KEY
 
     def exists(self) -> bool:
         """Return whether the project was created."""
-        return os.path.exists(self.path / PROJECT_MARK)  # noqa: PTH110  Path.exists raises without permission
+        return os.path.exists(self.path / project_paths.SETTINGS)  # noqa: PTH110  Path.exists raises without permission
 
     def is_unsigned(self) -> bool:
         """Return whether its owner has chosen to do without a task key."""
         try:
-            return _UNSIGNED.search(read_text(self.path / PROJECT_MARK)) is not None
+            return _UNSIGNED.search(read_text(self.path / project_paths.SETTINGS)) is not None
         except PackagerError:
             return False
 
@@ -51,8 +50,9 @@ class ProjectFolder:
 
     def last_version(self) -> int:
         """Return the highest number of an app version that was built into it, or served; 0 for none."""
-        files = [*self.apps.glob(f"{APP}/*/*/{APP}_*"), *self.path.glob(f"download/*/{APP}_*")]
-        launchers = [_LAUNCHER.match(file.name) for file in files]
+        built = self.apps.glob(f"{APP}/*/*/{APP}_*")
+        served = self.path.glob(f"{project_paths.DOWNLOAD}/*/{APP}_*")
+        launchers = [_LAUNCHER.match(file.name) for file in (*built, *served)]
         return max((version_num(match["version"]) for match in launchers if match), default=0)
 
 

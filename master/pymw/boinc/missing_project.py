@@ -13,7 +13,7 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from pymw_packager.private_files.own_keys import PROJECT_MARK
+from pymw_packager import project_paths
 
 from pymw.terminal import typed, visible
 
@@ -24,7 +24,7 @@ def message(folder: Path) -> str:
     """Return where a project was looked for, and where it probably is. `folder` is as the user gave it."""
     place = Path(os.path.abspath(folder))  # noqa: PTH100  it removes "..", and leaves links
     exists = os.path.lexists(place)
-    lack = f"{place} is not a PyMW project: it has no {PROJECT_MARK}"
+    lack = f"{place} is not a PyMW project: it has no {project_paths.SETTINGS}"
     if not exists:
         lack = f"the directory {place} does not exist"
     if project := next(filter(_is_project, _nearby(folder, place)), None):
@@ -56,4 +56,4 @@ def _entries(folder: Path) -> list[Path]:
 
 
 def _is_project(folder: Path) -> bool:
-    return os.path.isfile(folder / PROJECT_MARK)  # noqa: PTH113  Path's raises an error without permission
+    return os.path.isfile(folder / project_paths.SETTINGS)  # noqa: PTH113  Path's raises an error without permission

@@ -13,6 +13,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Any
 
+from pymw_packager import project_paths
 from pymw_packager.command import FAULTY, OK
 from pymw_packager.errors import PackagerError, StorageError
 from pymw_packager.user_path import user_path
@@ -74,7 +75,7 @@ def _findings(what: str | None) -> Iterator[Finding]:
     if "://" in what:
         return _remote(what)
     folder = user_path(what)
-    if (folder / "pymw_project.toml").exists():
+    if (folder / project_paths.SETTINGS).exists():
         return _project("embedded", folder)
     if any((each / "config.xml").exists() for each in (folder, folder.absolute().parent)):
         return _project("stock", folder)

@@ -114,9 +114,9 @@ def _check_not_a_project(name: str, folder: Path) -> None:
     """Raise RunError if the user has named a project, and no run has the same name."""
     if os.path.isfile(folder / run_folder.DATABASE):  # noqa: PTH113  Path's raises an error without permission
         return
-    from pymw_packager.private_files.own_keys import PROJECT_MARK
+    from pymw_packager import project_paths
 
-    if os.path.isfile(Path(name, PROJECT_MARK)):  # noqa: PTH113
+    if os.path.isfile(Path(name, project_paths.SETTINGS)):  # noqa: PTH113
         raise RunError(f"{name} is a project, not a run: use `pymw project status {typed(name)}`")
 
 

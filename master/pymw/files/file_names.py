@@ -9,10 +9,12 @@ import sys
 from collections.abc import Iterable
 from pathlib import Path
 
+from pymw_packager import project_paths
+
 SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
 PARENT = "pymw_parent"  # stands for ".." in the names of outputs
 OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
-_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", "pymw_project.toml")
+_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", project_paths.SETTINGS)
 
 
 def has_mark_of_tool(folder: Path) -> bool:

@@ -205,11 +205,11 @@ def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
 
 def _check_sandbox(layout: Layout) -> None:
     """Warn if the tasks of --compute could read the project's keys: they run as the user who owns them."""
-    if not sandbox_check.hides(layout.folder / "keys"):
+    if not sandbox_check.hides(layout.keys):
         log.warning(
             "tasks on this computer can read the keys in %s, because the sandbox does not stop that here: "
             "use --compute only if you trust everyone who submits tasks, and the packages that they use",
-            layout.folder / "keys",
+            layout.keys,
         )
 
 

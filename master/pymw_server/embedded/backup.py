@@ -92,7 +92,7 @@ def _lost_secrets(layout: Layout, older: Path) -> Iterator[Damage]:
     missing = [name for name in _SECRET_HALVES if not (layout.folder / name).exists()]
     if not missing or not older.is_file():
         return
-    present = {path.read_bytes() for path in (layout.folder / "keys").glob("*.pem")}  # replaced task keys
+    present = {path.read_bytes() for path in layout.keys.glob("*.pem")}  # replaced task keys
     with suppress(ProjectError):  # a damaged backup protects nothing
         for member in backup_archive.members(older):
             if member.name in missing and b"".join(member.pieces) not in present:

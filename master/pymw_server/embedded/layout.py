@@ -40,6 +40,7 @@ from pymw.boinc.protocol.job_names import is_name
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import typed
+from pymw_packager.project_paths import APPS, DATABASE, DOWNLOAD, KEYS, SETTINGS, TASK_KEY
 
 _PRIVATE_FOLDER = 0o700
 _OTHERS = 0o077
@@ -57,16 +58,16 @@ class Layout:
     @property
     def settings(self) -> Path:
         """The file that makes a folder a project."""
-        return self.folder / "pymw_project.toml"
+        return self.folder / SETTINGS
 
     @property
     def database(self) -> Path:
         """The SQLite database."""
-        return self.folder / "project.sqlite"
+        return self.folder / DATABASE
 
     def earlier_database(self, version: int) -> Path:
         """Return the path of the copy that the upgrade of a database of this version keeps."""
-        return self.folder / f"project.sqlite.version{version}"
+        return self.folder / f"{DATABASE}.version{version}"
 
     def database_identity(self) -> tuple[int, int] | None:
         """Return the device and inode of the database, which a restore changes; None if it is missing."""
@@ -99,16 +100,21 @@ class Layout:
     @property
     def apps(self) -> Path:
         """App versions, as pymw-package builds them."""
-        return self.folder / "apps"
+        return self.folder / APPS
 
     @property
     def join(self) -> Path:
         """The archives of BOINC's client for join scripts."""
         return self.folder / "join"
 
+    @property
+    def keys(self) -> Path:
+        """The folder of the project's secret and public keys."""
+        return self.folder / KEYS
+
     def key(self, name: str) -> Path:
         """Return the path of a key, such as `code_sign_private` or `owner_key`."""
-        return self.folder / "keys" / name
+        return self.keys / name
 
     def read_key(self, name: str) -> str:
         """Return the text of a key. Raises ProjectError."""
@@ -121,7 +127,7 @@ class Layout:
 
     def remove_temporary_keys(self) -> None:
         """Remove the secrets that a killed replacement has left. Hold `backup_lock`. Raises ProjectError."""
-        for path in (self.folder / "keys").glob("*.????????.tmp"):
+        for path in self.keys.glob("*.????????.tmp"):
             with files.error_context(path, "removed"):
                 if path.is_dir():
                     shutil.rmtree(path)
@@ -131,11 +137,11 @@ class Layout:
     @property
     def task_key(self) -> Path:
         """The key that signs tasks; it may be elsewhere, with only its public half (task.pub) here."""
-        return self.folder / "keys" / "task.pem"
+        return self.key(TASK_KEY)
 
     def download(self, name: str) -> Path:
         """Return the path of a file for clients."""
-        return self._file("download", name)
+        return self._file(DOWNLOAD, name)
 
     def upload(self, name: str) -> Path:
         """Return the path of a file from a client."""
@@ -146,9 +152,9 @@ class Layout:
         self.folder.mkdir(mode=_PRIVATE_FOLDER, parents=True, exist_ok=True)
         self.require_locks()
         self.close_to_others()
-        for name in ("apps", "keys", "download", "upload"):
+        for name in (APPS, KEYS, DOWNLOAD, "upload"):
             (self.folder / name).mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
-        for kind in ("download", "upload"):
+        for kind in (DOWNLOAD, "upload"):
             for number in range(256):
                 (self.folder / kind / f"{number:02x}").mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
 
@@ -173,10 +179,10 @@ class Layout:
         """Raise ProjectError if this user cannot serve it, for example because another user restored it."""
         self.require_writable()
         self._require(os.R_OK | os.W_OK, [self.folder])
-        for name in ("project.sqlite*", self.lock.name, "download", "upload", "download/??", "upload/??"):
+        for name in (f"{DATABASE}*", self.lock.name, DOWNLOAD, "upload", f"{DOWNLOAD}/??", "upload/??"):
             self._require(os.R_OK | os.W_OK, self.folder.glob(name))
         keys = [self.key(name) for name in ("upload_secret", "code_sign_public", "owner_key")]
-        self._require(os.R_OK, [self.settings, self.folder / "keys", *keys])
+        self._require(os.R_OK, [self.settings, self.keys, *keys])
 
     def _require(self, rights: int, paths: Iterable[Path]) -> None:
         for path in paths:
@@ -206,7 +212,7 @@ class Layout:
         if os.name != "posix":
             return
         try:
-            for path in (self.folder, self.folder / "keys", *self.folder.glob("*.*")):
+            for path in (self.folder, self.keys, *self.folder.glob("*.*")):
                 with contextlib.suppress(FileNotFoundError):  # SQLite removes its logs when it closes
                     mode = stat.S_IMODE(path.stat().st_mode)
                     if mode & _OTHERS:

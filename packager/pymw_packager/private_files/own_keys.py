@@ -12,13 +12,14 @@ from pathlib import Path
 
 import platformdirs
 
-PROJECT_MARK = "pymw_project.toml"
+from pymw_packager.project_paths import DATABASE, KEYS, PUBLIC_TASK_KEY, SETTINGS
+
 LONGEST = 2000  # bytes of a key's file
 
 # A private key has 704 bytes in lines of 32, and a public one only 256.
 _BOINC_PRIVATE_KEY = re.compile(rb"1024(?:\r?\n[0-9a-f]{64}){22}")
 _LONG_WORD = re.compile(rb"[A-Za-z0-9+/_]{32,}")
-_PUBLIC = ("code_sign_public", "task.pub")
+_PUBLIC = ("code_sign_public", PUBLIC_TASK_KEY)
 _WITHOUT_FORMAT = ("owner_key", "upload_secret", "upload_secrets_replaced")
 _FEWEST_CHARACTERS = 8  # different ones in a random text; data may well have a key such as "000…0"
 
@@ -36,7 +37,7 @@ def remember(text: bytes) -> None:
 def remember_project(folder: Path) -> None:
     """Do the same for all keys of a project."""
     with suppress(OSError):
-        for path in (folder / "keys").iterdir():
+        for path in (folder / KEYS).iterdir():
             if path.name not in _PUBLIC:
                 _remember_file(path)
 
@@ -45,13 +46,13 @@ def is_key_file(path: Path) -> bool:
     """Return whether a file is where PyMW keeps a key, also if a link leads there."""
     real = Path(os.path.realpath(path))
     folder = real.parent
-    if real.name.startswith("project.sqlite"):  # the first version of the database has the account keys
-        return _exists(folder / PROJECT_MARK)
+    if real.name.startswith(DATABASE):  # the first version of the database has the account keys
+        return _exists(folder / SETTINGS)
     if real.suffix == ".pem" and _start_of(real.with_suffix(".pub")).startswith(b"ed25519 "):
         return True
     if real.name in _WITHOUT_FORMAT and _BOINC_PRIVATE_KEY.match(_start_of(folder / "code_sign_private")):
         return True  # a copy of some project's whole folder of keys
-    return folder.name == "keys" and real.name not in _PUBLIC and _exists(folder.parent / PROJECT_MARK)
+    return folder.name == KEYS and real.name not in _PUBLIC and _exists(folder.parent / SETTINGS)
 
 
 def is_in(content: bytes) -> bool:
@@ -71,7 +72,7 @@ def _remember_usual_places(current: Path, configuration: Path) -> None:
     remember(os.fsencode(os.environ.get("PYMW_ACCOUNT_KEY", "")))
     for path in (*configuration.glob("keys/*.pem"), *configuration.glob("accounts/*.key")):
         _remember_file(path)
-    for mark in (*current.glob(PROJECT_MARK), *current.glob(f"*/{PROJECT_MARK}")):
+    for mark in (*current.glob(SETTINGS), *current.glob(f"*/{SETTINGS}")):
         remember_project(mark.parent)
 
 

@@ -16,8 +16,8 @@ from itertools import islice
 from pathlib import Path, PurePath, PurePosixPath
 from typing import Any, NamedTuple
 
-from pymw_packager import private_files
-from pymw_packager.private_files import own_keys, secret_rules
+from pymw_packager import private_files, project_paths
+from pymw_packager.private_files import secret_rules
 from pymw_worker import outputs, text
 
 from pymw import terminal
@@ -332,7 +332,7 @@ def advice_for_path(path: Path, options: Options) -> str:
 
 def _holds_secret(path: Path) -> bool:
     """Return whether a file's name or its beginning shows a secret, or a folder is a project with keys."""
-    if os.path.exists(path / own_keys.PROJECT_MARK):  # noqa: PTH110  Path's raises an error without permission
+    if os.path.exists(path / project_paths.SETTINGS):  # noqa: PTH110  Path's raises an error without permission
         return True
     head = b""
     if path.is_file():

@@ -26,6 +26,7 @@ _FRAME, _SERIES = "pymw_worker.tables.frame", "pymw_worker.tables.series"
 
 # What counts as rounding, by the bytes of a float. An hour is 2e-6 of a timestamp, and must not pass.
 _ROUNDING = {2: Close(1e-2, 1e-3), 4: Close(1e-4, 1e-5), 8: Close(1e-7, 1e-9)}
+_SMALLEST_EXACT_STEP = 1 / 8
 _BRACKETS: dict[type, Iterable[str]] = {tuple: "()", list: "[]", deque: "[]"}
 _SORTED_BY = 10_000  # characters of an element of a set
 
@@ -250,9 +251,11 @@ def _are_equal_integers(a: Any, b: Any) -> bool:
     return is_integer(a) and is_integer(b) and int(a) == int(b)
 
 
-def _is_single(number: float) -> bool:
-    """Return whether a float seems to come from single precision, as the `item()` of a tensor does."""
-    return not number.is_integer() and array("f", [number])[0] == number
+def _rounding_of_floats(a: float, b: float) -> Close:
+    """Return the tolerance for two floats. They may come from single precision, as a tensor's `item()`."""
+    fit_single = array("f", [a, b]).tolist() == [a, b]
+    # Counts and Julian dates such as 2460000.5 fit, too. But they are exact, and differ by large steps.
+    return _ROUNDING[4 if fit_single and abs(a - b) < _SMALLEST_EXACT_STEP else 8]
 
 
 def _are_equal(a: Any, b: Any, close: Close | None) -> bool:
@@ -260,7 +263,7 @@ def _are_equal(a: Any, b: Any, close: Close | None) -> bool:
     if type(a) is float:
         if a == b or (math.isnan(a) and math.isnan(b)):
             return True
-        close = close or _ROUNDING[4 if _is_single(a) and _is_single(b) else 8]
+        close = close or _rounding_of_floats(a, b)
         return math.isclose(a, b, rel_tol=close.rel, abs_tol=close.abs)
     if type(a) is complex:
         close = close or _ROUNDING[8]

@@ -25,6 +25,7 @@ def table(totals=(1, 2, 3), names="abc", dtype="i8"):
         (numpy.int32(5), numpy.int64(5)),
         (numpy.float32(1.1000001), numpy.float32(1.1)),
         (numpy.float32(1.1000001).item(), numpy.float32(1.1).item()),
+        (numpy.float32(0.9999998).item(), 1.0),
         (numpy.array([1e12, 1e-4]), numpy.array([1e12, -1e-4])),
         (table(dtype="i4"), table()),
     ],
@@ -38,6 +39,10 @@ def test_rounding_and_the_width_of_integers_pass(there, here):
     [
         ({"total": -1}, {"total": 1}, '["total"] -1 1'),
         (1.7e9, 1.7e9 + 3600, " 1700000000.0 1700003600.0"),
+        (2460000.5, 2460001.5, " 2460000.5 2460001.5"),
+        (60000.5, 60000.625, " 60000.5 60000.625"),
+        (100000.0, 100001.0, " 100000.0 100001.0"),
+        (1e300, 1.5, " 1e+300 1.5"),
         (True, 1, " True 1"),
         ([SimpleNamespace(mass=1)], [SimpleNamespace(mass=2)], "[0].mass 1 2"),
         (numpy.eye(2), numpy.ones((2, 2)), "[0, 1] 0.0 1.0"),

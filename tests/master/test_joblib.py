@@ -91,6 +91,11 @@ def test_each_call_of_a_batch_may_change_its_large_array():
         parallel(joblib.delayed(change)(array, i) for i in range(-7, 1))
 
 
+def test_max_workers_is_refused_with_joblib_s_name_for_it():
+    with pytest.raises(TypeError, match="write n_jobs="), joblib.parallel_config("pymw", max_workers=1):
+        pass
+
+
 def test_it_limits_the_threads_of_libraries():
     with joblib.parallel_config("pymw", inner_max_num_threads=3, idle_worker_timeout=5):
         assert joblib.Parallel(2)([joblib.delayed(os.getenv)("NUMBA_NUM_THREADS")]) == ["3"]

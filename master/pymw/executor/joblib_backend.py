@@ -117,7 +117,7 @@ class _Pool(Executor):
 
 
 class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
-    """Runs joblib's batches of calls as tasks. Keyword arguments are those of pymw.Executor."""
+    """Runs joblib's batches of calls as tasks. It takes pymw.Executor's arguments, except max_workers."""
 
     supports_retrieve_callback = supports_inner_max_num_threads = True
     default_n_jobs = -1  # with 1, joblib would make all calls in the program
@@ -126,6 +126,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self, nesting_level: int | None = None, inner_max_num_threads: int | None = None, **options: Any
     ) -> None:
         super().__init__(nesting_level=nesting_level, inner_max_num_threads=inner_max_num_threads)
+        if "max_workers" in options:
+            raise TypeError("joblib sets the number of workers: write n_jobs= instead of max_workers=")
         options.pop("idle_worker_timeout", None)  # of joblib's own processes
         self._options = options
         self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)

@@ -87,6 +87,22 @@ def test_the_master_s_paths_stay_where_they_were_given():
     assert len(list(Path("results").rglob("out.txt"))) == 4 and not list(Path("elsewhere").iterdir())
 
 
+def test_listed_files_are_those_that_a_direct_call_would_open():
+    for sample in ("a", "b"):
+        Path(sample).mkdir()
+        Path(sample, "input.txt").write_text(sample)
+    program = """
+    def read():
+        return open("input.txt").read()
+    os.chdir("a")
+    with pymw.Master(1, files=["input.txt"]) as master:
+        first = master.submit(read)
+        os.chdir("../b")
+        print(first.result(), master.submit(read).result())
+    """
+    assert run(program).stdout == "a b\n"
+
+
 def test_a_global_that_only_an_argument_names_is_explained():
     program = """
     import pandas, traceback

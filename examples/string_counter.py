@@ -45,12 +45,14 @@ def main() -> None:
     parser.add_argument("-w", "--words", type=int, default=10, metavar="N", help="words to print")
     options, _ = interfaces.parse_options(parser)
 
-    master = pymw.PyMW_Master(interface=interfaces.get_interface(options))
+    paths = [str(Path(name).resolve()) for name in options.files]
+    # Volunteers have only the files that are sent. With True, these keep their paths, so names may repeat.
+    master = pymw.PyMW_Master(interface=interfaces.get_interface(options), files=[True, *paths])
     task = pymw.PyMW_MapReduce(master).submit_task_mapreduce(
         count_words,
         add_up,
         num_worker=int(options.n_workers),
-        input_data=[[str(Path(name).resolve())] for name in options.files],
+        input_data=[[path] for path in paths],
         red_worker=1,
         file_input=True,
     )

@@ -60,6 +60,7 @@ class PyMW_MapReduce:
             modules, dep_funcs: As in submit_task.
             file_input: Whether input_data has lists that begin with a file's path. The files' bytes are then
                 split evenly, and exec_map gets a list of blocks [path, first byte, byte after the last].
+                Volunteers get these files only if the master has the option `files`.
         """
         checks.whole("num_worker", num_worker)
         if red_worker != -1:

@@ -40,7 +40,7 @@ def are_supported(folder: Path) -> bool:
         with contextlib.suppress(OSError), tempfile.TemporaryFile(dir=folder, prefix="lock") as probe:
             try:
                 fcntl.lockf(probe, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            except OSError:  # nobody else has this file, and file systems refuse with many numbers
+            except OSError:  # this file is private, and file systems refuse with many numbers
                 return False
     return True
 

@@ -1,4 +1,4 @@
-"""What a program and its project say about a volunteer with a very old Python."""
+"""The messages of a program and its project about a volunteer with a very old Python."""
 
 import random
 import sys

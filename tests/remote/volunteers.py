@@ -44,7 +44,7 @@ class Client(FakeVolunteer):
         started: How many jobs it has started itself. Guests are not among them.
         lock: Held during each step.
         is_resting: Whether it asks for no jobs.
-        options, variables: What a launcher and a join script would add for the worker.
+        options, variables: The additions of a launcher and a join script, for the worker.
     """
 
     def __init__(self, http: httpx.Client, key: str, number: int, folder: Path, can_stay: bool) -> None:

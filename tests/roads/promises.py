@@ -1,4 +1,4 @@
-"""The manual's promises about a call. Each is a small program, and what must come of it on every road.
+"""The manual's promises about a call. Each is a small program, with its expected outcome on every road.
 
 A program defines `call(number)`, which reports to the witness with `begin(number)`, and passes it to
 `driver.run` with its options. A check may depend on the road only through a limit of limits.py.

@@ -1,4 +1,4 @@
-"""Runs a promise's program on one road, and has what came of it."""
+"""Runs a promise's program on one road, and keeps the outcome."""
 
 import json
 import os
@@ -28,7 +28,7 @@ class Trip:
 
     Attributes:
         folder: The program's directory.
-        output: What its latest start has written to stdout and stderr.
+        output: The stdout and stderr of its latest start.
         holds: Says whether a call must wait in `begin`. By default, the last call of a group waits until the
             others have come back. Otherwise calls as short as these would never travel in parts.
     """

@@ -27,7 +27,7 @@ _PAUSE = 0.05  # seconds between two looks at a held call
 
 
 class Outcome(NamedTuple):
-    """What the program has got for a call: its repr, and for an exception its class and its traceback."""
+    """A call's outcome in the program: its repr, and for an exception its class and its traceback."""
 
     text: str
     raised: str = ""

@@ -45,7 +45,7 @@ _MAX_ARGUMENTS = 120  # characters
 
 
 class Request(NamedTuple):
-    """What the process must do.
+    """The instructions for the process.
 
     Attributes:
         bundle, arguments: Paths of the worker's files.
@@ -64,7 +64,7 @@ class Request(NamedTuple):
 
 @dataclass
 class Reply:
-    """What the process has found. The value is in the file VALUE, unless there is a `failure`.
+    """The findings of the process. The value is in the file VALUE, unless there is a `failure`.
 
     Attributes:
         arguments: Those of each call, for messages.

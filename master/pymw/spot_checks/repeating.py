@@ -40,7 +40,7 @@ class UncheckedError(Exception):
 
 
 class Repetition(NamedTuple):
-    """What a call has done here, and its pickled value."""
+    """The outcome of a call on this computer, and its pickled value."""
 
     reply: Reply
     data: bytes

@@ -1,4 +1,4 @@
-"""What a spot check accepts, and the place that it names."""
+"""The differences that a spot check accepts, and the place that it names."""
 
 import copy
 import random

@@ -1,6 +1,6 @@
 """Marks the end of each call's output, in a job whose calls the program has submitted one by one.
 
-A mark also says that the call was fit to share its job. The program runs a call without one again, alone.
+A mark also says that the call was fit to share its job. The program repeats an unmarked call separately.
 The copies of wrappers/calls.py in bundles import this module, so its path and its methods are a format.
 """
 

@@ -19,7 +19,7 @@ _COMMENT = re.compile(r"(?<!\S)#.*")
 
 
 class Uses(object):
-    """What a command uses, given its words, the PATH in which to look for programs, and its directory.
+    """The tools and variables of a command, given its words, its PATH, and its directory.
 
     Attributes:
         programs: their names or paths.

@@ -23,7 +23,7 @@ class _Unmarked:
 
 
 class CallOutputs:
-    """What each call of one job has printed. A log has only the end of a stream, so some may be unknown."""
+    """The output of each call of one job. A log has only the end of a stream, so some may be unknown."""
 
     def __init__(self, calls: int) -> None:
         self.token = secrets.token_hex(8)

@@ -1,4 +1,4 @@
-"""What the answer to a heartbeat says about time: when the next is due, and how long the job takes."""
+"""The times in the answer to a heartbeat: when the next is due, and how long the job takes."""
 
 from __future__ import annotations
 

@@ -146,8 +146,8 @@ def test_a_computer_gets_only_the_layers_of_its_platform_also_when_a_reply_was_l
     monkeypatch.setattr(Layout, "is_served", lambda self: True)
     project.add_version(packages.get(WINDOWS, "none"))
     assert [target.platform for target in project.targets()] == [LINUX], "this computer's, until one asks"
-    files = {name: project.stage(name.encode(), "data") for name in (LINUX, WINDOWS)}
-    inputs = tuple(Input(file, name, True, (name,)) for name, file in files.items())
+    files = {name: project.stage(name.encode(), "large") for name in (LINUX, WINDOWS)}
+    inputs = tuple(Input(file, name, True, (name,), disk=100) for name, file in files.items())
     project.submit([Workunit(name="windows", inputs=inputs, platforms=(WINDOWS,))])
     linux = new_client()
     assert linux.ask().tasks() == []

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import io
+import math
 import re
 import shlex
 import subprocess
@@ -28,6 +29,7 @@ from tests.support.waiting import wait_for
 
 _PAUSE = 0.05  # seconds between two looks at the running job
 _REQUEST_PAUSE = 0.3  # seconds between two requests, unless there is something to report
+_BUSY_PAUSE = 1.0  # the same while it has a job, and so only listens for an abort
 _STOP_TIMEOUT = 20.0  # seconds that the worker has to stop a task
 _REFERENCE = re.compile(r"<file_name>(.*?)</file_name>\s*<open_name>(.*?)</open_name>")
 _SANDBOX = "pymw_worker/posix/sandbox.py"
@@ -67,16 +69,17 @@ class Client(FakeVolunteer):
             (self._folder / f"account_{self._project.name}.xml").write_text(f"<account>{address}</account>\n")
         self._jobs: dict[str, str] = {}  # the elements of each job's workunit and result
         self._sticky: set[str] = set()
-        self._next_request = 0.0
+        self._last_request = -math.inf
         self._slot: FakeClient | None = None
         self._worker: subprocess.Popen[bytes] | None = None
 
     def step(self) -> None:
         """Look after the running job, and if a request is due, contact the scheduler and obey it."""
         message = self._attend() if self.running else ""
-        if not (message or self.done) and time.monotonic() < self._next_request:
+        pause = _BUSY_PAUSE if self.tasks else _REQUEST_PAUSE
+        if not (message or self.done) and time.monotonic() < self._last_request + pause:
             return
-        self._next_request = time.monotonic() + _REQUEST_PAUSE
+        self._last_request = time.monotonic()
         files = "".join(f"<file_info>\n<name>{name}</name>\n</file_info>\n" for name in sorted(self._sticky))
         self._take(self.ask(0 if self.tasks or self.is_resting else 1e-3, message + files))
         if self.running and self.running not in self.tasks:  # the project has aborted it

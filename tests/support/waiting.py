@@ -16,6 +16,9 @@ Found = TypeVar("Found")
 PATIENCE = 30.0
 _FIRST_PAUSE = 0.001
 _LONGEST_PAUSE = 0.1
+# A costly condition must not take the processors from the work that it waits for.
+_RESTS_PER_LOOK = 10
+_LONGEST_REST = 0.3
 
 
 def wait_for(
@@ -36,13 +39,17 @@ def wait_for(
     while True:
         waited = time.monotonic() - started
         # The clock is read first: a process that was not scheduled for long still gets a last look.
+        before_look = time.thread_time()
         found = condition()
+        cost = time.thread_time() - before_look
         if found:
             return found
         if waited > seconds:
             details = "" if tell is None else f":\n{tell()}"
             raise AssertionError(f"waited {seconds:g} s in vain for {what or _source(condition)}{details}")
-        time.sleep(min(max(waited / 20, _FIRST_PAUSE), _LONGEST_PAUSE))
+        pause = min(max(waited / 20, _FIRST_PAUSE), _LONGEST_PAUSE)
+        rest = min(cost * _RESTS_PER_LOOK, _LONGEST_REST)
+        time.sleep(max(pause, rest))
 
 
 def _source(condition: Callable[[], object]) -> str:

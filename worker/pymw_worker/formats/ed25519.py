@@ -13,9 +13,16 @@ _P = 2**255 - 19
 _L = 2**252 + 27742317777372353535851937790883648493  # the order of the base point
 _D = -121665 * pow(121666, _P - 2, _P) % _P
 _ROOT_OF_MINUS_1 = pow(2, (_P - 1) // 4, _P)
-_WINDOW = 5  # bits
+_WINDOW = 5  # bits of a digit
+_PLACES = 51  # digits of a number below _L, which has 253 bits
+_MOST_KEYS = 16  # whose tables are kept
 
 # Points have the coordinates (X, Y, Z, T): x = X/Z, y = Y/Z, xy = T/Z; those in tables are prepared for _add.
+_NEUTRAL = (0, 1, 1, 0)
+_BASE = binascii.unhexlify(("58" + "66" * 31).encode("ascii"))  # encoded: y is 4/5
+
+# Two thirds of a verification depend only on the key, and a worker that stays verifies thousands of jobs.
+_tables = {}  # by encoded point
 
 
 def verify(public, message, signature):
@@ -23,12 +30,11 @@ def verify(public, message, signature):
     if len(public) != 32 or len(signature) != 64:
         return False
     scalar = _integer(signature[32:])
-    point = _decode(public)
-    if scalar >= _L or point is None or _is_neutral(_times_8(point)):
+    table = _table_of(public)
+    if scalar >= _L or table is None:
         return False
     digest = _integer(sha512(signature[:32] + public + message).digest()) % _L
-    minus = (_P - point[0], point[1], 1, _P - point[3])
-    total = _sum_of_products(scalar, _BASE, digest, minus)
+    total = _sum_of_products([(scalar, _table_of(_BASE)), (-digest, table)])
     return _encode(total) == _integer(signature[:32])
 
 
@@ -95,48 +101,46 @@ def _add(point, prepared):
     return e * f % _P, g * h % _P, f * g % _P, e * h % _P
 
 
-def _sum_of_products(first, one, second, other):
-    """Return first * one + second * other, by interleaved windows (Straus)."""
-    terms = [(_digits(first), _odd_multiples(one)), (_digits(second), _odd_multiples(other))]
-    total = (0, 1, 1, 0)
-    for place in range(max([len(digits) for digits, _ in terms]) - 1, -1, -1):
-        total = _double(total)
-        for digits, multiples in terms:
-            if place < len(digits) and digits[place]:
-                total = _add(total, multiples[digits[place]])
+def _table_of(encoded):
+    """Return a point times the value of each digit's place; None if the bytes cannot be a public key."""
+    number = _integer(encoded)
+    table = _tables.get(number)
+    if table is not None:
+        return table
+    point = _decode(encoded)
+    if point is None or _is_neutral(_times_8(point)):
+        return None
+    table = [_prepared(point)]
+    while len(table) < _PLACES:
+        for _ in range(_WINDOW):
+            point = _double(point)
+        table.append(_prepared(point))
+    if len(_tables) > _MOST_KEYS:
+        _tables.clear()
+    _tables[number] = table
+    return table
+
+
+def _sum_of_products(terms):
+    """Return the sum of scalar * point for pairs of a scalar and a point's table (Yao's method)."""
+    by_digit = {}
+    for scalar, table in terms:
+        for digit, (plus, minus, t2, z2) in zip(_digits(scalar), table):
+            signed = (plus, minus, t2, z2) if digit > 0 else (minus, plus, -t2, z2)
+            by_digit.setdefault(abs(digit), []).append(signed)
+    # A point with the digit n is in the last n partial sums, and so the total has it n times.
+    total = partial = _NEUTRAL
+    for digit in range(max(by_digit), 0, -1):
+        for prepared in by_digit.get(digit, ()):
+            partial = _add(partial, prepared)
+        total = _add(total, _prepared(partial))
     return total
 
 
 def _digits(scalar):
-    """Return a scalar as digits that are 0 or odd, below 2**(_WINDOW - 1), and mostly 0; lowest first."""
-    digits = []
-    while scalar:
-        digit = 0
-        if scalar & 1:
-            digit = scalar & ((1 << _WINDOW) - 1)
-            if digit >> (_WINDOW - 1):
-                digit -= 1 << _WINDOW
-            scalar -= digit
-        digits.append(digit)
-        scalar >>= 1
+    """Return the digits of a scalar between -_L and _L, lowest first. They range from -16 to 15."""
+    digits, half = [], 1 << (_WINDOW - 1)
+    for _ in range(_PLACES):
+        scalar, remainder = divmod(scalar + half, 1 << _WINDOW)
+        digits.append(remainder - half)
     return digits
-
-
-def _odd_multiples(point):
-    """Return 1, 3, 5, ... times a point and their negatives, prepared for _add, by factor."""
-    twice = _prepared(_double(point))
-    multiples = {}
-    for factor in range(1, 1 << (_WINDOW - 1), 2):
-        plus, minus, t2, z2 = multiples[factor] = _prepared(point)
-        multiples[-factor] = minus, plus, -t2, z2
-        point = _add(point, twice)
-    return multiples
-
-
-def _base_point():
-    # y is 4/5; binascii gives bytes under all Pythons.
-    y = 4 * pow(5, _P - 2, _P) % _P
-    return _decode(binascii.unhexlify(("%064x" % y).encode("ascii"))[::-1])
-
-
-_BASE = _base_point()

@@ -17,7 +17,7 @@ import os
 import re
 import sys
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakValueDictionary
@@ -49,7 +49,7 @@ from pymw.files.file_names import (
     second_name,
     spellings,
 )
-from pymw.programs.bundles.older_workers import calling_builtin, worker_source
+from pymw.programs.bundles.older_workers import UNPACKED, calling_builtin, packed, worker_source
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own, top_of
 from pymw.tasks.options import Options
@@ -82,7 +82,7 @@ _MODULES = {
 _SETUP = """
 import sys
 import pymw_worker
-for name, version, source in {modules!a}:
+for name, version in {versions!a}:
     try:
         __import__("pymw_worker." + name)
     except ImportError:
@@ -90,7 +90,7 @@ for name, version, source in {modules!a}:
     if getattr(getattr(pymw_worker, name, None), "VERSION", None) != version:
         module = sys.modules["pymw_worker." + name] = type(sys)("pymw_worker." + name)
         setattr(pymw_worker, name, module)
-        exec(source, module.__dict__)
+        exec({sources}[name], module.__dict__)
 places = pymw_worker.places
 in_places = places.Places(*{layout!a})
 if sys.version_info[0] >= 3:
@@ -427,10 +427,9 @@ def _opens_files_unseen(code: CodeBundle) -> bool:
 
 
 def _wrapped(code: CodeBundle, layout: _Layout, translation: Translation) -> CodeBundle:
-    modules = []
-    for name, module in _MODULES.items():
-        modules.append((name, module.VERSION, worker_source(f"pymw_worker.{name}")))
-    setup = _SETUP.format(modules=modules, layout=tuple(layout), translation=tuple(translation))
-    for_source = _AFTER_SOURCE.format(setup=setup, entry=code.entry)
-    for_pickle = calling_builtin("eval", f"exec({setup!a}) or wrap")
+    versions = [(name, module.VERSION) for name, module in _MODULES.items()]
+    sources = tuple((name, worker_source(f"pymw_worker.{name}")) for name in _MODULES)
+    setup = partial(_SETUP.format, versions=versions, layout=tuple(layout), translation=tuple(translation))
+    for_source = _AFTER_SOURCE.format(setup=setup(sources=ascii(dict(sources))), entry=code.entry)
+    for_pickle = calling_builtin("eval", f"exec({setup(sources=UNPACKED)!a}) or wrap", packed(sources))
     return code.wrapped(for_source, for_pickle)

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import pickle
 import pkgutil
+import zlib
 from collections.abc import Iterable, Sequence
 from functools import cache
 from types import ModuleType
@@ -56,22 +57,25 @@ if not hasattr(checkpoint, "every"):
     checkpoint.every = every
 """
 _NEWER_FUNCTIONS = (b"report", b"every")
-# Creates a module or package of the worker from its sources, unless the worker has it in this version.
-_PROVIDE_MODULE = """
+# Creates modules or packages of the worker from their sources, unless the worker has them in these versions.
+_PROVIDE_MODULES = """
 import sys
-try:
-    import {name} as module
-except ImportError:
-    module = None
-if getattr(module, "VERSION", None) != {version}:
-    sources = {sources!r}
-    for name in sorted(sources):
-        package, _, last = name.rpartition(".")
-        sys.modules[name] = type(sys)(name)
-        setattr(sys.modules.setdefault(package, type(sys)(package)), last, sys.modules[name])
-    for name in {order!r}:
-        exec(sources[name], sys.modules[name].__dict__)
+for wanted, version in {versions!r}:
+    try:
+        __import__(wanted)
+    except ImportError:
+        pass
+    if getattr(sys.modules.get(wanted), "VERSION", None) != version:
+        sources = {sources}[wanted]
+        for name, _ in sorted(sources):
+            package, _, last = name.rpartition(".")
+            sys.modules[name] = type(sys)(name)
+            setattr(sys.modules.setdefault(package, type(sys)(package)), last, sys.modules[name])
+        for name, source in sources:
+            exec(source, sys.modules[name].__dict__)
 """
+# In a text for `calling_builtin`: the dictionary of the sources that were `packed`.
+UNPACKED = '__import__("pickle").loads(__import__("zlib").decompress(pymw_data))'
 PARCELS = "pymw_parcels"  # the name of pymw_worker.files.parcels in a bundle
 
 
@@ -136,20 +140,29 @@ def providing(modules: Sequence[ModuleType], function: bytes) -> bytes:
 
     Each module has a VERSION, and comes after those that it imports. A package lists its modules in PARTS.
     """
-    for module in reversed(modules):
-        function = executing_first(_statements_to_provide(module), function)
-    return function
+    versions = [(module.__name__, module.VERSION) for module in modules]
+    sources = tuple((module.__name__, _sources_of(module)) for module in modules)
+    statements = _PROVIDE_MODULES.format(versions=versions, sources=UNPACKED)
+    return executing_first(statements, function, packed(sources))
 
 
 @cache
-def _statements_to_provide(module: ModuleType) -> str:
+def packed(sources: tuple[tuple[str, object], ...]) -> bytes:
+    """Return pairs of name and source as the data for UNPACKED.
+
+    Few tasks need them. If they were in a text, each task's process would inflate, hash and compile them.
+    """
+    return zlib.compress(pickle.dumps(dict(sources), 2))
+
+
+@cache
+def _sources_of(module: ModuleType) -> tuple[tuple[str, str], ...]:
+    """Return the name and source of a module, or of a package's modules in the order of their import."""
     name = module.__name__
-    if hasattr(module, "PARTS"):
-        sources = {f"{name}.{part}": worker_source(f"{name}.{part}") for part in module.PARTS}
-        sources[name] = worker_source(f"{name}.__init__")
-    else:
-        sources = {name: worker_source(name)}
-    return _PROVIDE_MODULE.format(name=name, version=module.VERSION, sources=sources, order=list(sources))
+    if not hasattr(module, "PARTS"):
+        return ((name, worker_source(name)),)
+    parts = [(f"{name}.{part}", worker_source(f"{name}.{part}")) for part in module.PARTS]
+    return (*parts, (name, worker_source(f"{name}.__init__")))
 
 
 def worker_source(module: str) -> str:
@@ -158,18 +171,29 @@ def worker_source(module: str) -> str:
     return (pkgutil.get_data(package, f"{last}.py") or b"").decode()
 
 
-def executing_first(statements: str, function: bytes) -> bytes:
-    """Return a pickle that executes statements before it loads the function."""
+def executing_first(statements: str, function: bytes, data: bytes = b"") -> bytes:
+    """Return a pickle that executes statements before it loads the function; see `calling_builtin`."""
     protocol, rest = function[:2], function[2:]
-    return protocol + calling_builtin("exec", statements) + pickle.POP + rest
+    return protocol + calling_builtin("exec", statements, data) + pickle.POP + rest
 
 
-def calling_builtin(name: str, text: str) -> bytes:
-    """Return the instructions of pickle for `exec(text, {})` or `eval(text, {})`."""
-    encoded = text.encode()
+def calling_builtin(name: str, text: str, data: bytes = b"") -> bytes:
+    """Return the instructions of pickle for `exec(text, {})` or `eval(text, {})`.
+
+    Args:
+        data: Unless it is empty, the text has it as the global `pymw_data`.
+    """
     load_function = pickle.GLOBAL + f"builtins\n{name}\n".encode()
-    load_text = pickle.BINUNICODE + len(encoded).to_bytes(4, "little") + encoded
-    return load_function + load_text + pickle.EMPTY_DICT + pickle.TUPLE2 + pickle.REDUCE
+    load_text = _literal(pickle.BINUNICODE, text.encode())
+    load_globals = pickle.EMPTY_DICT
+    if data:
+        load_name = _literal(pickle.BINUNICODE, b"pymw_data")
+        load_globals += load_name + _literal(pickle.BINBYTES, data) + pickle.SETITEM
+    return load_function + load_text + load_globals + pickle.TUPLE2 + pickle.REDUCE
+
+
+def _literal(instruction: bytes, contents: bytes) -> bytes:
+    return instruction + len(contents).to_bytes(4, "little") + contents
 
 
 def parcels_source() -> bytes:

@@ -6,7 +6,7 @@ import functools
 import hashlib
 import json
 import secrets
-from dataclasses import asdict, dataclass, field, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from pymw_worker import names
@@ -242,7 +242,9 @@ class Workunit:
 
     def text(self) -> str:
         """Return the workunit as JSON. Equal workunits have equal texts."""
-        fields = asdict(self)
+        fields = _fields_of(self)
+        fields["inputs"] = [_fields_of(file) for file in self.inputs]
+        fields["outputs"] = [_fields_of(output) for output in self.outputs]
         # Servers of earlier versions could not read these.
         del fields["function"], fields["calls"], fields["network"], fields["priority"], fields["is_transient"]
         for name, usual in _ADDED.items():
@@ -282,3 +284,8 @@ def new_nonce() -> int:
 def output_name(result: str, nonce: int, position: int) -> str:
     """Return the name of an output file, with the result's nonce from `new_nonce`."""
     return f"{result}_r{nonce}_{position}"
+
+
+def _fields_of(record: Workunit | Input | Output) -> dict[str, Any]:
+    """Return the fields by name. `dataclasses.asdict` would copy each value, which takes much longer."""
+    return {name: getattr(record, name) for name in record.__dataclass_fields__}

@@ -249,3 +249,24 @@ def test_old_and_new_pythons(carriers, project, find_python, version, stays):
     carrier.finish()
     assert bool(project.asks) == stays
     assert "Warning" not in carrier.stderr()
+
+
+# Replaces one of the worker's modules, as the bundle of another release does, and imports one that uses it.
+REPLACING = """
+import sys
+from pymw_worker import task_process
+def task(replaces):
+    was_loaded = "pymw_worker.task_process.blobs" in sys.modules
+    if replaces:
+        name = "pymw_worker.task_process.program_state"
+        task_process.program_state = sys.modules[name] = type(sys)(name)
+    from pymw_worker.task_process import blobs
+    assert blobs.program_state is task_process.program_state
+    return was_loaded
+"""
+
+
+def test_the_worker_s_modules_are_preloaded_only_for_tasks_that_replace_none(carrier):
+    carrier.begin()
+    were_loaded = [carrier.call(REPLACING, replaces) for replaces in (True, False, False, True)]
+    assert were_loaded == [False, False, True, False]

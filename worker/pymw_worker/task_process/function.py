@@ -112,6 +112,8 @@ class Main(types.ModuleType):
 def _forget(preloaded, folder):
     """Make `import` find the modules in the folder instead of loaded ones with the same names."""
     own = set([name.split(".")[0] for name in os.listdir(folder)])
+    if not own:  # a fork copies each page of memory on which it looks at a name
+        return
     for name in preloaded:
         if name.split(".")[0] in own:
             sys.modules.pop(name, None)

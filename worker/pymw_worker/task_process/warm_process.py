@@ -10,7 +10,7 @@ threads when they are imported, and a fork would repeat the former and lack the 
 When it finds that a fork would differ from a new process, it ends, and the supervisor starts new processes.
 If a task has set a library's environment variables, has turned warnings into errors or has redirected files,
 it must import the libraries itself. Should they be imported already, its value is discarded, and it runs
-again in a new process.
+again in a new process. The same holds for a task that replaces modules of the worker (_FOR_BUNDLES).
 
 Besides the differences of any fork (posix/forking.py), earlier tasks can affect a task in two ways:
 
@@ -28,7 +28,7 @@ import pickle
 import sys
 import time
 
-from pymw_worker import names
+from pymw_worker import names, old_paths
 from pymw_worker.formats import bundle, outcome
 from pymw_worker.posix import descriptors
 from pymw_worker.system import durable
@@ -36,6 +36,9 @@ from pymw_worker.system.clock import Deadline
 from pymw_worker.task_process import leaving, task
 
 LIBRARIES = names.WARM_LIBRARIES
+# The worker's modules that a bundle imports. A program of another release first replaces some modules that
+# these import, so they are only preloaded after a task that has replaced none.
+_FOR_BUNDLES = ("pymw_worker.files.", "pymw_worker.task_process.blobs", "pymw_worker.task_process.unsent")
 # The beginnings of the environment variables that these read when they are imported.
 _READ_AT_IMPORT = ("NPY_", "NUMPY_", "SCIPY_", "PANDAS_", "OMP_", "OPENBLAS_", "GOTO_", "MKL_", "NUMEXPR_")
 _MOST_BYTES = 1 << 17  # of a request, and of a task's list of modules
@@ -68,11 +71,15 @@ def main():
     task.import_common()
     imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
     was_clean = sandbox is not None and not _has_shared_memory()
+    gc.freeze()  # novm: otherwise a fork's collector copies all objects by looking at them
+    preloaded = None
     while True:
         request, streams = _receive(requests)
-        if (was_clean and _has_shared_memory()) or not _import(_take_names(imported), own_names):
+        wanted = _take_names(imported)
+        if (was_clean and _has_shared_memory()) or not _import(wanted, own_names):
             os._exit(_FAILED)
-        preloaded = [name for name in sys.modules if name not in loaded]
+        if wanted or preloaded is None:
+            preloaded = [name for name in sys.modules if name not in loaded]
         if _fork_orphan():
             requests.close()
             _be_task(request, streams, sandbox, preloaded, imported)
@@ -104,11 +111,20 @@ def _names_in(folder):
 
 
 def _take_names(imported):
-    """Return the modules of the LIBRARIES that the last task has listed, in the order of their import."""
+    """Return the modules to preload that the last task has listed, in the order of their import."""
     imported.seek(0)
     listed = imported.readline().decode("latin-1").split()
     imported[:1] = "\n".encode("ascii")
-    return [name for name in listed if name.split(".")[0] in LIBRARIES and name not in sys.modules]
+    missing = [name for name in listed if name not in sys.modules]
+    return [name for name in missing if _is_library(name) or _is_for_bundles(name)]
+
+
+def _is_library(module):
+    return module.split(".")[0] in LIBRARIES
+
+
+def _is_for_bundles(module):
+    return old_paths.MOVED.get(module, module).startswith(_FOR_BUNDLES)
 
 
 def _import(modules, own_names):
@@ -126,7 +142,7 @@ def _import(modules, own_names):
                 __import__(name)
             except Exception:  # it is a name that a library gives to something else
                 pass
-    gc.freeze()  # novm: otherwise a fork's collector copies all these objects by looking at them
+    gc.freeze()  # novm
     new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
     # Most of scipy makes importlib.metadata search the worker's archive, which then stays open.
     _library_files[:] = _open_files() - files.difference(_library_files)
@@ -205,10 +221,17 @@ def _be_task(request, streams, sandbox, preloaded, imported):
         watch.begin()
 
         def after_job():
+            wanted = []
             if not watch.has_seen_changes() and not _has_redirected_files():
-                _list_modules(imported)
+                wanted += [name for name in list(sys.modules) if name.startswith(LIBRARIES)]
             elif set(LIBRARIES) & set(preloaded):
                 _give_back(paths[2])
+            of_worker = [name for name in list(sys.modules) if name.startswith("pymw_worker.")]
+            if not any(map(_is_from_bundle, of_worker)):
+                wanted += of_worker
+            elif any(map(_is_for_bundles, preloaded)):
+                _give_back(paths[2])
+            _list_modules(wanted, imported)
 
         leaving.end(task.run(preloaded, after_job=after_job))
     except:
@@ -267,7 +290,7 @@ class _ImportWatch(object):
 
     def find_spec(self, name, path=None, target=None):
         """As a finder on sys.meta_path, compare the settings: the task may restore them before it ends."""
-        if name.split(".")[0] in LIBRARIES and not _is_library_loading():
+        if _is_library(name) and not _is_library_loading():
             self._has_seen_changes = self.has_seen_changes()
 
     def has_seen_changes(self):
@@ -280,7 +303,7 @@ def _import_settings():
 
     A library puts its own filters of warnings first, so they make exceptions only to an earlier "error".
     """
-    variables = dict([item for item in os.environ.items() if item[0].startswith(_READ_AT_IMPORT)])
+    variables = dict([(name, os.environ[name]) for name in os.environ if name.startswith(_READ_AT_IMPORT)])
     filters = getattr(sys.modules.get("warnings"), "filters", ())
     return variables, [entry for entry in filters if entry[0] == "error"]
 
@@ -302,8 +325,12 @@ def _has_redirected_files():
     return places is not None and (not hasattr(places, "may_redirect") or places.may_redirect())
 
 
-def _list_modules(imported):
-    modules = [name for name in list(sys.modules) if name.split(".")[0] in LIBRARIES]
+def _is_from_bundle(module):
+    """Return whether one of the worker's modules was made from the source in a function's pickle."""
+    return getattr(sys.modules.get(module), "__spec__", None) is None
+
+
+def _list_modules(modules, imported):
     line = (" ".join(modules) + "\n").encode("ascii", "replace")
     if len(line) <= _MOST_BYTES:
         imported[: len(line)] = line

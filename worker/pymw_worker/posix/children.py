@@ -14,7 +14,7 @@ import sys
 
 from pymw_worker.posix import census, process_limit
 
-_WORTH_KEEPING = 0.02  # processor seconds
+_WORTH_KEEPING = 0.01  # processor seconds; Linux lists a shorter time as 0
 # Zombies use up process ids, so all workers of a computer together keep only about this many. A worker that
 # has too many collects them all at once: since 8.2.8, a client ignores one large drop, but not many small
 # ones.

@@ -5,6 +5,7 @@ import sys
 PYTHON_3 = sys.version_info[0] >= 3
 BYTES = type("".encode("ascii"))
 TEXT = type("".encode("ascii").decode("ascii"))
+_HAS_ISASCII = hasattr(TEXT, "isascii")  # since Python 3.7
 
 try:
     from io import BytesIO  # novm: Python 2.5 takes the other branch
@@ -31,6 +32,8 @@ def without_lone_surrogates(text):
 
     They come from undecodable file names (PEP 383). Python 2 would encode them without an error.
     """
+    if _HAS_ISASCII and type(text) is TEXT and text.isascii():  # novm
+        return text
     return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
 
 

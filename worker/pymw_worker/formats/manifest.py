@@ -22,6 +22,10 @@ _NUMBER = re.compile("(0|[1-9][0-9]{0,17})\\Z")
 _DIGEST = re.compile("[0-9a-f]{64}\\Z")
 _CONTROL = re.compile("[\\x00-\\x1f\\x7f]")
 
+# A worker looks at a job's two files some twenty times. Equal bytes have an equal Head, whatever their file.
+_last_heads = {}  # by kind: the bytes of a head, and its Head
+_LARGEST_KEPT = 1 << 16  # bytes
+
 
 class Member(object):
     """A member as the manifest declares it."""
@@ -109,13 +113,22 @@ def is_whole(data):
 
 
 def parse(data, kind, label):
-    """Parse the head of a container; return a Head. Raises FormatError.
+    """Parse the head of a container; return a Head, whose Members are shared. Raises FormatError.
 
     Args:
         data: the first max_head(kind) bytes of the container, or fewer.
         kind: the kind that it must have.
         label: the file's name in messages.
     """
+    known, head = _last_heads.get(kind, (None, None))
+    if head is None or not data.startswith(known):
+        head = _parse(data, kind, label)
+        if head.size <= _LARGEST_KEPT:
+            _last_heads[kind] = data[: head.size], head
+    return Head(dict(head.facts), list(head.members), head.digest, list(head.signatures), head.size)
+
+
+def _parse(data, kind, label):
     _check_first_line(data, kind, label)
     most = max_head(kind)
     end = _after_empty_line(data, 0, most, label)

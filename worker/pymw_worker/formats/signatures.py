@@ -20,6 +20,8 @@ MAX_VERIFIED = 8
 _LINE = re.compile("ed25519 ([0-9a-f]{16}) ([0-9a-f]{128})\\Z")
 _KEY = re.compile("[0-9a-f]{64}\\Z")
 
+_last_valid = {}  # by kind: the key, message and signature; the jobs of a function have the same code bundle
+
 
 def message(kind, digest):
     """Return the bytes that are signed, for a container's kind and its manifest's hexadecimal SHA-256."""
@@ -43,9 +45,17 @@ def signers(box, kind, keys):
     for match in [match for match in matches if match.group(1) in keys][:MAX_VERIFIED]:
         signer = str(match.group(1))
         signature = binascii.unhexlify(match.group(2).encode("ascii"))
-        if signer not in signer_ids and ed25519.verify(keys[signer], message(kind, box.digest), signature):
+        if signer not in signer_ids and _is_valid(keys[signer], kind, box.digest, signature):
             signer_ids.append(signer)
     return signer_ids
+
+
+def _is_valid(public, kind, digest, signature):
+    claim = public, message(kind, digest), signature
+    if claim != _last_valid.get(kind) and not ed25519.verify(*claim):
+        return False
+    _last_valid[kind] = claim
+    return True
 
 
 def is_signed_with(box, kind, digits):

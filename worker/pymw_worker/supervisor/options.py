@@ -12,6 +12,8 @@ from pymw_worker.text import message_of
 
 _RUNTIME = "--runtime"
 
+_task_parsers = []  # one for all jobs of a worker: making it takes several times as long as using it
+
 
 class NotUnderstood(Exception):
     """An option or a request from the master is wrong. The message is one sentence."""
@@ -29,7 +31,9 @@ def parser(usage):
 
 def parse(arguments):
     """Return one task's options. Raises NotUnderstood."""
-    return read(_with_options(_Parser(add_help_option=False)), arguments)
+    if not _task_parsers:
+        _task_parsers.append(_with_options(_Parser(add_help_option=False)))
+    return read(_task_parsers[0], arguments)
 
 
 def read(parser, arguments):
@@ -45,7 +49,7 @@ def read(parser, arguments):
     task_options.runtime = program
     if rest:
         parser.error("unknown argument: %s" % rest[0])
-    task_options.data = [_data(parser, text) for text in task_options.data]
+    task_options.data = [_data(parser, text) for text in task_options.data or ()]
     task_options.nthreads = _threads(task_options.nthreads)
     task_options.trust = _trust(parser, task_options.trust, task_options.revoked)
     return task_options
@@ -65,8 +69,7 @@ def _with_options(parser):
     parser.add_option(
         "--data",
         metavar="NAME=FILE",
-        action="append",
-        default=[],
+        action="append",  # without a default, to which optparse would append the files of all jobs
         help="another input file, which is NAME in the task's directory; may be repeated",
     )
     parser.add_option(

@@ -432,9 +432,12 @@ def remove(path):
     if _is_junction(path):
         os.rmdir(path)
         return
-    if os.path.islink(path) or not os.path.isdir(path):
-        if os.path.lexists(path):
-            os.remove(path)
+    try:
+        mode = os.lstat(path).st_mode
+    except OSError:
+        return
+    if not stat.S_ISDIR(mode):
+        os.remove(path)
         return
     try:  # most tasks leave only a few files, and importing shutil takes longer than removing them
         for name in os.listdir(path):

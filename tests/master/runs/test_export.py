@@ -109,8 +109,11 @@ VALUES: list[tuple[Any, Any]] = [
 @pytest.mark.parametrize(("value", "shown"), VALUES, ids=lambda value: type(value).__name__)
 def test_values_of_all_kinds_become_json(value: Any, shown: Any, protocol: int | None) -> None:
     data = values.dumps(value) if protocol is None else pickle.dumps(value, protocol)
-    if value is Shape.DOT and protocol is None:
-        shown = {**shown, "args": ["DOT"]}
+    # The first releases of Python 3.11, such as Debian 12's, pickle all members of enumerations by name.
+    python_uses_name = isinstance(value, enum.Enum) and value.__reduce_ex__(2)[0] is getattr
+    has_name = value is Shape.DOT if protocol is None else python_uses_name
+    if has_name:
+        shown = {**shown, "args": [value.name]}
     assert json.loads(json.dumps(json_values.Writer().json(json_values.load(data)))) == shown
 
 

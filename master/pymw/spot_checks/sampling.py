@@ -128,6 +128,15 @@ def _time_limit(task: Task, end: Ending) -> float:
     return min(max(limits), _LONGEST_LIMIT)
 
 
+def _why_not_repeated(task: Task) -> str:
+    """Return why a task's options rule out a check; "" if they don't."""
+    if task.options.gpu:
+        return "it uses a GPU"
+    if task.options.runtime:  # it is packed for another Python, which has its own rounding and clock
+        return "it runs in the wasi runtime"
+    return "its calls may have effects" if task.options.has_effects else ""
+
+
 def _identified(work: UserFunction) -> tuple[Function, str]:
     """Return the function that a task calls, and the task's form."""
     called: Any = work.function
@@ -204,8 +213,8 @@ class Sampler:
             return
         self.returned[source] += count
         self._credit += self._share * count
-        if task.options.has_effects or task.options.gpu:
-            self.reasons[function] = "it uses a GPU" if task.options.gpu else "its calls may have effects"
+        if reason := _why_not_repeated(task):
+            self.reasons[function] = reason
             return
         if function in self._given_up:
             return

@@ -3,6 +3,7 @@
 import time
 import weakref
 
+import pytest
 from pymw.future import Future, Owner
 from pymw.programs.user_function import UserFunction
 from pymw.spot_checks import sampling
@@ -11,13 +12,14 @@ from pymw.tasks.ending import VALUE, Ending
 from pymw.tasks.options import Options
 
 
-def offer(sampler, count, host="1", platform="linux"):
-    options = Options()
+def offer(sampler, count, host="1", platform="linux", elapsed="1", **given):
+    options = Options().changed(**given)
     work = UserFunction(abs, options)
     packed = work.pack((1,), {})
     tasks = [Future(work, *packed, options, Owner()) for _ in range(count)]
     sampler.note_submission(tasks[0], (1,))
-    end = Ending(VALUE, facts={"host": host, "boinc-platform": platform}, finished=time.time())
+    facts = {"host": host, "boinc-platform": platform, "elapsed": elapsed}
+    end = Ending(VALUE, facts=facts, finished=time.time())
     sampler.offer([(task, number, None, end) for number, task in enumerate(tasks)])
 
 
@@ -41,6 +43,23 @@ def test_the_first_check_is_not_always_of_the_same_call():
         offer(sampler, 30)
         chosen.add(sampler.take(Rank.FIRST).data)
     assert len(chosen) > 1
+
+
+@pytest.mark.parametrize(
+    ("options", "reason"),
+    [({"gpu": "opencl"}, "it uses a GPU"), ({"runtime": "wasi"}, "it runs in the wasi runtime")],
+)
+def test_calls_that_need_more_than_this_python_are_not_repeated(options, reason):
+    sampler = Sampler(1.0, "")
+    offer(sampler, 3, **options)
+    assert (taken(sampler), list(sampler.reasons.values())) == ([], [reason])
+
+
+def test_no_reported_time_exempts_a_call_or_lifts_its_limit():
+    for elapsed in ("0", "-1", "nan", "inf", "1e9", "long"):
+        sampler = Sampler(1 / 50, "")
+        offer(sampler, 1, elapsed=elapsed)
+        assert 60 <= sampler.take(Rank.FIRST).time_limit <= 86_400
 
 
 def test_few_calls_are_kept_if_the_checks_do_not_keep_up(monkeypatch):

@@ -5,15 +5,13 @@ import re
 import subprocess
 import sys
 
-import pymw_platforms
+import pymw
 import pytest
-from pymw_packager import app_version
-from pymw_packager.app_version import Recipe
-from pymw_packager.progress import Progress
 
 from tests.embedded.conftest import opened
 from tests.master.programs import write
 from tests.support.soak import more
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -91,6 +89,21 @@ def test_functions_that_depend_on_their_computer_are_found(boinc_client, package
     assert "1 value agreed (1 from x86_64-pc-linux-gnu), 3 differed" in messages
 
 
+@pytest.mark.parametrize("number", more(-7))
+def test_a_later_start_checks_the_values_that_it_collects(lab, caplog, number):
+    options = {"project": lab.project.folder, "run": lab.folder / "run", "spot_check": True}
+    with pymw.Master("boinc", **options) as master:
+        master.submit(abs, number)
+        wait_for(lambda: "the project has" in caplog.text, "the run's promise", 120)
+        master.detach()
+    client = lab.add_client()
+    wait_for(lambda: lab.project.counts().succeeded, "the value", 280)
+    client.stop(10)
+    with pymw.Master("boinc", **options) as master:
+        assert master.submit(abs, number).result(120) == abs(number)
+    assert "1 value agreed (1 from x86_64-pc-linux-gnu), 0 differed" in caplog.text
+
+
 @pytest.mark.parametrize("function", more("square"))
 def test_a_computer_that_falsifies_every_value_is_found(lab, function):
     lab.add_client()
@@ -105,16 +118,7 @@ def test_an_overflow_on_one_32_bit_client_is_found(
     boinc_client, packages, chroot, chroot_folder, tmp_path, function
 ):
     def with_numpy(name):
-        platform = pymw_platforms.load(name)
-        recipe = Recipe(
-            platform=platform,
-            version="1.00",
-            prefer="embedded",
-            requirements=("numpy",),
-            allow_different_versions=True,
-        )
-        app_version.build(recipe, tmp_path / "apps", Progress())
-        return next((tmp_path / "apps").rglob(name))
+        return packages.get(name, prefer="embedded", requirements=("numpy",))
 
     with opened(tmp_path, packages, version=with_numpy("x86_64-pc-linux-gnu")) as lab:
         lab.project.add_version(with_numpy("i686-pc-linux-gnu"))

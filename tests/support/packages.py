@@ -65,6 +65,7 @@ class Packages:
         runtime: str = "",
         version: str = VERSION,
         runtime_packages: tuple[str, ...] = (),
+        requirements: tuple[str, ...] = (),
     ) -> Path:
         """Return the folder of an app version; the arguments are those of pymw-package."""
         recipe = Recipe(
@@ -76,6 +77,7 @@ class Packages:
             lean=lean,
             runtime=runtime,
             runtime_packages=runtime_packages,
+            requirements=requirements,
         )
 
         def build(folder: Path) -> Path:

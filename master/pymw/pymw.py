@@ -111,7 +111,7 @@ class PyMW_Master(Master):
             executable: A function, or the path of a script. A script gets the names of an input and an output
                 file, both pickles, as argv[1] and argv[2].
             input_data: The function's arguments. Those of a method may begin with the instance.
-            modules: Names of modules that the function uses.
+            modules: Names of modules that the function uses, besides the master's.
             dep_funcs: Functions that it calls.
             data_files: Paths of files for the task's current folder.
             input_from_file: The arguments are blocks of files, as PyMW_MapReduce makes them.
@@ -119,10 +119,11 @@ class PyMW_Master(Master):
         Raises:
             TaskException: executable or input_data has another type.
         """
-        files = (*self._options.files, *data_files)
-        options = self._options.changed(modules=tuple(modules), dep_funcs=tuple(dep_funcs), files=files)
+        modules, dep_funcs = tuple(modules), tuple(dep_funcs)
+        options = self._options_with(modules, dep_funcs, data_files)
         if callable(executable):
-            task = self._function_task(*as_function(executable, _arguments(input_data)), options)
+            function, args = as_function(executable, _arguments(input_data))
+            task = self._function_task(function, args, options, self._sends_source(modules, dep_funcs))
         elif isinstance(executable, str):
             task = self._script_task(executable, input_data, options)
         else:
@@ -177,7 +178,7 @@ class PyMW_Master(Master):
 
     def for_later_steps(self, function: Callable[..., Any], modules: Any, dep_funcs: Any) -> PyMW_Master:
         """Return the master for steps that get this function's variables and settings as they are now."""
-        if modules or dep_funcs or self._interface.any_python:  # source is sent without either
+        if self._sends_source(modules, dep_funcs):  # source is sent without either
             return self
         later = self.for_many_calls(shares_jobs=False)
         assert isinstance(later, PyMW_Master)
@@ -189,9 +190,8 @@ class PyMW_Master(Master):
         self, function: Callable[..., Any], args: tuple[Any, ...], modules: Any, dep_funcs: Any
     ) -> PyMW_Task:
         """Submit a step of a larger task. get_result does not return its result."""
-        task = self._function_task(
-            function, args, self._options.changed(modules=modules, dep_funcs=dep_funcs)
-        )
+        options = self._options_with(modules, dep_funcs)
+        task = self._function_task(function, args, options, self._sends_source(modules, dep_funcs))
         task.executable, task.input_data = function, args
         self._add(task)
         return task
@@ -213,11 +213,24 @@ class PyMW_Master(Master):
         task._all_files = self._task_files
         return task
 
+    def _options_with(self, modules: Any, dep_funcs: Any, data_files: Iterable[str] = ()) -> Options:
+        """Return the master's options, with a task's modules, functions and files added to its own."""
+        own = self._options
+        return own.changed(
+            modules=(*own.modules, *modules),
+            dep_funcs=(*own.dep_funcs, *dep_funcs),
+            files=(*own.files, *data_files),
+        )
+
+    def _sends_source(self, modules: Any, dep_funcs: Any) -> bool:
+        """Return whether a task with these travels as source, and so without the program's settings."""
+        return bool(modules or dep_funcs or self._interface.any_python)
+
     def _function_task(
-        self, function: Callable[..., Any], args: tuple[Any, ...], options: Options
+        self, function: Callable[..., Any], args: tuple[Any, ...], options: Options, as_source: bool
     ) -> PyMW_Task:
         task: Any = None
-        if options.modules or options.dep_funcs or self._interface.any_python:
+        if as_source:
             task = self._source_task(without_class(function), args, options.changed(portable=True))
         if not isinstance(task, PyMW_Task):
             refused, task = task, self._create(function, args, {}, options.changed(portable=False))

@@ -60,6 +60,19 @@ def read_blocks(blocks):  # type: ignore[no-untyped-def]
     return [text]
 
 
+def test_a_task_gets_its_master_s_modules_besides_its_own(tmp_path: Path) -> None:
+    def answer_of(name):  # type: ignore[no-untyped-def]
+        return __import__(name[::-1]).ANSWER
+
+    (tmp_path / "plugin.py").write_text("ANSWER = 42")
+    master = pymw.PyMW_Master(modules=[tmp_path / "plugin.py"])
+    with master:
+        pickled = master.submit_task(answer_of, ("nigulp",))
+        as_source = master.submit_task(answer_of, ("nigulp",), modules=("random",))
+        assert (pickled.result(60), as_source.result(60)) == (42, 42)
+        assert (pickled.options.portable, as_source.options.portable) == (False, True)
+
+
 def test_from_pymw_import_star_gives_pymw_and_interfaces() -> None:
     names: dict[str, Any] = {}
     exec("from pymw import *", names)

@@ -2,6 +2,7 @@
 
 import hashlib
 import pickle
+import re
 import sqlite3
 from contextlib import closing, suppress
 from types import SimpleNamespace
@@ -166,6 +167,7 @@ def test_the_status_counts_the_calls_that_raise_while_the_program_is_away(
     Worker(new_client()).end(4, [None, None], {4: failure, 5: failure}, traceback=traceback)
     text = status()
     assert "1 finished, 4 failed, 1 left to the project" in text and "cannot tell" not in text
+    assert re.search(r"same +1 +4 +1 ", text), "the function's row has other counts"
     monkeypatch.setattr("pymw_server.embedded.records.failed_calls.MAX_TRACEBACKS", 2)
     assert "cannot tell whether 1 call that is done has failed" in status()
 

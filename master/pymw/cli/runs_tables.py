@@ -47,10 +47,10 @@ def print_status(facts: dict[str, Any]) -> None:
     _line(_speed(facts))
     if facts["spot_checks"]:
         _line(in_a_line(facts["spot_checks"]))
-    for title, key in (("function", "functions"), ("worker", "workers")):
-        if facts[key]:
+    for title, parts in (("function", list(_functions(facts))), ("worker", facts["workers"])):
+        if parts:
             print()
-            _print_parts(title, facts[key])
+            _print_parts(title, parts)
     for failure in facts["failures"]:
         kind, example = (in_a_line(failure[name][:_EXAMPLE]) for name in ("type", "example"))
         _line(f"\n{failure['count']:,} failed: {kind}, such as task {failure['task']}:\n  {example}")
@@ -58,6 +58,14 @@ def print_status(facts: dict[str, Any]) -> None:
         _line(
             f"\n{doubt['count']:,} in doubt, such as task {doubt['task']}:\n  {in_a_line(doubt['message'])}"
         )
+
+
+def _functions(facts: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    """Yield the counts of each function, with the failures that only the project has yet."""
+    by_function = facts["project"]["raised_by_function"] if facts["project"] else {}
+    for counts in facts["functions"]:
+        raised = by_function.get(counts["number"], 0)
+        yield counts | {"failed": counts["failed"] + raised, "unfinished": counts["unfinished"] - raised}
 
 
 def _at_project(facts: dict[str, Any]) -> Iterator[str]:

@@ -34,7 +34,7 @@ _WHILE_ON = (
     "stop changing, start the program, which gives overdue calls to other computers."
 )
 
-_HANDLES = f"SELECT handle FROM newest WHERE state = {store.HANDED} AND handle > '' ORDER BY number"
+_HANDLES = f"SELECT handle, function FROM newest WHERE state = {store.HANDED} AND handle > '' ORDER BY number"
 _SECONDS_EACH = f"SELECT AVG(elapsed) FROM newest WHERE state = {store.FINISHED}"
 
 
@@ -45,6 +45,7 @@ class AtProject:
     Attributes:
         done: They have a value or an exception, which the next start collects.
         raised: Those of `done` that are known to have raised or crashed.
+        raised_by_function: The same, by the function's number in the run.
         unexamined: Those of `done` of which the project cannot tell that.
         failed: Their jobs have no result, or the project no longer has them.
         running, waiting: Computers have them, or not yet.
@@ -66,13 +67,22 @@ class AtProject:
     problem: str = ""
     raised: int = 0
     unexamined: int = 0
+    raised_by_function: dict[int, int] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
 class _Left:
-    """What a run has left: its calls' positions by job, the unix time since when, and a call's seconds."""
+    """What a run has left to its project.
+
+    Attributes:
+        calls: Their positions, by job.
+        functions: The number of each job's function.
+        since: The unix time at which it has left them.
+        seconds_each: The mean run time of a call, if it is known.
+    """
 
     calls: Mapping[str, list[int]]
+    functions: Mapping[str, int]
     since: float
     seconds_each: float | None
 
@@ -106,10 +116,12 @@ def ask(folder: Path, last_change: float) -> AtProject | None:
     with contextlib.closing(store.open_to_read(folder)) as connection, error_context(folder, "read"):
         row = connection.execute("SELECT value FROM settings WHERE name = 'interface'").fetchone()
         calls = defaultdict(list)
-        for (handle,) in connection.execute(_HANDLES):
+        functions = {}
+        for handle, function in connection.execute(_HANDLES):
             job, position = call_handles.read(handle)
             calls[job].append(position or 0)
-        left = _Left(calls, last_change, connection.execute(_SECONDS_EACH).fetchone()[0])
+            functions[job] = function
+        left = _Left(calls, functions, last_change, connection.execute(_SECONDS_EACH).fetchone()[0])
     origin = json.loads(row[0]) if row else {}
     if origin.get("name") != "boinc":
         return None
@@ -149,7 +161,7 @@ def _count(backend: Backend, left: _Left) -> AtProject:
         waiting=calls[JobState.UNSENT],
         keep_batches=backend.kept_days(),
     )
-    _count_raised(backend, done, counts)
+    _count_raised(backend, left, done, counts)
     jobs = _open_jobs(backend, left, states)
     counts.waits = jobs.waits()
     if jobs.taken and not backend.is_embedded:
@@ -164,8 +176,8 @@ def _count(backend: Backend, left: _Left) -> AtProject:
     return counts
 
 
-def _count_raised(backend: Backend, done: Mapping[str, list[int]], counts: AtProject) -> None:
-    """Set `raised` and `unexamined`, given the positions of the calls that are done in each job."""
+def _count_raised(backend: Backend, left: _Left, done: Mapping[str, list[int]], counts: AtProject) -> None:
+    """Count the raised and the unexamined calls, given the positions of those that are done in each job."""
     counts.unexamined = counts.done
     jobs = [job for job, positions in done.items() if positions]
     deadline = time.monotonic() + _EXAMINING
@@ -174,7 +186,9 @@ def _count_raised(backend: Backend, done: Mapping[str, list[int]], counts: AtPro
         failed = backend.failed_calls(asked)
         for job in failed.keys() & asked:
             raised = len(failed[job].positions.intersection(done[job]))
+            function = left.functions[job]
             counts.raised += raised
+            counts.raised_by_function[function] = counts.raised_by_function.get(function, 0) + raised
             counts.unexamined -= len(done[job]) if failed[job].is_complete else raised
         if time.monotonic() > deadline:
             return

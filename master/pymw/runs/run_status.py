@@ -6,6 +6,7 @@ import contextlib
 import json
 import sqlite3
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -18,15 +19,21 @@ LATELY = 600.0  # the longest period that counts as "lately"
 _COUNTS = "SELECT state, COUNT(*), SUM(handle > ''), MAX(finished), MAX(submitted) FROM newest GROUP BY state"
 _BY = """
 SELECT {what}, SUM(state = 2), SUM(state = 3), SUM(state < 2), AVG(elapsed), SUM(elapsed), MAX(finished)
+    {more}
 FROM newest {join} {where} GROUP BY {group} ORDER BY 2 DESC, 1 LIMIT 1000
 """
 _FUNCTIONS = _BY.format(
-    what="name", join="JOIN functions ON functions.id = function", where="", group="function"
+    what="name",
+    more=", function",
+    join="JOIN functions ON functions.id = function",
+    where="",
+    group="function",
 )
 # Runs of earlier versions have both "7" and "computer 7" for a computer with short tasks.
 _WORKERS = _BY.format(
     what="CASE WHEN 'computer ' || worker IN (SELECT worker FROM newest) THEN 'computer ' || worker"
     " ELSE worker END",
+    more="",
     join="",
     where="WHERE worker IS NOT NULL AND state >= 2",
     group="1",
@@ -115,7 +122,9 @@ def status(folder: Path) -> dict[str, Any]:
         facts["owner"] = run_folder.owner(folder) if facts["in_use"] else {}
         facts.update(_rates(folder, facts, connection))
         facts["needs_program"] = _needs_program(connection)
-        facts["functions"] = [_part("function", row) for row in connection.execute(_FUNCTIONS)]
+        facts["functions"] = [
+            {**_part("function", row), "number": number} for *row, number in connection.execute(_FUNCTIONS)
+        ]
         facts["workers"] = [_part("worker", row) for row in connection.execute(_WORKERS)]
         facts["failures"] = [
             {"type": kind, "count": number, "example": message, "task": task}
@@ -153,6 +162,6 @@ def _rates(folder: Path, facts: dict[str, Any], connection: sqlite3.Connection) 
     }
 
 
-def _part(what: str, row: tuple[Any, ...]) -> dict[str, Any]:
+def _part(what: str, row: Sequence[Any]) -> dict[str, Any]:
     names = what, "finished", "failed", "unfinished", "seconds_each", "seconds", "last_result"
     return dict(zip(names, row, strict=True))

@@ -120,16 +120,16 @@ def test_stays_end_together_only_if_their_client_would_pause_for_each(tmp_path, 
 def test_the_progress_does_not_fall_when_the_own_task_or_a_guest_has_its_own(carriers, project):
     source = "import os, time\nfrom pymw_worker import progress\ndef task(part):\n    progress(part)\n"
     source += "    while not os.path.exists('../enough'):\n        time.sleep(0.01)"
-    carrier = carriers(source, 0.9).begin(seconds={"status._BRIEF": 600})
+    carrier = carriers(source, 0.9).begin()
     carrier.await_reports(2)
     (carrier.slot / "enough").touch()
-    name = project.offer(project.job(source, 1e-6))
+    name = project.offer(project.job(source, 0.2))  # test_remaining_time.py has guests that take hours
     carrier.attend(lambda: any(ask.job == name and ask.progress for ask in project.asks), "its progress")
     carrier.set_projects(own=NO_NEW_TASKS)
     carrier.attend(lambda: project.asks[-1].left == 0, "the guest to be the last")
     carrier.await_reports(2)
     fractions = [each["fraction_done"] for each in carrier.reports]
-    assert fractions == sorted(fractions) and 0 < fractions[0] <= fractions[-1] < 0.9
+    assert fractions == sorted(fractions) and 0 < fractions[0] < fractions[-1] < 0.9
 
 
 def test_the_progress_of_a_long_task_is_its_own():

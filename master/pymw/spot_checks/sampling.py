@@ -198,8 +198,7 @@ class Sampler:
         self._random.shuffle(shuffled)  # or a volunteer could be honest only in a job's first calls
         for ended in shuffled:
             task, _, error, end = ended
-            is_saved = (end.finished or 0.0) < task.submitted  # an earlier start has collected it
-            if error is None and not is_saved and not task.done():
+            if error is None and not end.is_saved and not task.done():
                 self._offer(ended)
 
     def _offer(self, ended: Settled) -> None:

@@ -146,10 +146,10 @@ class Reporter:
 
     def advise(self, batch: str) -> None:
         """Tell the author, once, if most of the processors' time goes to something that they can change."""
-        jobs = self._table.submitted().values()
-        if not jobs or time.monotonic() < self._next_advice:
+        if not self._table.count_submitted() or time.monotonic() < self._next_advice:
             return
         self._next_advice = time.monotonic() + _HEARTBEAT_SECONDS
+        jobs = self._table.submitted().values()
         if advice := self._backend.advice(batch):
             log.warning("%s", fitted(advice, [job.task for job in jobs]))
             self._next_advice = math.inf

@@ -108,9 +108,7 @@ class _Redirected(object):
         places = active[0]
         if self._name in ("iglob", "system"):
             return self._with_text(places, args, kwargs)
-        text_mode = None
-        if places.is_unix_on_windows and (self._module, self._name) in _OPENING_TEXT:
-            text_mode = _mode_without_newline(args, kwargs)
+        text_mode = self._text_mode(places, args, kwargs)
         if text_mode in _ONLY_NEW_TEXT:
             args, kwargs = _with_unix_line_ends(args, kwargs)
         given = args
@@ -123,12 +121,24 @@ class _Redirected(object):
             raise
         # Some functions answer False instead of raising an error.
         self._show(places.watch, args, kwargs, errno.ENOENT if result is False else None)
-        if self._name == "mkdir" and given:
-            places.repeat_beside(self.original, given[0])
-        if self._name == "scandir" and given and given[0] is not args[0]:
-            return _Entries(result, given[0])
         if text_mode in _OLD_AND_NEW_TEXT:
             return _wrapped_again(result)
+        if given:
+            return self._as_if_given(places, result, given[0], args[0])
+        return result
+
+    def _text_mode(self, places, args, kwargs):
+        """Return the mode of a call that opens a text file whose line ends we choose; otherwise None."""
+        if places.is_unix_on_windows and (self._module, self._name) in _OPENING_TEXT:
+            return _mode_without_newline(args, kwargs)
+        return None
+
+    def _as_if_given(self, places, result, given, used):
+        """Hide from the task that its call has used another path than it has given; return the result."""
+        if self._name == "mkdir":
+            places.repeat_beside(self.original, given)
+        if self._name == "scandir" and given is not used:
+            return _Entries(result, given)
         return result
 
     def _redirect(self, places, args):

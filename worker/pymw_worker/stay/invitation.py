@@ -60,11 +60,17 @@ def find(slot, options):
     spares = dict([(name, slot.resolve(name)) for name in messages.SPARES])
     if [name for name in spares if spares[name] == slot.path(name)]:  # a server of PyMW 1.3 would lose guests
         raise Forbidden("the project's server is too old")
+    inputs = _linked_files(slot, logical_names)
+    data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
+    folder = os.path.dirname(result)
+    return Invitation(secrets[0], folder, data, inputs, project_url.stated_in(logical_names), spares)
+
+
+def _linked_files(slot, logical_names):
+    """Return the paths of the existing files to which a slot's links lead, by their physical names."""
     inputs = {}
     for name in logical_names:
         path = slot.resolve(name)
         if path != slot.path(name) and os.path.isfile(path):
             inputs[os.path.basename(path)] = path
-    data = durable.read_bytes(slot.path(init_data.NAME), init_data.MAX_SIZE)
-    folder = os.path.dirname(result)
-    return Invitation(secrets[0], folder, data, inputs, project_url.stated_in(logical_names), spares)
+    return inputs

@@ -467,7 +467,7 @@ class Supervisor(object):
                 return NO_ROOM
             if self._tree.poll() is not None:
                 return ENDED
-            if self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit:
+            if self._is_late():
                 return LATE
             self._measure_on_cluster()
             is_needed = self._stay is None or self._stay().attend_own_task(self.journal)
@@ -482,6 +482,9 @@ class Supervisor(object):
                 if self._clock.now() >= self._next_report:
                     self._report()
             self._sleep()
+
+    def _is_late(self):
+        return self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit
 
     def _measure_on_cluster(self):
         """Measure the task's memory between two reports, if a batch system may kill this worker for it."""

@@ -139,7 +139,8 @@ def _note_commands(programs, variables):
 def _compare_command(args, is_for_shell, variables, directory):
     """On a shared disk, compare what a command uses with the program's. The arguments are those of Popen."""
     for comparison in _comparisons:
-        words = [_as_text(word) for word in (args if isinstance(args, (list, tuple)) else [args])]
+        given = args if isinstance(args, (list, tuple)) else [args]
+        words = [_as_text(word) for word in given]
         comparison.check_command(["/bin/sh", "-c"] + words if is_for_shell else words, variables, directory)
 
 

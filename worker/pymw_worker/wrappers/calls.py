@@ -94,7 +94,7 @@ class Calls(object):
             earlier_lookups = lookups and lookups.count()
             if call_ends:
                 call_ends.begin()
-            try:
+            try:  # not in a method of its own: tracebacks skip exactly one frame of ours
                 if type(call) is tuple:
                     value = function(*call)
                 else:
@@ -105,12 +105,7 @@ class Calls(object):
                     value, ended.last_pickle = _fixed_with_pickle(value, self._has_separate_tasks)
             except:
                 # In a fork that the function has made, function.call ends the process.
-                if getpid() != process:
-                    raise
-                fault = _fault_of_job()
-                if fault is None:
-                    ended.fail()
-                elif not (lookups and ended.lack(fault, lookups, earlier_lookups)):
+                if getpid() != process or not ended.take_exception(lookups, earlier_lookups):
                     raise
                 value = None
             if getpid() != process:
@@ -281,7 +276,20 @@ class _Ended(object):
     def _is_late(self):
         return self._seconds is not None and not 0 <= time.time() - self._began < self._seconds
 
-    def fail(self):
+    def take_exception(self, lookups, earlier_lookups):
+        """Record the exception that is being handled; return False if it must end the whole job instead.
+
+        Args:
+            lookups: From `_lookups`; None if a missing module ends the job.
+            earlier_lookups: Their count before the call.
+        """
+        fault = _fault_of_job()
+        if fault is None:
+            self._fail()
+            return True
+        return lookups is not None and self._lack(fault, lookups, earlier_lookups)
+
+    def _fail(self):
         """Record the exception that is being handled."""
         kind, error, frames = sys.exc_info()
         number = self._position()
@@ -300,13 +308,8 @@ class _Ended(object):
         if len(self._traces) < MAX_TRACEBACKS:
             self._traces[number] = _traceback(kind, error, frames)
 
-    def lack(self, fault, lookups, earlier_lookups):
-        """Record the exception that is being handled if a module was missing; return whether it was.
-
-        Args:
-            fault, lookups: From `_fault_of_job` and `_lookups`.
-            earlier_lookups: Their count before the call.
-        """
+    def _lack(self, fault, lookups, earlier_lookups):
+        """Record the exception that is being handled if a module was missing; return whether it was."""
         if issubclass(type(fault), errors.Unloadable):
             is_of_import = fault.kind == errors.Unloadable.MODULE
         else:
@@ -314,7 +317,7 @@ class _Ended(object):
         module = is_of_import and self.may_go_on() and lookups.take_missing_module(earlier_lookups)
         if not module:
             return False
-        self.fail()
+        self._fail()
         self.failures[self._position()] = (LACKING, "No module named '%s'" % module, None)
         self._crashes += 1
         return True

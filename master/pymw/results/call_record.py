@@ -37,8 +37,8 @@ class CallLog(NamedTuple):
     @classmethod
     def of_streams(cls, facts: Mapping[str, str], stdout: str, stderr: str, reports: bytes = b"") -> CallLog:
         """Return the log for streams as they travel, with the findings in stderr."""
-        printed, found = findings.separate(stderr)
-        return cls(facts, stdout, printed, found, reports)
+        printed, its_findings = findings.separate(stderr)
+        return cls(facts, stdout, printed, its_findings, reports)
 
     @classmethod
     def of_file(cls, written: log.Log) -> CallLog:

@@ -44,9 +44,8 @@ def note_files(end: Ending, run: Path) -> None:
 
 def find_files(end: Ending, run: Path, options: Options = _NO_OPTIONS) -> bool:
     """Set the output files that `note_files` has saved; return whether all that the task needs exist."""
-    if (
-        log_facts.OUTPUT_FILES not in end.facts
-    ):  # the program may have learned only since then to ask for them
+    if log_facts.OUTPUT_FILES not in end.facts:
+        # The program may have learned only since then to ask for them.
         left = dict.fromkeys(filter(None, end.facts.get("left", "").split("\n")))
         return not outputs.chosen(left, options.listed_outputs, {})
     names = end.facts[log_facts.OUTPUT_FILES].split("\n")

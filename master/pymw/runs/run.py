@@ -237,17 +237,21 @@ class RunDispatcher(Dispatcher):
         record.number, record.arguments = stored.number, None
         if stored.state in (store.FINISHED, store.FAILED) and self._give_back(task, stored):
             return task
-        if stored.state != store.HANDED:
-            self._check_late(task)
         if stored.state == store.HANDED:
-            record.handed, record.handle = True, stored.handle or ""
-            record.is_promised = self._adopts and bool(record.handle)
-            if self._adopts and call_handles.read(record.handle).position is not None:
-                self._is_gathering = True
-        elif stored.state == store.FAILED:
+            self._note_earlier_handle(record, stored.handle or "")
+        else:
+            self._check_late(task)
+        if stored.state == store.FAILED:
             self._recorder.write((Change.AGAIN, (stored.number,)))
         record.has_value = stored.has_value
         return super().add(task)
+
+    def _note_earlier_handle(self, record: TaskRecord, handle: str) -> None:
+        """Note that a task was given to its interface before, which may still have it."""
+        record.handed, record.handle = True, handle
+        record.is_promised = self._adopts and bool(handle)
+        if self._adopts and call_handles.read(handle).position is not None:
+            self._is_gathering = True
 
     def _find(self, record: TaskRecord) -> StoredTask | None:
         """Return the run's row for a task, if it has one. Raises RunError."""

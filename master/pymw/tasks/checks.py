@@ -87,9 +87,9 @@ def share(name: str, value: Any, usual: float) -> float:
     """Return a number from 0 to 1; `usual` for True. Raises TypeError, ValueError."""
     if value is None or isinstance(value, bool):
         return usual if value else 0.0
-    what = "True, False or a share from 0 to 1, such as 0.1"
-    if not 0 <= number(name, value, what) <= 1:
-        raise ValueError(f"{name} is {value!r}: it must be {what}")
+    expected = "True, False or a share from 0 to 1, such as 0.1"
+    if not 0 <= number(name, value, expected) <= 1:
+        raise ValueError(f"{name} is {value!r}: it must be {expected}")
     return float(value)
 
 

@@ -25,7 +25,6 @@ RETRY_DELAYS = (
 )
 # Never add --no_gui_rpc: without a socket to wait on, the client starts tasks a minute late or never.
 ARGUMENTS = (*client_process.OPTIONS, *RETRY_DELAYS)
-HIDDEN_PROGRAMS = client_process.HIDDEN_PROGRAMS
 
 # These keep it from pausing. Its limits on disk space remain BOINC's own.
 _PREFERENCES = {

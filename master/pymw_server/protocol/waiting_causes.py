@@ -336,6 +336,12 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
     if not job.has_shared_disk:  # otherwise its checkpoints outlast a batch job
         reason = _with_shortfall(reason, job.holders)
     reason = _with_cut_offs(reason, job)
+    reason = _with_failures(reason, job)
+    return _with_quorum(reason, job)
+
+
+def _with_failures(reason: Reason, job: JobFacts) -> Reason:
+    """Add why computers have refused a job, or have failed at it."""
     if job.refusal:
         text = f"{reason.text}; {job.refusal}"
         reason = replace(reason, kind=f"unshared-{reason.kind}", text=text, is_fixable=True)
@@ -343,9 +349,13 @@ def _of_job(project: Situation, job: JobFacts | None, now: float) -> Reason:
         problem = in_a_line(job.problem)[:_LONGEST_PROBLEM]
         text = f"{reason.text}; the last attempt failed: {problem}"
         # Programs warn once for each fixable kind, and must learn of a failure whatever they wait for.
-        reason = replace(
-            reason, kind=reason.kind if reason.is_fixable else "failed", text=text, is_fixable=True
-        )
+        kind = reason.kind if reason.is_fixable else "failed"
+        reason = replace(reason, kind=kind, text=text, is_fixable=True)
+    return reason
+
+
+def _with_quorum(reason: Reason, job: JobFacts) -> Reason:
+    """Add that a job has a result already, with which another must agree."""
     if job.quorum > 1 and job.successes:
         ordinal = _ORDINALS.get(job.successes + 1, "further")
         text = f"waiting for a {ordinal} computer to agree: {reason.text}"

@@ -183,13 +183,17 @@ class Repairer:
             if proven.programs:  # as for a missing file: the error looks like the function's own
                 self._doubts.warn(f"{task.work.name} has failed. {end.advice}", topic=task.work.name)
             return False
+        self._hold(task, end, causes, proven)
+        return True
+
+    def _hold(self, task: Task, end: Ending, causes: Causes, proven: Causes) -> None:
+        """Keep an attempt for the thread that looks for its packages. Its error names the `proven` ones."""
         patience = _OUTAGE_SECONDS if proven.packages else _PATIENCE
         with self._lock:
             self._held[task] = _Held(end, causes, proven.packages, time.monotonic() + patience)
             if self._thread is None:
                 self._thread = threading.Thread(target=self._work, name="pymw repairs", daemon=True)
                 self._thread.start()
-        return True
 
     def _judge_trial(self, task: Task, end: Ending) -> dict[str, int]:
         """Keep or take back the packages that a task has tried. Return them if its next attempt decides."""

@@ -270,18 +270,11 @@ class Differences:
         wanted = set(matching(report.written, options.listed_outputs))
         if end.status == ending.VALUE and end.files is None:  # its job has not asked for any
             wanted = set()
-        left = [name for name in report.written if name.endswith("/") or name not in wanted]
-        left = [name for name in left if not (name.endswith("/") and _exists(name))]
-        left = [name for name in left if not companions.is_rebuilt(name)]
-        # What the task has lacked is first of all an input: its own version must not replace the program's.
-        # Files with the same stem are parts of that version.
-        stems = {_without_suffix(name) for name in report.written if path_of(name, Path()) in lacking}
-        left = [name for name in left if _without_suffix(name) not in stems]
+        left = _left_behind(report, wanted, lacking)
         if end.files and not options.sends_named_files:  # the user has chosen, but may read an old version
             left = list(filter(_exists, left))
-        self._tell_left(
-            task, report, left, [] if given_options(task).brings_named_outputs else sorted(wanted)
-        )
+        still_wanted = [] if given_options(task).brings_named_outputs else sorted(wanted)
+        self._tell_left(task, report, left, still_wanted)
         self._tell_paths(function, report)
         self._naming.warn(
             (function, file_watch.UNSENT),
@@ -361,6 +354,17 @@ class Differences:
         with suppress(Exception):  # the program may be changing the variables that it reads
             return self._named.of(task, self._workers.on_volunteers)
         return Named()
+
+
+def _left_behind(report: FileReport, wanted: set[str], lacking: list[Path]) -> list[str]:
+    """Return the files and new directories that a task has written, and that the program may miss."""
+    left = [name for name in report.written if name.endswith("/") or name not in wanted]
+    left = [name for name in left if not (name.endswith("/") and _exists(name))]
+    left = [name for name in left if not companions.is_rebuilt(name)]
+    # What the task has lacked is first of all an input: its own version must not replace the program's.
+    # Files with the same stem are parts of that version.
+    stems = {_without_suffix(name) for name in report.written if path_of(name, Path()) in lacking}
+    return [name for name in left if _without_suffix(name) not in stems]
 
 
 def _how_to_get(task: Task, names: list[str], about_inputs: str = "") -> str:

@@ -119,15 +119,7 @@ class Packer(Interface):
 
     def adopt(self, tasks: list[tuple[Task, str]]) -> list[Task]:
         """Find jobs of an earlier program again, including those with several calls."""
-        calls_by_job: dict[str, dict[int, Task]] = {}
-        packed = set[str]()
-        for task, handle in tasks:
-            name, position = call_handles.read(handle)
-            if position is not None:
-                packed.add(name)
-                calls_by_job.setdefault(name, {})[position] = task
-            elif handle:
-                calls_by_job[handle] = {0: task}
+        calls_by_job, packed = _by_job(tasks)
         with self._lock:
             jobs = [self._adopt(name, calls, name in packed) for name, calls in calls_by_job.items()]
         new = [job for job in jobs if job is not None]
@@ -360,7 +352,9 @@ class Packer(Interface):
 
     def _separate_unrepaired(self, calls: list[Task], group: Group) -> None:
         """Give separate jobs to calls that still lack a module, so that the project tries other computers."""
-        for task in calls if self._provisional else ():
+        if not self._provisional:  # the usual case, and a map may have millions of calls
+            return
+        for task in calls:
             end = self._provisional.pop(task, None)
             if end is not None and not end.is_repaired:
                 self._wait_again([task], group, most_calls=1)
@@ -643,6 +637,20 @@ def _complete(job: Job) -> None:
 def _size_of(calls: list[Task]) -> JobSize:
     """Return the size of a job whose calls were not chosen by a plan."""
     return JobSize(len(calls), len(calls), sum(len(task.call or b"") for task in calls))
+
+
+def _by_job(tasks: list[tuple[Task, str]]) -> tuple[dict[str, dict[int, Task]], set[str]]:
+    """Return the tasks with a handle by job and position, and the names of the jobs with several calls."""
+    calls_by_job: dict[str, dict[int, Task]] = {}
+    packed = set[str]()
+    for task, handle in tasks:
+        name, position = call_handles.read(handle)
+        if position is not None:
+            packed.add(name)
+            calls_by_job.setdefault(name, {})[position] = task
+        elif handle:
+            calls_by_job[handle] = {0: task}
+    return calls_by_job, packed
 
 
 def _note_measurements(group: Group, end: Ending, calls: int, nbytes: int) -> None:

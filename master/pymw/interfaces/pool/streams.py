@@ -114,9 +114,8 @@ class Streams:
 
     def install(self) -> None:
         """Replace them; again before each task, because the last one may have changed them."""
-        sys.stdout, sys.stderr = (
-            self._texts
-        )  # first, because a task's own wrapper closes its tail when dropped
+        # This comes first, because a task's own wrapper closes its tail when it is dropped.
+        sys.stdout, sys.stderr = self._texts
         first, second = self._tails
         if first.closed or second.closed or _is_detached(sys.stdout) or _is_detached(sys.stderr):
             self._renew()
@@ -133,8 +132,8 @@ class Streams:
         first, second = self._tails
         stderr = second.take() if second.size else ""
         if self._findings:
-            found, self._findings = self._findings, {}
-            stderr += "".join(found)
+            lines, self._findings = self._findings, {}
+            stderr += "".join(lines)
         return (first.take() if first.size else ""), stderr
 
     def keep(self, number: int, text: str) -> None:

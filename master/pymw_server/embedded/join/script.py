@@ -8,6 +8,7 @@ from contextlib import closing
 from importlib import resources
 
 from pymw.boinc.protocol.markup import element
+from pymw_packager import client_process
 from pymw_worker.posix import landlock
 from pymw_worker.supervisor import environment
 
@@ -42,7 +43,7 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
         "@SETTINGS@": _here_documents(settings),
         "@IDENTITY_PREFIX@": IDENTITY_PREFIX,
         "@ARGUMENTS@": shlex.join(private_client.ARGUMENTS),
-        "@HIDDEN_PROGRAMS@": shlex.join(private_client.HIDDEN_PROGRAMS),
+        "@HIDDEN_PROGRAMS@": shlex.join(client_process.HIDDEN_PROGRAMS),
         "@READABLE@": shlex.join(landlock.READABLE),
         "@CERTIFICATES@": " ".join(environment.CERTIFICATES),
     }

@@ -30,7 +30,7 @@ from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
 
-_LARGE = 1 << 16  # bytes of a code bundle that is not sent with every task
+_LARGE = 1 << 15  # bytes of a code bundle that is not sent with every task
 # What Dask and Parsl raise when a worker has died; not imported, as neither may be there.
 _DEATHS = {"ExecutorlibSocketError", "KilledWorker", "ManagerLost", "WorkerLost"}
 _PAUSE = 1.0  # seconds between looks at a cluster, whose workers come and go

@@ -19,7 +19,7 @@ from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.http import serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import builds
+from pymw_server.embedded.records import builds, waiting
 
 from tests.embedded.command import run
 from tests.embedded.conftest import served
@@ -48,6 +48,23 @@ def test_a_missing_server_app_version_or_computer_is_reported(project: Project, 
         assert why(project) == no_version(project)
     shutil.rmtree(project.folder)
     assert why(project) == f"the project's directory {project.folder} is gone"
+
+
+def test_a_job_that_ends_while_its_reason_is_read_gives_no_false_advice(
+    project: Project, running: None, new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    submit()
+    client = new_client()
+    (task,) = client.ask().tasks()
+    before = why(project)
+
+    def end_and_read(*arguments, read=waiting._job):
+        client.finish(task.name)
+        client.ask(0)
+        return read(*arguments)
+
+    monkeypatch.setattr(waiting, "_job", end_and_read)
+    assert why(project) == before
 
 
 def test_silent_computers_and_those_without_an_app_version_are_reported(

@@ -187,6 +187,19 @@ def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
         yield connection
 
 
+@contextmanager
+def snapshot(connection: sqlite3.Connection) -> Iterator[None]:
+    """Let the queries in this block see the database as it is at one moment, while others write."""
+    if connection.in_transaction:
+        yield
+        return
+    connection.execute("BEGIN")
+    try:
+        yield
+    finally:
+        connection.commit()
+
+
 def error_context(action: str, database: object = "the project's database") -> AbstractContextManager[None]:
     """Turn SQLite's errors in this block into a ProjectError: "DATABASE cannot be ACTION: reason"."""
     return files.database_context(database, action, ProjectError)

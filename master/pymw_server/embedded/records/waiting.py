@@ -180,6 +180,14 @@ def of_workunits(
     db: sqlite3.Connection, settings: Settings, names: Iterable[str], now: float, stopped: str = ""
 ) -> dict[str, Reason]:
     """Return why workunits have not ended, by name; those that have are left out."""
+    # A job that is sent or ends between two queries would seem to be one that no computer can take.
+    with database.snapshot(db):
+        return _of_workunits(db, settings, names, now, stopped)
+
+
+def _of_workunits(
+    db: sqlite3.Connection, settings: Settings, names: Iterable[str], now: float, stopped: str
+) -> dict[str, Reason]:
     situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
     with_work = cache(partial(programs.with_work, db, now=now, fits=partial(_fits, db, now=now)))
     for name in names:

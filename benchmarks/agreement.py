@@ -1,8 +1,7 @@
-"""Shows which functions return the same bits on two computers, and how long a server compares results.
+"""Shows which functions return the same bits on two computers, and what portable results cost.
 
-    python benchmarks/agreement.py digests > here     on each computer, or with each Python; then `diff`
-    python benchmarks/agreement.py portable           the cost and effect of agreement="portable"
-    python benchmarks/agreement.py times
+    python -m benchmarks.agreement digests > here     on each computer, or with each Python; then `diff`
+    python -m benchmarks.agreement portable           the cost of agreement="portable"
 
 Without FMA: GLIBC_TUNABLES=glibc.cpu.hwcaps=-FMA,-AVX2_Usable,-FMA_Usable. With another kernel of OpenBLAS:
 OPENBLAS_CORETYPE=Haswell.
@@ -29,10 +28,8 @@ import statistics
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator
-from pathlib import Path
 from typing import Any
 
 ONE = """
@@ -95,85 +92,49 @@ def print_digests() -> None:
 
 
 def print_speed() -> None:
-    """Print milliseconds of CPU time for functions with other code for newer processors, the best of 15."""
+    """Print milliseconds of CPU time for functions with other code for newer processors, the best of 5."""
     import numpy as np  # noqa: PLC0415
 
     xs = [random.Random(1).uniform(0.01, 20) for _ in range(COUNT)]
     matrix, vector = np.random.default_rng(1).random((1000, 1000)), np.random.default_rng(1).random(1_000_000)
     works: dict[str, Callable[[], object]] = {
-        "20,000 math.sin": lambda: [math.sin(x) for x in xs],
-        "20,000 x**3": lambda: [x**3 for x in xs],
-        "np.exp of 1,000,000": lambda: np.exp(vector),
-        "np.sin of 1,000,000": lambda: np.sin(vector),
-        "np.sort of 1,000,000": lambda: np.sort(vector),
-        "dot of 1000 x 1000": lambda: matrix @ matrix,
-        "solve of 1000 x 1000": lambda: np.linalg.solve(matrix, vector[:1000]),
+        "`math.sin` of 20,000 numbers": lambda: [math.sin(x) for x in xs],
+        "`x**3` of 20,000 numbers": lambda: [x**3 for x in xs],
+        "numpy's `exp` of a million": lambda: np.exp(vector),
+        "numpy's `sin` of a million": lambda: np.sin(vector),
+        "numpy's `sort` of a million": lambda: np.sort(vector),
+        "numpy's `dot` of 1,000 by 1,000": lambda: matrix @ matrix,
+        "numpy's `solve` of 1,000 by 1,000": lambda: np.linalg.solve(matrix, vector[:1000]),
     }
     for name, work in works.items():
         times = []
-        for _ in range(15):
+        for _ in range(5):
             started = time.process_time()
             work()
             times.append(time.process_time() - started)
-        print(f"{name}\t{1000 * min(times):.1f}")
+        print(f"{name}\t{1000 * min(times)}")
 
 
 def print_portable() -> None:
     """Compare this processor with all its features, and with those that agreement="portable" permits."""
     from pymw_worker.supervisor import environment, portable  # noqa: PLC0415
 
-    one_thread = dict.fromkeys(environment.THREAD_VARIABLES, "1")
-    without_fma = {
-        "GLIBC_TUNABLES": "glibc.cpu.hwcaps=-FMA,-AVX2,-FMA_Usable",
-        "OPENBLAS_CORETYPE": "Nehalem",
-    }
-    ways = {
-        "all": one_thread,
-        "older processor": {**one_thread, **without_fma},
-        "portable": portable.variables(environment.THREAD_VARIABLES),
-    }
-    for mode in ("speed", "digests"):
-        found = []
-        for variables in ways.values():
-            command = [sys.executable, __file__, mode]
-            done = subprocess.run(command, env={**os.environ, **variables}, capture_output=True, check=True)
-            found.append([line.split() for line in done.stdout.decode().splitlines()])
-        if mode == "speed":
-            print(f"{'ms':24}" + "".join(f"{way:>18}" for way in ways))
-            for rows in zip(*found, strict=True):
-                print(f"{' '.join(rows[0][:-1]):24}" + "".join(f"{row[-1]:>18}" for row in rows))
-        else:
-            others = [[a[0] for a, b in zip(found[0], each, strict=True) if a != b] for each in found]
-            print(f"not equal on the older processor: {' '.join(others[1])}")
+    from benchmarks.tables import print_head, print_row  # noqa: PLC0415  digests need only this file
+
+    usual = milliseconds(dict.fromkeys(environment.THREAD_VARIABLES, "1"))
+    restricted = milliseconds(portable.variables(environment.THREAD_VARIABLES))
+    print_head("the work", "usual", "portable", "portable ÷ usual")
+    for name, before in usual.items():
+        after = restricted[name]
+        print_row(name, f"{before:.1f} ms", f"{after:.1f} ms", f"{after / before:.1f}")
 
 
-def print_times() -> None:
-    """Print how long a server compares two results, each the median of 20."""
-    import numpy as np  # noqa: PLC0415  the digests need nothing but Python
-    from pymw_server.comparison.process import Comparer  # noqa: PLC0415
-    from pymw_worker.formats import outcome  # noqa: PLC0415
-    from pymw_worker.pickling import values  # noqa: PLC0415
-
-    near = 1 + 1e-12
-    results: dict[str, Callable[[float], object]] = {
-        "100 floats": lambda factor: [factor] * 100,
-        "a list of 300,000 floats": lambda factor: [number * factor for number in range(300_000)],
-        "an array of 1,000,000 floats": lambda factor: np.arange(1e6) * factor,
-    }
-    comparer = Comparer()
-    with tempfile.TemporaryDirectory() as folder:
-        for name, make in results.items():
-            paths = [Path(folder) / each for each in ("first", "second")]
-            for path, factor in zip(paths, (1.0, near), strict=True):
-                data = values.dumps(make(factor))
-                outcome.write(str(path), outcome.VALUE, value_bytes=data, agreement="close 1e-09 0.0")
-            times = []
-            for _ in range(21):  # the first one starts the process
-                started = time.perf_counter()
-                assert comparer.agree(*paths)
-                times.append(time.perf_counter() - started)
-            print(f"{name}: {1000 * statistics.median(times[1:]):.1f} ms")
-    comparer.close()
+def milliseconds(variables: dict[str, str]) -> dict[str, float]:
+    """Return the times of `print_speed` in a new process with these environment variables."""
+    command = [sys.executable, "-m", "benchmarks.agreement", "speed"]
+    output = subprocess.check_output(command, env={**os.environ, **variables}, text=True)
+    rows = [line.split("\t") for line in output.splitlines()]
+    return {name: float(figure) for name, figure in rows}
 
 
 if __name__ == "__main__":
@@ -181,6 +142,5 @@ if __name__ == "__main__":
         "digests": print_digests,
         "portable": print_portable,
         "speed": print_speed,
-        "times": print_times,
     }
     modes[sys.argv[1]]()

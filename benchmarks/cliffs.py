@@ -1,23 +1,24 @@
 """Looks for ordinary inputs that are much slower on volunteers than on Dask, by varying one thing at a time.
 
-python -m benchmarks.cliffs [PATTERN ...] [--list]
+python -m benchmarks.cliffs [PATTERN ...] [--medians] [--list]
 
 A *cell* is one sweep, such as "map:argument=2000000" or "joblib+run". Patterns such as "*argument*" select
 cells. Both pools have two computers with four processors each, and the calls sleep. The clock starts when all
 processors are ready, and ends with the last value. All cells together take many minutes.
+
+To compare with another release, run it from this folder with that release's Python.
 """
 
 import argparse
 import os
 import random
-import tempfile
+import statistics
 import time
 import warnings
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from fnmatch import fnmatch
 from functools import partial
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import distributed
@@ -26,25 +27,12 @@ import psutil
 import pymw
 from pymw.pymw import PyMW_Master
 
-from benchmarks.pools import Cluster, Volunteers
-from benchmarks.real_programs import processor_seconds
+from benchmarks.pools import Cluster, Volunteers, new_bench, processor_seconds
+from benchmarks.tables import print_head, print_row
 
 COMPUTERS, PROCESSORS = 2, 4
 WIDTH = COMPUTERS * PROCESSORS
-WORST = 5  # cells that are repeated at the end
 LOOPS = ("submit", "Executor.submit", "apply_async", "submit_task")  # ways that submit each call by itself
-
-
-class TwoVolunteers(Volunteers):
-    """PyMW's computers."""
-
-    computers, processors = COMPUTERS, PROCESSORS
-
-
-class TwoWorkers(Cluster):
-    """Dask's computers."""
-
-    computers, processors = COMPUTERS, PROCESSORS
 
 
 class Cell(NamedTuple):
@@ -80,6 +68,38 @@ class Cell(NamedTuple):
         extras = "+run" * self.has_run + "+keep" * self.keeps_process + "+sklearn" * self.fits
         return self.way + extras + details
 
+    @property
+    def title(self) -> str:
+        """The same in words."""
+        length = f"{self.seconds:g} s" if self.seconds >= 0.1 else f"{1000 * self.seconds:g} ms"
+        way = {"Pool": "`Pool.map`", "joblib": "joblib"}.get(self.way, f"`{self.way}`")
+        extras = {
+            "a run": self.has_run,
+            "scikit-learn": self.fits,
+            "`keep_process`": self.keeps_process,
+            f"arguments of {_size(self.argument)}": self.argument != Cell().argument,
+            f"values of {_size(self.value)}": self.value != Cell().value,
+        }
+        details = " and ".join(words for words, applies in extras.items() if applies)
+        return f"{self.calls:,} calls of {length} by {way}" + (f", with {details}" if details else "")
+
+
+def _size(nbytes: int) -> str:
+    return f"{nbytes / 1e6:g} MB" if nbytes >= 1e6 else f"{nbytes / 1e3:g} kB"
+
+
+# The cells that are hardest for PyMW. Repeating all cells would take too long.
+REPEATED = (
+    Cell("submit"),
+    Cell("submit", keeps_process=True),
+    Cell("submit", calls=1600, seconds=0.001),
+    Cell("submit", calls=1600, seconds=0.001, keeps_process=True),
+    Cell(seconds=1.0),
+    Cell(value=2_000_000),
+    Cell(calls=16, value=20_000_000),
+    Cell(calls=16, argument=20_000_000),
+)
+
 
 def cells() -> Iterator[Cell]:
     """Yield all cells. The largest sizes have fewer calls, and the largest numbers have shorter ones."""
@@ -87,12 +107,14 @@ def cells() -> Iterator[Cell]:
         for has_run in (False, True):
             yield Cell(way, has_run)
         yield Cell(way, calls=1600, seconds=0.001)
+    for way in LOOPS:
+        yield Cell(way)
+        yield Cell(way, keeps_process=True)
+        yield Cell(way, keeps_process=True, calls=1600, seconds=0.001)
+    yield Cell("submit", calls=1600, seconds=0.001)
     yield Cell("submit", has_run=True)
     for keeps_process in (False, True):
-        for way in LOOPS:
-            yield Cell(way, keeps_process=keeps_process)
-            yield Cell(way, keeps_process=keeps_process, calls=1600, seconds=0.001)
-        yield Cell("submit", keeps_process=keeps_process, fits=True)
+        yield Cell("submit", keeps_process=keeps_process, fits=True, calls=32)
     for seconds in (0.001, 0.01, 1.0):
         yield Cell(seconds=seconds)
     yield Cell(calls=16)
@@ -143,7 +165,7 @@ def _by_joblib(calls: list[Call]) -> list[bytes]:
 
 
 @contextmanager
-def on_volunteers(cell: Cell, pool: TwoVolunteers) -> Iterator[Sweep]:
+def on_volunteers(cell: Cell, pool: Volunteers) -> Iterator[Sweep]:
     """Yield what makes a cell's calls with PyMW."""
     options: dict[str, Any] = {"interface": "boinc", "project": pool.lab, "progress": False}
     if cell.has_run:
@@ -174,7 +196,7 @@ def on_volunteers(cell: Cell, pool: TwoVolunteers) -> Iterator[Sweep]:
 
 
 @contextmanager
-def on_dask(cell: Cell, pool: TwoWorkers) -> Iterator[Sweep]:
+def on_dask(cell: Cell, pool: Cluster) -> Iterator[Sweep]:
     """Yield what makes a cell's calls with Dask, which has neither runs nor a Pool."""
     with distributed.Client(f"tcp://127.0.0.1:{pool.port}") as client:
         if cell.way == "joblib":
@@ -196,7 +218,7 @@ def timed(cell: Cell, sweep: Sweep) -> float:
     return seconds
 
 
-def costs(pool: TwoVolunteers) -> dict[str, float]:
+def costs(pool: Volunteers) -> dict[str, float]:
     """Return the processor seconds of each part so far. The program's include making the data."""
     program = time.process_time()
     server = processor_seconds(pool.server.pid)
@@ -206,8 +228,15 @@ def costs(pool: TwoVolunteers) -> dict[str, float]:
     return {"program": program, "server": server, "volunteers and others": others}
 
 
-def measure(cell: Cell, volunteers: TwoVolunteers, cluster: TwoWorkers) -> tuple[float, str]:
-    """Return how many times as long as Dask PyMW takes for a cell, and a line that says so."""
+class Times(NamedTuple):
+    """The seconds of a cell with PyMW and with Dask."""
+
+    ours: float
+    theirs: float
+
+
+def measure(cell: Cell, volunteers: Volunteers, cluster: Cluster) -> Times:
+    """Run a cell once on both pools, and print where the processor time went."""
     first_calls = Cell(calls=WIDTH)  # they bring the packages, which Dask's workers have already
     with on_dask(cell, cluster) as sweep:
         timed(first_calls, sweep)
@@ -218,15 +247,15 @@ def measure(cell: Cell, volunteers: TwoVolunteers, cluster: TwoWorkers) -> tuple
         before = costs(volunteers)
         ours = timed(cell, sweep)
         spent = ", ".join(f"{part} {total - before[part]:.1f}" for part, total in costs(volunteers).items())
-    ratio = ours / theirs
-    times = f"PyMW {ours:5.1f} s, Dask {theirs:5.1f} s: {ratio:4.1f} times"
-    return ratio, f"{cell.name:46} {times}; processor seconds: {spent}"
+    print(f"  {cell.name}: PyMW {ours:.2f} s, Dask {theirs:.2f} s; processor seconds: {spent}", flush=True)
+    return Times(ours, theirs)
 
 
 def main() -> None:
-    """Print a line for each cell, and then the worst ones."""
+    """Print a row for each cell."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("patterns", nargs="*", metavar="PATTERN", default=["*"], help="default: all cells")
+    parser.add_argument("--medians", action="store_true", help="run the cells of REPEATED three times")
     parser.add_argument("--list", action="store_true", help="only print the names of the cells")
     options = parser.parse_args()
     chosen = [cell for cell in cells() if any(fnmatch(cell.name, each) for each in options.patterns)]
@@ -236,17 +265,17 @@ def main() -> None:
         print("\n".join(cell.name for cell in chosen))
         return
     warnings.filterwarnings("ignore", "Sending large graph")  # Dask's advice against large arguments
-    measured = []
-    with tempfile.TemporaryDirectory(prefix="pymw-cliffs-") as folder, ExitStack() as running:
-        volunteers = TwoVolunteers(Path(folder), running, False, 0)
-        cluster = TwoWorkers(Path(folder), running, False, 0)
+    with new_bench() as bench:
+        volunteers = Volunteers(bench, COMPUTERS, PROCESSORS)
+        cluster = Cluster(bench, COMPUTERS, PROCESSORS)
+        print_head("the calls", "PyMW", "Dask", "PyMW ÷ Dask", "measured")
         for cell in chosen:
-            ratio, line = measure(cell, volunteers, cluster)
-            print(line, flush=True)
-            measured.append((ratio, line))
-    print("\nThe worst cells:")
-    for _, line in sorted(measured, reverse=True)[:WORST]:
-        print(line)
+            count = 3 if options.medians and cell in REPEATED else 1
+            runs = [measure(cell, volunteers, cluster) for _ in range(count)]
+            ours = statistics.median(run.ours for run in runs)
+            theirs = statistics.median(run.theirs for run in runs)
+            how = "once" if count == 1 else f"median of {count}"
+            print_row(cell.title, f"{ours:.1f} s", f"{theirs:.1f} s", f"{ours / theirs:.2f}", how)
 
 
 if __name__ == "__main__":

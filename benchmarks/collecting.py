@@ -1,6 +1,6 @@
 """Measures how long a start takes to collect the values that volunteers have computed for its run.
 
-python benchmarks/collecting.py [CALLS]
+python -m benchmarks.collecting [CALLS]
 
 One start leaves its calls to a project on the loopback, and a real client computes them. The next start
 collects the values. For comparison, a third start reads them from the run's own database.
@@ -10,18 +10,17 @@ from __future__ import annotations
 
 import argparse
 import logging
-import tempfile
 import threading
 import time
 from collections import Counter
-from contextlib import ExitStack
 from pathlib import Path
 
 import pymw
 from pymw.interfaces.base import Task
+from pymw_packager.client_process import ClientProcess
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.volunteer import Volunteer
-from short_calls import project
+
+from benchmarks.pools import Volunteers, new_bench
 
 PATIENCE = 600.0  # seconds for each step
 
@@ -55,7 +54,7 @@ def square(x: int) -> int:
     return x * x
 
 
-def leave(lab: Path, run: Path, calls: int, volunteer: Volunteer) -> None:
+def leave(lab: Path, run: Path, calls: int, volunteer: ClientProcess) -> None:
     """Give the project all calls. The volunteer computes only the first, which show the calls' length."""
     promise = Promise()
     logging.getLogger("pymw").addHandler(promise)
@@ -72,7 +71,7 @@ def leave(lab: Path, run: Path, calls: int, volunteer: Volunteer) -> None:
         master.detach()
 
 
-def compute(lab: Path, volunteer: Volunteer) -> None:
+def compute(lab: Path, volunteer: ClientProcess) -> None:
     """Let the volunteer finish all jobs."""
     volunteer.answer("--set_run_mode", "always")
     end = time.monotonic() + PATIENCE
@@ -100,9 +99,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
     parser.add_argument("calls", nargs="?", type=int, default=100_000, help="how many (%(default)s)")
     calls = parser.parse_args().calls
-    with tempfile.TemporaryDirectory(prefix="pymw-collecting-") as folder, ExitStack() as running:
-        lab, (volunteer,) = project(Path(folder), 1, running)
-        run = Path(folder) / "run"
+    with new_bench() as bench:
+        pool = Volunteers(bench, computers=1, processors=1)
+        lab, volunteer = pool.lab, pool.clients[0]
+        run = bench.folder / "run"
         leave(lab, run, calls, volunteer)
         compute(lab, volunteer)
         collect("from the project", lab, run, calls)

@@ -1,6 +1,6 @@
 """Submits a task that needs numpy, scipy and pandas, beside `pip install` of the same; then starts tasks.
 
-python benchmarks/environments.py [OTHER_PLATFORM...]      (on Linux for x86; exit status 1: a goal is missed)
+python -m benchmarks.environments [OTHER_PLATFORM...]      (on Linux for x86; exit status 1: a goal is missed)
 
 The project has an app version with a Python and no packages. PyMW and pip both begin with an empty cache.
 """

@@ -24,9 +24,9 @@ import httpx
 import psutil
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_packager.client_process import dies_with_us, free_port
-from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.project import Project, app_versions_in
+from pymw_server.embedded.project import Project
 
+from benchmarks.tables import print_head, print_row
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.reach.first_hour import PROGRAM_ON_VOLUNTEERS
 from tests.support.waiting import wait_for
@@ -58,13 +58,13 @@ class Run(NamedTuple):
 def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--pause", type=float, default=45, help="seconds until the edited program runs")
+    parser.add_argument("--pause", type=float, default=15, help="seconds until the edited program runs")
     parser.add_argument("--without-windows", action="store_true", help="leave out the build for Windows")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="pymw-first-minute-") as name:
         folder = Path(name)
         os.environ["XDG_CACHE_HOME"] = str(folder / "cache")
-        print(f"{'':52}{'PyMW':>10}{'Dask':>10}")
+        print_head("what is measured", "PyMW", "Dask")
         with Project.create(
             folder / "lab", name="Lab", url=f"http://127.0.0.1:{free_port()}/pymw/"
         ) as project:
@@ -79,8 +79,7 @@ def _measure(project: Project, pause: float, without_windows: bool) -> None:
         first = _run(folder, PROGRAM_ON_VOLUNTEERS)
         _row("from the start to the first value", f"{first.printed - began:.1f} s", on_dask[0], first.value)
         building = sum(psutil.Process(server.pid).cpu_times()[2:4])  # of the children that have ended
-        platforms = len(app_versions_in(Layout(project.folder)))
-        _row(f"processor time of the first serve's builds ({platforms})", f"{building:.1f} s")
+        _row("processor time of packaging Python", f"{building:.1f} s")
         _row("the cache afterwards", f"{_size(folder / 'cache') / 1e6:.0f} MB")
         time.sleep(max(0.0, first.printed + pause - time.monotonic()))
         value, seconds = _timed(folder, _edited(PROGRAM_ON_VOLUNTEERS))
@@ -91,7 +90,7 @@ def _measure(project: Project, pause: float, without_windows: bool) -> None:
 
 def _row(what: str, figure: str, on_dask: tuple[str, float] | None = None, value: str = "") -> None:
     assert on_dask is None or on_dask[0] == value, f"PyMW has printed {value!r}, and Dask {on_dask[0]!r}"
-    print(f"{what:52}{figure:>10}" + (f"{on_dask[1]:8.1f} s" if on_dask else ""), flush=True)
+    print_row(what, figure, f"{on_dask[1]:.1f} s" if on_dask else "-")
 
 
 def _edited(program: str) -> str:

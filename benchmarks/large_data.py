@@ -1,6 +1,6 @@
 """Compares time and memory of 20 tasks that use the same 200 MB with joblib, wherever the data are.
 
-python benchmarks/large_data.py [ROUNDS]
+python -m benchmarks.large_data [ROUNDS]
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Counts the values in a library's documentation that volunteers can return.
 
-    python benchmarks/library_values.py numpy pandas scipy    # any installed libraries
-    EVERY=5 python benchmarks/library_values.py sympy         # only each fifth docstring
+    python -m benchmarks.library_values numpy pandas scipy    # any installed libraries
+    EVERY=5 python -m benchmarks.library_values sympy         # only each fifth docstring
 
 Runs the examples in the docstrings of each library, and reads every value that they show as if a volunteer
 had returned it. It is whole if its state is the one that pickle.loads gives it, or else that of the value

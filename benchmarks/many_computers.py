@@ -1,6 +1,6 @@
 """Measures what many computers with long calls cost a project's server.
 
-python benchmarks/many_computers.py [COMPUTERS [SECONDS]]     (1000 computers, calls of 600 seconds)
+python -m benchmarks.many_computers [COMPUTERS [SECONDS]]     (1000 computers, calls of 600 seconds)
 
 The server is real, as in project_server.py. The computers are simulated (staying_computers.py), have four
 processors each, and join within a minute. It runs until each processor is well into its second call of four.
@@ -14,18 +14,18 @@ import asyncio
 import resource
 import sqlite3
 import statistics
-import tempfile
 import time
 from contextlib import closing
-from pathlib import Path
 
-from project_server import make, served, sizes, submit
 from pymw.boinc.protocol.statuses import State
 from pymw_packager.client_process import free_port
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import database
-from simulated_clients import Plan, Swarm, server_cpu
-from staying_computers import Computer, Traffic
+
+from benchmarks.pools import new_bench, serve
+from benchmarks.project_server import make, peak_memory, submit
+from benchmarks.simulated_clients import Plan, Swarm, server_cpu
+from benchmarks.staying_computers import Computer, Traffic
 
 PROCESSORS = 4
 JOINING = 60.0  # seconds
@@ -80,18 +80,16 @@ def main() -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     port, jobs = free_port(), 4 * PROCESSORS * options.computers
     with (
-        tempfile.TemporaryDirectory() as folder,
-        make(Path(folder), port, connections_per_address=100_000) as project,
+        new_bench() as bench,
+        make(bench.folder, port, connections_per_address=100_000) as project,
     ):
         submit(project, jobs, options.computers, in_parts=True)
-        with (
-            served(project, port) as server,
-            closing(database.connect(Layout(project.folder).database)) as db,
-        ):
+        server = serve(bench, project.folder, port)
+        with closing(database.connect(Layout(project.folder).database)) as db:
             plan = Plan(port, project.owner_key(), server.pid, options.computers, PROCESSORS, jobs, 0)
             asyncio.run(simulate(db, plan, options.seconds))
             print(f"finished calls: {project.counts().succeeded}")
-            sizes(project, server)
+            print(f"the server's memory: {peak_memory(server)}")
 
 
 if __name__ == "__main__":

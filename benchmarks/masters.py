@@ -1,27 +1,23 @@
-"""Compares how fast masters run null tasks, in one run: ours, concurrent.futures, loky, joblib.
+"""Compares how many empty calls a second two local workers make: ours, concurrent.futures' and loky's.
 
-python benchmarks/masters.py [TASKS [WORKERS]]     tasks per second, the median of five
-python benchmarks/masters.py pending               a million waiting tasks: bytes and seconds
+python -m benchmarks.masters [CALLS]
+
+The executors take turns, so that a busy moment affects all of them. The median of the rounds counts.
 """
 
-from __future__ import annotations
-
 import argparse
-import gc
 import statistics
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import Executor, ProcessPoolExecutor
-from contextlib import ExitStack
-from pathlib import Path
+from functools import partial
 
-import joblib
+import loky
 import pymw
-from loky.process_executor import ProcessPoolExecutor as LokyExecutor
-from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.multicore import MulticoreInterface
 
-ROUNDS = 5
+from benchmarks.tables import print_head, print_row
+
+ROUNDS, WORKERS = 3, 2
 
 
 def null(x: int) -> int:
@@ -29,99 +25,48 @@ def null(x: int) -> int:
     return x
 
 
-def submit(executor: Executor, tasks: int) -> None:
-    """Submit tasks one by one, and wait for their values."""
-    futures = [executor.submit(null, number) for number in range(tasks)]
-    assert [future.result() for future in futures] == list(range(tasks))
+def by_submit(executor: Executor, calls: int) -> list[int]:
+    """Submit calls one by one, and return their values."""
+    futures = [executor.submit(null, number) for number in range(calls)]
+    return [future.result() for future in futures]
 
 
-def map_over(executor: Executor, tasks: int, **options: int) -> None:
+def by_map(executor: Executor, calls: int, **options: int) -> list[int]:
     """Return the values of a map."""
-    assert list(executor.map(null, range(tasks), **options)) == list(range(tasks))
+    return list(executor.map(null, range(calls), **options))
 
 
-def rivals(tasks: int, workers: int, stack: ExitStack) -> Iterator[tuple[str, int, Callable[[int], None]]]:
-    """Return the compared cases: name, number of tasks, and the function that runs them."""
-    many = 10 * tasks
-    ours = stack.enter_context(pymw.Master(MulticoreInterface(workers)))
-    stock = stack.enter_context(ProcessPoolExecutor(workers))
-    loky = stack.enter_context(LokyExecutor(workers))
-    parallel = stack.enter_context(joblib.Parallel(n_jobs=workers))
-    yield "submit  pymw.Master", tasks, lambda n: submit(ours, n)
-    yield "submit  ProcessPoolExecutor", tasks, lambda n: submit(stock, n)
-    yield "submit  loky", tasks, lambda n: submit(loky, n)
-    yield "map     pymw.Master", many, lambda n: map_over(ours, n)
-    yield "map     joblib.Parallel", many, lambda n: parallel(joblib.delayed(null)(i) for i in range(n))
-    yield "map     ProcessPoolExecutor, chunksize=1", tasks, lambda n: map_over(stock, n, chunksize=1)
-    yield "map     ProcessPoolExecutor, chunksize=100", many, lambda n: map_over(stock, n, chunksize=100)
-    yield "map     loky, chunksize=1", tasks, lambda n: map_over(loky, n, chunksize=1)
+def rate(way: Callable[[Executor, int], list[int]], executor: Executor, calls: int) -> float:
+    """Return the calls a second of one round."""
+    began = time.perf_counter()
+    assert way(executor, calls) == list(range(calls))
+    return calls / (time.perf_counter() - began)
 
 
-def throughput(tasks: int, workers: int) -> None:
-    """Print tasks per second; the masters take turns, so that a busy moment affects all of them."""
-    with ExitStack() as stack:
-        runs = list(rivals(tasks, workers, stack))
-        rates: dict[str, list[float]] = {name: [] for name, _, _ in runs}
-        for _, _, run in runs:
-            run(workers)  # starts the processes
-        for _ in range(ROUNDS):
-            for name, number, run in runs:
-                started = time.perf_counter()
-                run(number)
-                rates[name].append(number / (time.perf_counter() - started))
-                print(f"{name:45} {rates[name][-1]:9,.0f} /s", flush=True)
-    print(f"medians of {ROUNDS}:")
-    for name, found in rates.items():
-        print(f"{name:45} {statistics.median(found):9,.0f} /s   ({min(found):,.0f} - {max(found):,.0f})")
-
-
-class Nowhere(Interface):
-    """Never has room."""
-
-    def room(self) -> int:
-        """None."""
-        return 0
-
-    def start(self, tasks: list[Task]) -> None:
-        """Never called."""
-
-    def cancel(self, task: Task) -> None:
-        """Nothing runs."""
-
-    def close(self) -> None:
-        """Nothing is open."""
-
-
-def resident() -> int:
-    """Return the resident memory of this process in bytes."""
-    return int(Path("/proc/self/statm").read_text().split()[1]) * 4096
-
-
-def pending(total: int = 1_000_000, step: int = 100_000) -> None:
-    """Print the memory of waiting tasks, and whether submitting slows down as their number grows."""
-    master = pymw.Master(Nowhere())
-    gc.collect()
-    before = resident()
-    futures: list[object] = []
-    for _ in range(total // step):
-        started = time.perf_counter()
-        futures += [master.submit(null, number) for number in range(step)]
-        print(f"{len(futures):9,} waiting: {step / (time.perf_counter() - started):9,.0f} /s")
-    print(f"{(resident() - before) / total:.0f} bytes a task")
-    started = time.perf_counter()
-    master.shutdown(cancel_futures=True)
-    print(f"cancelled in {time.perf_counter() - started:.1f} s")
+def main() -> None:
+    """Print a row for each way to make calls."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("calls", nargs="?", type=int, default=3000, help="in a round (%(default)s)")
+    calls = parser.parse_args().calls
+    ways = (
+        ("`submit`", by_submit, calls),
+        ("`map`", by_map, calls),
+        ("`map` with `chunksize=100`", partial(by_map, chunksize=100), 10 * calls),
+    )
+    print_head("calls a second", "`pymw.Executor`", "`ProcessPoolExecutor`", "loky")
+    with (
+        pymw.Executor(WORKERS) as ours,
+        loky.ProcessPoolExecutor(WORKERS) as of_loky,
+        ProcessPoolExecutor(WORKERS) as standard,
+    ):
+        # The standard one forks, so it starts its workers before the others have pipes to inherit.
+        for executor in (standard, ours, of_loky):
+            by_submit(executor, calls)
+        for title, way, count in ways:
+            rounds = [[rate(way, each, count) for each in (ours, standard, of_loky)] for _ in range(ROUNDS)]
+            medians = [f"{statistics.median(rates):,.0f}" for rates in zip(*rounds, strict=True)]
+            print_row(f"{count:,} calls by {title}", *medians)
 
 
 if __name__ == "__main__":
-    raw = argparse.RawDescriptionHelpFormatter
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
-    parser.add_argument(
-        "tasks", nargs="?", default="20000", help="tasks, or `pending` to measure waiting ones"
-    )
-    parser.add_argument("workers", nargs="?", type=int, default=2, help="processes (2)")
-    options = parser.parse_args()
-    if options.tasks == "pending":
-        pending()
-    else:
-        throughput(int(options.tasks), options.workers)
+    main()

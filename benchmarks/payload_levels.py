@@ -1,6 +1,6 @@
 """Compares the size of a payload at several settings of zstd: the reason for those in payload.py.
 
-python benchmarks/payload_levels.py RUNTIME      (a runtime folder, or an app version's payload)
+python -m benchmarks.payload_levels RUNTIME      (a runtime folder, or an app version's payload)
 """
 
 import io

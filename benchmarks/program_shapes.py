@@ -1,7 +1,7 @@
 """Compares the processor time of programs of several shapes on pymw.Executor and on loky.
 
-python benchmarks/program_shapes.py
-python benchmarks/program_shapes.py modules iterations --repeat 5
+python -m benchmarks.program_shapes
+python -m benchmarks.program_shapes modules iterations --repeat 5
 
 Each program runs in a new process with two workers, and the times include those of the workers. The *start*
 lasts from creating the executor until both workers have called the function; the *work* is all the rest. The

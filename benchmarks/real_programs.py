@@ -2,7 +2,7 @@
 
 python -m benchmarks.real_programs [PROGRAM ...] [--rounds N] [--without-dask] [--spot-check]
 
-It needs scipy, pandas, scikit-learn, astropy, emcee and numba. The programs are in benchmarks/programs. Each
+It needs the Python that `scripts/libraries benchmarks` makes. The programs are in benchmarks/programs. Each
 pool has two processors, and all must give the same values. For each program the project and its client are
 new, so the first round includes sending Python and the packages. The other figures are the means of the later
 rounds: a median would hide the rounds in which a stay ends.
@@ -15,33 +15,18 @@ import os
 import statistics
 import subprocess
 import sys
-import tempfile
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import NamedTuple
 
-import psutil
-
-from benchmarks.pools import Cluster
+from benchmarks.pools import Cluster, new_bench, processor_seconds
 from benchmarks.programs.harness import PROCESSORS
-from benchmarks.relay import CountedVolunteer, Relay
+from benchmarks.relay import CountedVolunteers, Relay
+from benchmarks.tables import print_head, print_row
 
 FOLDER = Path(__file__).parent / "programs"
 PROGRAMS = sorted(path.stem for path in FOLDER.glob("*.py") if path.stem != "harness")
 WITH_INITIALIZER = {"kd_tree"}  # Dask has none
-
-
-class OneVolunteer(CountedVolunteer):
-    """A client with the processors that the programs use."""
-
-    processors = PROCESSORS
-
-
-class SmallCluster(Cluster):
-    """A worker for each processor."""
-
-    computers, processors = PROCESSORS, 1
 
 
 class Round(NamedTuple):
@@ -78,10 +63,10 @@ def run(program: str, arguments: list[str], rounds: int, count: Count = lambda _
     return measured
 
 
-def on_dask(program: str, rounds: int, folder: Path) -> list[Round]:
+def on_dask(program: str, rounds: int) -> list[Round]:
     """Run a program on a new cluster."""
-    with ExitStack() as running:
-        relay = Relay(SmallCluster(folder, running, False, 0).port, running)
+    with new_bench() as bench:
+        relay = Relay(Cluster(bench, computers=PROCESSORS, processors=1).port, bench.running)
 
         def count(_: int) -> dict[str, float]:
             return {"MB out": relay.requests / 1e6, "MB back": relay.replies / 1e6}
@@ -89,10 +74,10 @@ def on_dask(program: str, rounds: int, folder: Path) -> list[Round]:
         return run(program, ["dask", f"tcp://127.0.0.1:{relay.port}"], rounds, count)
 
 
-def on_volunteer(program: str, rounds: int, folder: Path, spot_check: bool) -> list[Round]:
+def on_volunteer(program: str, rounds: int, spot_check: bool) -> list[Round]:
     """Run a program on a new project."""
-    with ExitStack() as running:
-        pool = OneVolunteer(folder, running, False, 0)
+    with new_bench() as bench:
+        pool = CountedVolunteers(bench, computers=1, processors=PROCESSORS)
 
         def count(process: int) -> dict[str, float]:
             return {
@@ -107,22 +92,23 @@ def on_volunteer(program: str, rounds: int, folder: Path, spot_check: bool) -> l
         return run(program, ["pymw", str(pool.lab), *flags], rounds, count)
 
 
-def processor_seconds(pid: int | None) -> float:
-    """Return those of a process and all its descendants, including those that have ended."""
-    root, seconds = psutil.Process(pid), 0.0
-    for process in (root, *root.children(recursive=True)):
-        with suppress(psutil.Error):
-            times = process.cpu_times()
-            seconds += times.user + times.system + times.children_user + times.children_system
-    return seconds
+def later_mean(measured: list[Round]) -> float:
+    """Return the mean seconds of all rounds but the first."""
+    return statistics.mean(each.seconds for each in measured[1:])
+
+
+def title_of(program: str) -> str:
+    """Return the first sentence of a program's docstring."""
+    source = (FOLDER / f"{program}.py").read_text(encoding="utf-8")
+    return source.removeprefix('"""').partition(".")[0]
 
 
 def report(title: str, measured: list[Round], in_pool: list[Round]) -> None:
     """Print a line about one pool; end if its values differ."""
     first, *later = measured
     seconds = [each.seconds for each in later]
-    mean = statistics.mean(seconds)
-    ratio = mean / statistics.mean(each.seconds for each in in_pool[1:])
+    mean = later_mean(measured)
+    ratio = mean / later_mean(in_pool)
     line = f"  {title:5} {ratio:5.2f} times: {mean:.2f} s ({min(seconds):.2f} to {max(seconds):.2f})"
     line += f", first round {first.seconds:.1f} s"
     for unit in first.amounts:
@@ -146,14 +132,18 @@ def main() -> None:
         parser.error("there must be at least two rounds, of programs that --help names")
     # A volunteer's task gets one thread, too. With more, sums could also have other last digits.
     os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
+    print_head("the program", "a round in Pool", "with PyMW", "PyMW ÷ Pool", "PyMW's first round")
     for program in options.programs or PROGRAMS:
         print(program, flush=True)
         in_pool = run(program, ["pool"], options.rounds)
         report("Pool", in_pool, in_pool)
-        with tempfile.TemporaryDirectory(prefix="pymw-programs-") as folder:
-            if not (options.without_dask or program in WITH_INITIALIZER):
-                report("Dask", on_dask(program, options.rounds, Path(folder)), in_pool)
-            report("PyMW", on_volunteer(program, options.rounds, Path(folder), options.spot_check), in_pool)
+        if not (options.without_dask or program in WITH_INITIALIZER):
+            report("Dask", on_dask(program, options.rounds), in_pool)
+        with_pymw = on_volunteer(program, options.rounds, options.spot_check)
+        report("PyMW", with_pymw, in_pool)
+        theirs, ours = later_mean(in_pool), later_mean(with_pymw)
+        first = f"{with_pymw[0].seconds:.0f} s"
+        print_row(title_of(program), f"{theirs:.1f} s", f"{ours:.1f} s", f"{ours / theirs:.2f}", first)
 
 
 if __name__ == "__main__":

@@ -4,7 +4,7 @@ import socket
 import threading
 from contextlib import ExitStack, suppress
 
-from benchmarks.pools import Volunteers
+from benchmarks.pools import Bench, Volunteers
 
 _ASK = b"POST /pymw/stay "
 
@@ -72,11 +72,9 @@ class Relay:
             target.shutdown(socket.SHUT_WR)
 
 
-class CountedVolunteer(Volunteers):
-    """One client, whose connections go through a Relay."""
+class CountedVolunteers(Volunteers):
+    """Clients whose connections go through a Relay."""
 
-    computers = 1
-
-    def public_port(self, port: int, delay: float) -> int:
-        self.relay = Relay(port, self._running)
+    def public_port(self, bench: Bench, port: int) -> int:
+        self.relay = Relay(port, bench.running)
         return self.relay.port

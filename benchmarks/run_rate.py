@@ -1,6 +1,6 @@
 """Measures the master's own rate in tasks per second: without a run, in a new run, and in a finished one.
 
-python benchmarks/run_rate.py [TASKS] [FOLDER]     (FOLDER: where to make a run; default: the system's)
+python -m benchmarks.run_rate [TASKS] [FOLDER]     (FOLDER: where to make a run; default: the system's)
 
 Threads of this process run the tasks, and share the interpreter's lock with the master. An interface with
 worker processes takes less of its time.

@@ -1,6 +1,6 @@
 """Measures how fast tasks are submitted to a project of the real BOINC server, including staging.
 
-PYMW_BOINC_PROJECT=DIR python benchmarks/server_submission.py [JOBS [BYTES]]     (10000 jobs; arguments of
+PYMW_BOINC_PROJECT=DIR python -m benchmarks.server_submission [JOBS [BYTES]]     (10000 jobs; arguments of
 1000 bytes each)
 
 DIR is a project on this computer that pymw_setup has prepared. Compares one call of create_work for each job,

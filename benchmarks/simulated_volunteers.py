@@ -1,8 +1,8 @@
 """Measures the time to a batch's last value on unreliable computers, and the computing that is wasted.
 
-python benchmarks/simulated_volunteers.py [--seeds 3] [--no-copies]
+python -m benchmarks.simulated_volunteers [--seeds 3] [--no-copies]
 
-The scheduler and its database are real. The clock and the 200 computers are simulated (see
+The scheduler and its database are real. The clock and the 40 computers are simulated (see
 tests/embedded/simulation.py): their speeds differ, 45 % are switched off at times (12 h on, 9 h off on
 average), half suspend while they are used (1.5 h used, 3.2 h free), and 5 % leave for good. The optimum knows
 the future. Waste is all computing that did not go into a result that counted: stopped copies, and progress
@@ -11,17 +11,16 @@ that was lost when a computer was switched off.
 
 import argparse
 import statistics
-import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).parent.parent))
+from benchmarks.tables import print_head, print_row
 from tests.embedded.simulation import HOUR, Simulation, optimum, volunteers
 
-COMPUTERS = 200
+COMPUTERS = 40
 # The number of tasks, their seconds on a typical computer, and the seconds between a computer's requests.
 # Real clients ask more often, which would only cost the simulation more time.
-BATCHES = {"5,000 tasks of 30 min": (5000, HOUR / 2, 300), "400 tasks of 8 h": (400, 8 * HOUR, 900)}
+BATCHES = {"1,000 tasks of 30 min": (1000, HOUR / 2, 300), "80 tasks of 8 h": (80, 8 * HOUR, 900)}
 
 
 def main() -> None:
@@ -29,9 +28,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--seeds", type=int, default=3, help="the number of pools")
+    parser.add_argument("--seeds", type=int, default=1, help="the number of pools")
     parser.add_argument("--no-copies", action="store_true", help="set copy_late_tasks to false")
     options = parser.parse_args()
+    print_head("the tasks", "time to the last value ÷ optimum", "wasted computing")
     for title, (count, seconds, period) in BATCHES.items():
         ratios, wastes = [], []
         for seed in range(options.seeds):
@@ -44,7 +44,7 @@ def main() -> None:
             counts = f"{run.roles['copy']} copies, {run.roles['moved']} moves"
             print(f"  seed {seed}: {ratios[-1]:.2f}, {run.waste:.1%} wasted, {counts}", flush=True)
         ratio, waste = statistics.mean(ratios), statistics.mean(wastes)
-        print(f"{title}: {ratio:.2f} times the optimum, {waste:.1%} wasted")
+        print_row(title, f"{ratio:.2f}", f"{100 * waste:.1f} %")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,8 @@ from pymw_worker.stay import lease, messages, own_heartbeat
 from pymw_worker.stay.messages import Answer, Ask
 from pymw_worker.stay.pacing import Pacer
 from pymw_worker.system.clock import Clock
-from simulated_clients import ABOUT, ARGUMENTS, OUTPUT, RESULT, Plan, ready, report, upload
+
+from benchmarks.simulated_clients import ABOUT, ARGUMENTS, OUTPUT, RESULT, Plan, ready, report, upload
 
 _LATENESS = 2.0  # seconds, at most, by which a client's timers delay its request
 _CLIENT_TIMEOUT = 300.0  # seconds

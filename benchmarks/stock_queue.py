@@ -1,6 +1,6 @@
 """Measures a real BOINC server whose database has a long queue of jobs with layers, and many computers.
 
-PYMW_BOINC_PROJECT=DIR python benchmarks/stock_queue.py [--jobs 1000000] [--computers 10000] [--seconds 120]
+PYMW_BOINC_PROJECT=DIR python -m benchmarks.stock_queue [--jobs 1000000] [--computers 10000] [--seconds 120]
 
 DIR is a disposable project on this computer, with MariaDB and one account, that pymw_setup has prepared and
 started. The jobs stay in it, and take 4 GB; a second run uses them again. They belong to 100 programs.

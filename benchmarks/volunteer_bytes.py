@@ -12,14 +12,12 @@ compare with another release, run it from this folder with that release's Python
 
 import argparse
 import re
-import tempfile
 import time
-from contextlib import ExitStack
-from pathlib import Path
 
 import pymw
 
-from benchmarks.relay import CountedVolunteer
+from benchmarks.pools import new_bench
+from benchmarks.relay import CountedVolunteers
 from tests.support.waiting import wait_for
 
 ROWS = ("idle", "own", "guest")
@@ -28,10 +26,8 @@ AGES = (5, 60, 120, 600, 930)  # seconds of the call, between which the bytes ar
 IDLE_SECONDS = 60
 
 
-class OneProcessor(CountedVolunteer):
-    """A client that makes one call at a time."""
-
-    processors = 1
+class WatchedVolunteer(CountedVolunteers):
+    """A client whose traffic is printed."""
 
     def count(self, title: str, seconds: float) -> None:
         """Print the pace of the next seconds."""
@@ -54,7 +50,7 @@ def long_call() -> None:
     time.sleep(7200)
 
 
-def measure(pool: OneProcessor, row: str) -> None:
+def measure(pool: WatchedVolunteer, row: str) -> None:
     """Measure one row."""
     if row != "own":
         pool.make_ready()
@@ -85,8 +81,8 @@ def main() -> None:
     if not set(rows) <= set(ROWS):
         parser.error(f"the rows are {', '.join(ROWS)}")
     for row in rows:
-        with tempfile.TemporaryDirectory(prefix="pymw-bytes-") as folder, ExitStack() as running:
-            measure(OneProcessor(Path(folder), running, False, 0), row)
+        with new_bench() as bench:
+            measure(WatchedVolunteer(bench, computers=1, processors=1), row)
 
 
 if __name__ == "__main__":

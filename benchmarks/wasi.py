@@ -1,30 +1,26 @@
-"""Compares the wasi runtime with a native Python 3.13: CPU time of six programs, and of a start.
+"""Compares the wasi runtime with conda-forge's Python 3.13: processor time of six programs, with their start.
 
-    python benchmarks/wasi.py [--python PATH] [--rounds N] [--program PATH]
+    python -m benchmarks.wasi [--rounds N]
 
-The goals on x86_64: at most 1.5 times the native Python's time, and a start of at most 60 ms. They take
-turns, and the least time of each counts, because other load on the computer only adds to a time.
+They take turns, and the least time of each counts, because other load on the computer only adds to a time.
 """
 
 import argparse
 import os
 import subprocess
-import tempfile
-import time
-from pathlib import Path
 
-from pymw_packager import wasi
+import pymw_platforms
+from pymw_packager import progress, wasi
+from pymw_packager.interpreters.conda import parts
 from pymw_packager.wasi import facts
-from rich.console import Console
-from rich.table import Table
 
-MOST_TIMES, MOST_MILLISECONDS = 1.5, 60
+from benchmarks.tables import print_head, print_row
 
 PROGRAMS = {
-    "calls": """
+    "function calls": """
         def fib(n): return n if n < 2 else fib(n - 1) + fib(n - 2)
         fib(30)""",
-    "objects": """
+    "small objects": """
         class Record:
             def __init__(self, a, b): self.a, self.b, self.next = a, b, None
             def step(self, i): self.a = (self.a + self.b * i) & 1023; return self.a
@@ -32,7 +28,7 @@ PROGRAMS = {
         for i in range(1_500_000):
             record = Record(i, head.a); record.next = head
             head.a = record.step(i) + len((record.a, i))""",
-    "floats": """
+    "arithmetic with floats": """
         bodies = [[0., 0, 0, 0, 0, 0, 39.5], [4.8, -1.2, -.1, .6, 2.8, -.02, .04]]
         bodies.append([8.3, 4.1, -.4, -1, 1.8, .01, .01])
         pairs = [(a, b) for i, a in enumerate(bodies) for b in bodies[i + 1:]]
@@ -43,16 +39,16 @@ PROGRAMS = {
                 a[3] -= dx * b[6] * m; a[4] -= dy * b[6] * m; a[5] -= dz * b[6] * m
                 b[3] += dx * a[6] * m; b[4] += dy * a[6] * m; b[5] += dz * a[6] * m
             for a in bodies: a[0] += .001 * a[3]; a[1] += .001 * a[4]; a[2] += .001 * a[5]""",
-    "random": """
+    "random numbers": """
         import math, random
         r = random.Random(5)
         sum(math.sin(r.random()) * math.exp(-r.gauss(0, 1) ** 2) > .3 for _ in range(1_500_000))""",
-    "words": """
+    "strings and dictionaries": """
         import json, re
         counts = {}
         for i in range(1_000_000): word = "w%d" % (i * 7919 % 5003); counts[word] = counts.get(word, 0) + 1
         for _ in range(40): json.loads(json.dumps(counts)); re.findall("w[0-9]*7", " ".join(counts))""",
-    "lists": """
+    "sorting lists": """
         for _ in range(12):
             numbers = [i * 7919 % 1000003 for i in range(200_000)]
             numbers.sort()
@@ -60,46 +56,38 @@ PROGRAMS = {
 }
 
 
-def seconds(command: list[str]) -> tuple[float, float]:
-    """Return the CPU time and the duration of a command."""
-    before, began = os.times(), time.perf_counter()
+def processor_seconds(command: list[str]) -> float:
+    """Run a command on one thread, and return its processor time."""
+    variables = {**os.environ, "OPENBLAS_NUM_THREADS": "1", "PYTHONHASHSEED": "0"}
     # The runtime ends when its stdin does.
-    with subprocess.Popen(command, stdin=subprocess.PIPE) as process:
-        if process.wait() != 0:
-            raise SystemExit(f"{command[0]} failed")
-    after = os.times()
-    cpu = after.children_user + after.children_system - before.children_user - before.children_system
-    return cpu, time.perf_counter() - began
+    with subprocess.Popen(command, stdin=subprocess.PIPE, env=variables) as process:
+        _, status, usage = os.wait4(process.pid, 0)
+    if status:
+        raise SystemExit(f"{command[0]} has failed")
+    return usage.ru_utime + usage.ru_stime
+
+
+def runtime(*packages: str) -> list[str]:
+    """Return the command of the runtime with these packages, which is built if the cache lacks it."""
+    program = wasi.program(None, progress.for_stderr(), packages)
+    return [str(program), "--library", str(program.with_name(facts.LIBRARY)), "--env", "PYTHONHASHSEED=0"]
 
 
 def main() -> None:
-    """Measure, and print a table."""
-    parser = argparse.ArgumentParser(
-        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
-    )
-    parser.add_argument("--python", default="python3.13", help="a native Python 3.13")
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument(
-        "--program", type=Path, help="the runtime's program (default: from the cache, or built)"
-    )
-    options = parser.parse_args()
-    program = options.program or Path(wasi.program())
-    table = Table("", "native, s", "wasi, s", "times", title="CPU time, the least of each")
-    with tempfile.TemporaryDirectory() as folder:
-        common = ["--library", str(program.with_name(facts.LIBRARY)), "--folder", f"/task={folder}"]
-        runtime = [str(program), *common, "--env", "PYTHONHASHSEED=0", "--"]
-        for name, source in PROGRAMS.items():
-            text = "if 1:" + source
-            turns = [
-                (seconds([options.python, "-c", text])[0], seconds([*runtime, "-c", text])[0])
-                for _ in range(options.rounds)
-            ]
-            native, ours = (min(column) for column in zip(*turns, strict=True))
-            verdict = "" if ours / native <= MOST_TIMES else f" (more than {MOST_TIMES})"
-            table.add_row(name, f"{native:.2f}", f"{ours:.2f}", f"{ours / native:.2f}{verdict}")
-        start = min(seconds([*runtime, "-c", ""])[1] for _ in range(5 * options.rounds)) * 1000
-    Console().print(table)
-    print(f"start: {start:.0f} ms; the goal is at most {MOST_MILLISECONDS}")
+    """Print a row for each program."""
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--rounds", type=int, default=2)
+    rounds = parser.parse_args().rounds
+    platform = pymw_platforms.this_host()
+    assert platform is not None, "BOINC has no name for this host"
+    native_python = parts.python(platform, "3.13", print).folder / platform.python
+    pythons = [str(native_python)], [*runtime(), "--"]
+    print_head("plain Python", "native", "wasi", "wasi ÷ native")
+    for name, source in PROGRAMS.items():
+        commands = [[*python, "-c", "if 1:" + source] for python in pythons]
+        turns = [list(map(processor_seconds, commands)) for _ in range(rounds)]
+        native, ours = (min(column) for column in zip(*turns, strict=True))
+        print_row(name, f"{native:.2f} s", f"{ours:.2f} s", f"{ours / native:.1f}")
 
 
 if __name__ == "__main__":

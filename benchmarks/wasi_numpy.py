@@ -1,9 +1,9 @@
 """Compares numpy in the wasi runtime with this Python: CPU time of six programs, on one thread.
 
-    python benchmarks/wasi_numpy.py [PROGRAM...]
+    python -m benchmarks.wasi_numpy
 
-The first run builds the runtime with numpy, which takes many minutes. Each program runs several times without
-work, for the start and the import, and with it; the difference between the least times counts.
+The first run builds the runtime with numpy, which takes many minutes. Each program runs twice, and the
+lesser time counts. The time of the start and the import is subtracted.
 """
 
 import sys
@@ -82,43 +82,37 @@ def quantiles(rounds: int) -> float:
 
 
 PROGRAMS: dict[str, Callable[[int], float]] = {
-    function.__name__: function for function in (heat, springs, option, spectrum, regression, quantiles)
+    "sums of large arrays": heat,
+    "many small arrays": springs,
+    "random numbers": option,
+    "Fourier transforms": spectrum,
+    "linear algebra": regression,
+    "sorting": quantiles,
 }
+ROUNDS = 5
 
 
-def cpu_seconds(command: list[str]) -> float:
-    """Run a command and return the CPU time of its process."""
-    import os  # noqa: PLC0415 - the runtime needs none of this
-    import subprocess  # noqa: PLC0415
+def compare() -> None:
+    """Print a row for each program."""
+    # The runtime runs this file too, and has neither module.
+    from benchmarks.tables import print_head, print_row  # noqa: PLC0415
+    from benchmarks.wasi import processor_seconds, runtime  # noqa: PLC0415
 
-    environment = {**os.environ, "OPENBLAS_NUM_THREADS": "1", "PYTHONHASHSEED": "0"}
-    # The runtime ends when its standard input does.
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, env=environment)
-    _, status, usage = os.wait4(process.pid, 0)
-    if status:
-        raise SystemExit(f"{' '.join(command)} failed")
-    return usage.ru_utime + usage.ru_stime
+    def least(python: list[str], name: str, rounds: int) -> float:
+        return min(processor_seconds([*python, name, str(rounds)]) for _ in range(2))
 
-
-def compare(names: list[str]) -> None:
-    """Print both times of each program."""
-    from pymw_packager import progress, wasi  # noqa: PLC0415
-    from pymw_packager.wasi import facts  # noqa: PLC0415
-
-    task = wasi.program(None, progress.for_stderr(), ("numpy",))
-    library = task.with_name(facts.LIBRARY)
-    guest = [str(task), "--library", str(library), "--read", f"program={__file__}", "--", "/in/program"]
-    print("program      this Python   wasi   times")
-    for name in names or PROGRAMS:
-        seconds = []
-        for python in ([sys.executable, __file__], guest):
-            idle = min(cpu_seconds([*python, "run", name, "0"]) for _ in range(3))
-            seconds.append(min(cpu_seconds([*python, "run", name, "5"]) for _ in range(5)) - idle)
-        print(f"{name:12} {seconds[0]:9.2f} s {seconds[1]:6.2f} s {seconds[1] / seconds[0]:6.1f}", flush=True)
+    host = [sys.executable, __file__]
+    guest = [*runtime("numpy"), "--read", f"program={__file__}", "--", "/in/program"]
+    host_start, guest_start = least(host, "sorting", 0), least(guest, "sorting", 0)
+    print_head("numpy", "native", "wasi", "wasi ÷ native")
+    for name in PROGRAMS:
+        native = least(host, name, ROUNDS) - host_start
+        ours = least(guest, name, ROUNDS) - guest_start
+        print_row(name, f"{native:.2f} s", f"{ours:.2f} s", f"{ours / native:.1f}")
 
 
 if __name__ == "__main__":
-    if sys.argv[1:2] == ["run"]:
-        PROGRAMS[sys.argv[2]](int(sys.argv[3]))
+    if sys.argv[1:]:
+        PROGRAMS[sys.argv[1]](int(sys.argv[2]))
     else:
-        compare(sys.argv[1:])
+        compare()

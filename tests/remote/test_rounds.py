@@ -225,6 +225,18 @@ def test_arrays_that_are_used_in_turn_stay_once_one_has_come_back(count, is_shar
     assert len(project.files) <= count + 1
 
 
+@pytest.mark.parametrize(
+    ("is_embedded", "megabytes", "calls", "is_kept"),
+    [(True, 8, 1, False), (True, 8, 2, True), (True, 1, 1, True), (False, 8, 1, True)],
+)
+def test_no_first_call_waits_for_a_client_because_of_a_guess(is_embedded, megabytes, calls, is_kept):
+    project = Project()
+    project.is_embedded = is_embedded
+    file = file_of(1, megabytes << 20, is_shared=False)
+    file.blobs[0].calls = calls
+    assert bool(StagedBlobs(project).stage(file, "batch_1", "").lifetime) == is_kept
+
+
 def test_volunteers_keep_data_longer_that_a_program_keeps_using(monkeypatch):
     staged, lifetimes = StagedBlobs(Project()), []
     for now in (0, 800, 1000, 80_000, 10**7):

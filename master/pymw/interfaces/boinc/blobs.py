@@ -21,6 +21,8 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from pymw_worker.stay import messages
+
 from pymw.boinc.protocol.backend import Backend, batch_of
 from pymw.boinc.protocol.jobs import STICKY_SECONDS
 from pymw.files import publishing
@@ -106,13 +108,23 @@ class StagedBlobs:
             publishing.refuse_own_keys(blob.data, what)
         name = self._backend.stage_blobs(b"".join(file.pieces(compress=True)), batch_of(job))
         self.has_new = True
-        # Nothing is known at the first call, but most programs give the same array to all of them.
-        is_shared = file.is_shared or job == self._first_job
+        is_shared = self._seems_shared(file, job)
         if file.name in self._released:
             is_shared = True
             self._note_cycle(self._staged_bytes - self._released.pop(file.name))
         self._staged_bytes += file.size
         return _File(name, batch_of(job), file.size, is_shared, time.monotonic())
+
+    def _seems_shared(self, file: BlobFile, job: str) -> bool:
+        """Return whether later jobs are likely to need a file that has just been staged."""
+        # Further calls may have been submitted during the staging.
+        if file.is_shared or all(blob.is_shared for blob in file.blobs):
+            return True
+        # A worker that stays leaves a large shared file to its client, so a wrong guess would cost seconds.
+        if self._backend.is_embedded and file.size > messages.MOST_FILES:
+            return False
+        # Nothing is known at the first call, but most programs give the same array to all of them.
+        return job == self._first_job
 
     def _note_cycle(self, nbytes: int) -> None:
         if self._backend.is_embedded or nbytes <= _BYTES_MORE:  # on a stock server, nothing gives way

@@ -8,7 +8,10 @@ from contextlib import suppress
 from functools import partial
 
 import pymw
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Input, Project, Workunit
+from pymw_server.embedded.records import input_files
+from pymw_worker.formats import container
 
 from tests.embedded.books import guests_done
 from tests.embedded.conftest import Lab
@@ -61,6 +64,19 @@ def test_calls_with_their_own_large_arguments_run_in_a_stay(lab: Lab) -> None:
         guests = guests_done(lab.project)
     assert values == [checksum(data) for data in arguments]
     assert len(guests) >= 3
+
+
+def test_files_with_blobs_have_equal_names_only_for_equal_bytes(project: Project) -> None:
+    chance, layout = random.Random(1), Layout(project.folder)
+    names: dict[bytes, str] = {}
+    for _ in range(20):
+        members = {"blob": bytes([chance.randrange(3)]) * 100}
+        packed = container.pack("bundle", {}, members, compress=chance.random() < 0.5)
+        data = packed[:-1] + chance.choice([b"a", b"b"])  # other bytes behind the same manifest
+        staged = input_files.store(layout, data, input_files.BLOBS)
+        assert input_files.is_intact(layout, staged)
+        assert names.setdefault(data, staged.name) == staged.name
+    assert len(set(names.values())) == len(names)
 
 
 def test_a_released_file_stays_while_an_unfinished_workunit_of_any_program_names_it(project: Project) -> None:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import hashlib
 import re
 import shutil
 import sqlite3
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -15,6 +17,8 @@ from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw_packager import hashing
+from pymw_worker.errors import FormatError
+from pymw_worker.formats import bundle, container
 
 from pymw_server.embedded.layout import Layout
 
@@ -72,12 +76,24 @@ def store(layout: Layout, data: bytes | Path, kind: str, reserve: float = 0) -> 
     if not re.fullmatch(r"[a-z][a-z_]{0,31}", kind):
         raise ProjectError(f"{kind!r} is not a kind of file: it has at most 32 lower-case letters and _")
     with files.error_context(layout.folder, "staged"):
-        nbytes, md5, sha256 = hashing.hashes(data)
-        staged = Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
+        staged = _described(data, kind)
         if not is_intact(layout, staged):
-            layout.require_room(nbytes, reserve)
+            layout.require_room(staged.nbytes, reserve)
             files.write(layout.download(staged.name), hashing.pieces(data))
     return staged
+
+
+def _described(data: bytes | Path, kind: str) -> Staged:
+    """Return the name, the size and the MD5 that a file has when it is staged. Raises OSError."""
+    if kind == BLOBS and isinstance(data, bytes):
+        with suppress(FormatError):  # Project.stage takes any bytes
+            # The manifest has the SHA-256 of each blob already. The MD5 tells compressed forms apart.
+            manifest_digest = container.read(data, bundle.KIND).digest
+            md5 = hashlib.md5(data, usedforsecurity=False).hexdigest()
+            sha256 = hashing.sha256(f"{manifest_digest} {md5}".encode())
+            return Staged(f"{kind}_{sha256[:_DIGITS]}", len(data), md5)
+    nbytes, md5, sha256 = hashing.hashes(data)
+    return Staged(f"{kind}_{sha256[:_DIGITS]}", nbytes, md5)
 
 
 def is_intact(layout: Layout, staged: Staged) -> bool:

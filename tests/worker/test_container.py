@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import random
+import struct
 import tracemalloc
 import zlib
 from collections.abc import Callable
@@ -133,3 +134,9 @@ def test_a_header_does_not_make_photos_worth_compressing() -> None:
     photos = random.Random(1).randbytes(2_000_000)
     assert len(container.pack("arguments", {}, {"a": bytes(1500) + photos}, compress=True)) > 2_001_500
     assert len(container.pack("arguments", {}, {"a": bytes(500_000) + photos}, compress=True)) < 2_100_000
+
+
+def test_measured_numbers_are_not_worth_compressing() -> None:
+    chance = random.Random(1)
+    numbers = b"".join(struct.pack("d", chance.random()) for _ in range(140_000))
+    assert container.deflated(numbers) is None

@@ -16,6 +16,8 @@ from pymw_worker.system import durable
 _CHUNK = 1 << 16
 _LARGE_SAMPLED, _SAMPLES, _SAMPLE = 1 << 20, 16, 1 << 12
 _LARGE_CHUNK = 1 << 22
+# Measured numbers shrink by a twentieth, which takes the program longer than sending it takes a slow line.
+_WORTH_COMPRESSING = 0.85
 
 
 class Container(object):
@@ -211,13 +213,18 @@ def deflated(data):
         import zlib
     except ImportError:  # some builds of Python lack zlib
         return None
-    if len(data) > _LARGE_SAMPLED:  # compressing photos and archives takes long, and saves nothing
-        starts = range(0, len(data), len(data) // _SAMPLES)
-        sample = data[:0].join([data[start : start + _SAMPLE] for start in starts])
-        # The first piece has the header, which shrinks whatever follows it.
-        if len(zlib.compress(sample, 1)) >= len(sample) - _SAMPLE // 2:
-            return None
+    if len(data) > _LARGE_SAMPLED and not is_worth_compressing(data):
+        return None
     return zlib.compress(data, 6)  # level 9 takes 12 times as long for numbers, and saves a thousandth
+
+
+def is_worth_compressing(data):
+    """Return whether a sample of large data shrinks clearly. Raises ImportError without zlib."""
+    import zlib
+
+    starts = range(0, len(data), max(_SAMPLE, len(data) // _SAMPLES))
+    sample = data[:0].join([data[start : start + _SAMPLE] for start in starts])
+    return len(zlib.compress(sample, 1)) <= _WORTH_COMPRESSING * len(sample)
 
 
 def _decoded(stream, member, label):

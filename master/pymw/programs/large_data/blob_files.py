@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
-from pymw_worker.formats import bundle, manifest
+from pymw_worker.formats import bundle, container, manifest
 from pymw_worker.task_process import blobs as reader
 
 from pymw.programs.code_bundle import CodeBundle
@@ -24,9 +24,6 @@ from pymw.programs.large_data.blobs import Blob
 from pymw.programs.large_data.stored_data import LEAST
 
 _MAX_SEPARATE = 3  # blobs of one origin that have a file to themselves
-_SAMPLES, _SAMPLE = 16, 1 << 12  # pieces by which a blob's compression is tried, and the bytes of each
-# Measured numbers shrink by a twentieth, which takes the program longer than sending it takes a slow line.
-_WORTH_COMPRESSING = 0.85
 _LEVEL = 1  # for numbers, level 6 takes five times as long, and saves a few hundredths
 
 
@@ -65,9 +62,7 @@ class BlobFile(NamedTuple):
 
 def _compressed(data: bytes) -> bytes:
     """Return data in the encoding zlib, or the same object if that saves too little."""
-    step = max(_SAMPLE, len(data) // _SAMPLES)
-    sample = b"".join(data[start : start + _SAMPLE] for start in range(0, len(data), step))
-    if len(zlib.compress(sample, _LEVEL)) > _WORTH_COMPRESSING * len(sample):
+    if not container.is_worth_compressing(data):
         return data
     return min(data, zlib.compress(data, _LEVEL), key=len)
 

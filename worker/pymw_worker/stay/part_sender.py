@@ -10,6 +10,8 @@ from pymw_worker.stay import messages
 # Seconds after which a job sends its pieces without pauses. Most jobs end sooner, and their large values
 # should not travel twice.
 _LONG = 15.0
+# Bytes that can travel before that. A larger value waits, because packing it would mostly be wasted.
+_LARGEST_EARLY = int(_LONG / messages.BEAT) * messages.PIECE
 _REFUSED_PAUSE = 30.0  # seconds, as when the project's disk is full
 
 
@@ -27,7 +29,7 @@ class PartSender(object):
 
     def is_urgent(self):
         """Return whether the next heartbeat should follow at once."""
-        return self._is_behind and self._clock.now() > self._began + _LONG
+        return self._is_behind and self._is_long()
 
     def fill(self, ask, journal):
         """Put the next piece into a heartbeat's Ask, given the job's JournalReader or None."""
@@ -38,7 +40,8 @@ class PartSender(object):
         if journal is None or self._clock.now() < self._paused_until:
             return
         if self._piece is None:
-            self._begin(journal.next_part(self._delivered))
+            largest = None if self._is_long() else _LARGEST_EARLY
+            self._begin(journal.next_part(self._delivered, largest))
         if self._piece is not None:
             offset = self._piece.offset
             self._piece.data = self._bytes[offset : offset + messages.PIECE]
@@ -57,6 +60,9 @@ class PartSender(object):
         self._piece.offset = answer.received
         if answer.received >= self._piece.size:
             self._piece = self._bytes = None
+
+    def _is_long(self):
+        return self._clock.now() > self._began + _LONG
 
     def _begin(self, part):
         if part is not None:

@@ -107,7 +107,7 @@ class JournalReader(object):
         end = None
         stream = durable.open_plain(self._files.journal)
         try:
-            for position, record in self._records(stream):
+            for position, record in self._records(stream, self._limit):
                 if _needs_check(self._files.state, position, record):
                     end = position + 1
         finally:
@@ -115,10 +115,14 @@ class JournalReader(object):
         if end is not None and not self._check(end):
             workspace.remove(self._files.checkpoint)  # it may have these failures too
 
-    def next_part(self, delivered):
-        """Return a Part with the next finished calls, except the job's first `delivered`; None if none is."""
+    def next_part(self, delivered, largest):
+        """Return a Part with the next finished calls, except the job's first `delivered`; None if none is.
+
+        It ends before a value with more than `largest` bytes, unless that is None.
+        """
+        limit = min(self._limit, largest or self._limit)
         try:
-            records, end = self._read(delivered)
+            records, end = self._read(delivered, limit)
             if not records or not self._may_leave(records):
                 return None
             part = parts.Part(self._position, records, self._log(len(records)))
@@ -128,12 +132,12 @@ class JournalReader(object):
         self._position += len(records)
         return part
 
-    def _read(self, delivered):
+    def _read(self, delivered, limit):
         """Skip the calls that the project has; return the next records, and the offset after them."""
         records, end = [], self._offset
         stream = durable.open_plain(self._files.journal)
         try:
-            for _, record in self._records(stream):
+            for _, record in self._records(stream, limit):
                 end = stream.tell()
                 if self._position < delivered:
                     self._offset = end
@@ -146,9 +150,9 @@ class JournalReader(object):
             stream.close()
         return records, end
 
-    def _records(self, stream):
+    def _records(self, stream, limit):
         stream.seek(self._offset)
-        return journal.records(stream, self._position, self._limit)
+        return journal.records(stream, self._position, limit)
 
     def _may_leave(self, records):
         """Return False for records with a failure, until the computer has passed a check after it."""

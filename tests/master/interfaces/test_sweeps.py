@@ -203,6 +203,28 @@ def test_calls_that_keep_arriving_are_not_spread_into_tiny_jobs():
     assert [len(job.calls) for job in project.queue] == [100] * 9
 
 
+def test_the_last_of_calls_that_arrive_in_portions_go_to_all_processors():
+    project = Project(8, cost=3.0)
+    project.last_value([0.01] * 100)
+    for calls in (240, 400):
+        project.submit([0.01] * calls)
+        project.make_jobs(project.group.first_calls)
+    assert [len(job.calls) for job in project.queue] == [30] * 8 + [50] * 8
+
+
+def test_the_rest_of_a_wave_is_dealt_again_if_its_calls_turn_out_much_longer():
+    project = Project(8, cost=0.02)
+    sizes = project.group.sizes
+    sizes.note(1, seconds=1.1, call_seconds=0.1, size=100)
+    project.submit([1.0] * 160)
+    calls = project.group.next(project.limits).tasks
+    assert len(calls) == 20
+    for call in calls:
+        project.table.remove(call)
+    sizes.note(4, seconds=4.5, call_seconds=4.0, size=100)
+    assert len(project.group.next(project.limits).tasks) == 9
+
+
 @pytest.mark.soak
 @pytest.mark.parametrize("seed", range(rounds(20, 500)))
 def test_a_run_replaces_no_job_while_the_measurements_stay_the_same(seed):

@@ -247,6 +247,7 @@ class Group:
         self._has_begun = False
         self._has_new_calls = False  # since the last wave
         self._wave = Wave(1, deque())
+        self._wave_pace = 0.0  # the seconds of a call, as they were known when that wave was planned
         self._of_calls = bundle
         self._of_jobs: CodeBundle | None = None
 
@@ -287,6 +288,7 @@ class Group:
         while waiting:
             if self._needs_wave(limits):
                 self._wave = self.wave(waiting, len(waiting), limits)
+                self._wave_pace = self.sizes.pace.seconds
                 self._has_new_calls = False
             hand = [(call, waiting[call]) for call in self._wave.hands.popleft() if call in waiting]
             if hand:  # unless all were cancelled
@@ -297,7 +299,13 @@ class Group:
         """Return whether the last wave has no job left, or its jobs have turned out too long."""
         if not self._wave.hands:
             return True
-        return bool(self.sizes.pace.seconds) and len(self._wave.hands[0]) > self.sizes.largest(limits)
+        if not self.sizes.pace.seconds:
+            return False
+        most = self.sizes.largest(limits)
+        if 0 < 2 * self._wave_pace < self.sizes.pace.seconds:
+            # Twice the best size, because that halves during any wave.
+            most = min(most, 2 * self.size(limits, len(self.lane.waiting)))
+        return len(self._wave.hands[0]) > most
 
     def wave(self, in_line: Mapping[Task, float], calls: int, limits: Limits) -> Wave:
         """Return the wave for the first calls in line.
@@ -316,8 +324,11 @@ class Group:
             return Wave(planned, deque([first.tasks]))
         unlimited = takewhile(lambda call: in_line[call] == math.inf, in_line)
         taken = list(islice(unlimited, size * limits.processors))
-        # The last calls go to all processors. But while calls keep arriving, that would make tiny jobs.
-        jobs = math.ceil(len(taken) / size) if self._has_new_calls else min(len(taken), limits.processors)
+        # The last calls go to all processors. But while calls keep arriving, that must not make tiny jobs.
+        jobs = min(len(taken), limits.processors)
+        full_jobs = math.ceil(len(taken) / size)
+        if self._has_new_calls and 2 * full_jobs <= jobs:
+            jobs = full_jobs
         if self.runs_whole and (early := self._early_calls(calls)) > jobs:
             del taken[early:]
         return Wave(planned, deque(hand[:planned] for hand in deal(taken, jobs)))

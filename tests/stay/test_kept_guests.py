@@ -93,6 +93,17 @@ def test_a_kept_process_reaches_only_its_own_files_and_cannot_change_its_inputs(
     assert (jobs, found) == (2, ([True] * len(beyond), [True], "ours"))
 
 
+def test_a_process_that_leaves_a_damaged_value_serves_no_further_job(carrier):
+    damage = (
+        "from pymw_worker.formats import container; pack = container.pack;"
+        "container.pack = lambda *args: pack(*args)[:-1] + b'?'"
+    )
+    carrier.begin()
+    ending = carrier.ending_of(job_of(carrier.remote, f"exec({damage!r}, {{}})"))
+    assert "left a damaged outcome" in ending.stderr
+    assert call(carrier)[1] == 1
+
+
 def test_each_job_has_its_own_data_files(carrier):
     look = "{name: open(name).read() for name in os.listdir() if name in 'ab'}"
     carrier.begin()

@@ -108,7 +108,7 @@ class KeptRunner(PythonProcess):
             return False
         try:
             workspace.remove_links_in(folder.path)
-            status = outcome.read(self._files.path(names.OUTCOME)).status
+            status = outcome.read_head(self._files.path(names.OUTCOME)).status  # `settle` checks the rest
         except (EnvironmentError, FormatError):
             return False
         # After any other outcome, the function may be half loaded, or the memory exhausted.

@@ -591,6 +591,9 @@ class Supervisor(object):
         if self._slot.has_client:
             self._postpone(status)
         ending = self._settle(self._runner.settle(status, stderr[0]))
+        if ending == outcome.DIED and self._is_paused:  # it has left a damaged value
+            self._runner.kill(self._tree, 0)
+            self._is_paused = False
         # The value of a job with several calls holds their exceptions, too.
         if ending != outcome.VALUE or os.path.exists(self._workspace.path(names.TRACEBACK)):
             self._suspect_python(ending)

@@ -33,8 +33,7 @@ COMMANDS = {
     "copies": "simulated_volunteers",
     "first-minute": "first_minute --without-windows",
     "downloads": "payload_sizes",
-    "programs": "real_programs --rounds 4 --without-dask"
-    " cross_val_score emcee_astropy numba_kernel k_means new_weights",
+    "programs": "real_programs --rounds 4 --without-dask cross_val_score emcee_astropy new_weights",
     "submits": "cliffs --medians *submit* apply_async*",
     "maps": "cliffs --medians map* Pool* joblib*",
     "wasi-numpy": "wasi_numpy",  # quick only when the cache has its runtime

@@ -56,7 +56,7 @@ class Cell(NamedTuple):
 
     @property
     def function(self) -> Callable[..., bytes]:
-        """What a loop of submits calls."""
+        """The function that a loop of submits calls."""
         return fit_and_work if self.fits else work
 
     @property

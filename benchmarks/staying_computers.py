@@ -37,7 +37,7 @@ _CLOCK = Clock()
 
 @dataclass
 class Traffic:
-    """What all computers have done.
+    """The totals of all computers.
 
     Attributes:
         requests: Their number, by route.

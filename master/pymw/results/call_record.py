@@ -19,11 +19,11 @@ from pymw.tasks.findings import Findings
 
 
 class CallLog(NamedTuple):
-    """What a worker says about a call besides its outcome.
+    """A worker's account of a call, besides its outcome.
 
     Attributes:
         facts: As the worker states them.
-        stdout, stderr: What the call has printed.
+        stdout, stderr: The call's printed output.
         findings: How it differs from its program, and what it has done to files.
         reports: The records of pymw_worker.report.
     """

@@ -9,11 +9,9 @@ from pathlib import Path
 
 import hypothesis
 import pytest
-from hypothesis.internal.conjecture import providers
 from pymw_packager import locks
 
 from tests.support import signals
-from tests.support.soak import SOAKING
 
 pytest_plugins = [
     "tests.support.fixtures",
@@ -40,10 +38,6 @@ sys.dont_write_bytecode = False
 # An example takes as long as the machine lets it; limits.py ends a test that hangs.
 hypothesis.settings.register_profile("pymw", deadline=None)
 hypothesis.settings.load_profile("pymw")
-if not SOAKING:
-    # Hypothesis draws from the constants of all our modules that a process has imported. Reading them takes
-    # each process seconds, and a seeded test's examples would depend on the files that ran before it.
-    providers.is_local_module_file = lambda _: False
 
 # Cron, nohup and a script's `make test &` start pytest with signals ignored, and what tests start would
 # ignore them, too.

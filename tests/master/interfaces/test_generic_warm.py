@@ -55,3 +55,8 @@ def test_a_fork_may_crash_or_prepare_the_import_too_late(probe):
         assert not master.submit(probe, threads="3").result(SOON)[0]
         with pytest.raises(pymw.WorkerDied, match="exit status 75"):
             master.submit(probe, status=75).result(SOON)
+
+
+def test_a_call_with_effects_is_no_fork_because_that_may_run_twice(probe):
+    with pymw.Master("generic", network=True) as master:
+        assert not any(master.submit(probe).result(SOON)[0] for _ in range(3))

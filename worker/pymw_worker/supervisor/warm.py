@@ -118,6 +118,8 @@ class WarmStarter(object):
     def _key_of(self, paths, variables, python):
         """Return a value that is equal for tasks that may share a warm process; None if there can be none."""
         bundle_path, arguments_path, slot = paths[:3]
+        if arguments.ask_for_network(arguments_path):
+            return None  # a fork may have to run again in a new process, which would repeat its effects
         try:
             code = _code_of(bundle.read(bundle_path))
         except FormatError:
@@ -126,7 +128,7 @@ class WarmStarter(object):
             return code, python, slot, [variables.get(name) for name in _READ_AT_START]
         outside = [_place_of(path) for path in paths[1:] if not self._is_in_room(path)]
         scratch = os.lstat(os.path.join(slot, names.SCRATCH)).st_ino
-        return code, python, outside, scratch, arguments.ask_for_network(arguments_path)
+        return code, python, outside, scratch
 
     def _may_read(self, bundle_path):
         """Return False if the warm process's sandbox hides this bundle, which the client has downloaded."""

@@ -24,7 +24,8 @@ def counted(native: Application) -> Path:
     (home / "bin").mkdir()
     shutil.copy2(Path(sys.executable).resolve(), home / "bin" / "python3")
     (home / "pyvenv.cfg").write_text(f"home = {Path(sys.executable).resolve().parent}\n")
-    (packages / "sitecustomize.py").write_text(f"open({str(log)!r}, 'a').write('start\\n')\n")
+    (packages / "count.pth").write_text("import count_start\n")  # Debian's own sitecustomize would hide ours
+    (packages / "count_start.py").write_text(f"open({str(log)!r}, 'a').write('start\\n')\n")
     native.path = [home / "bin"]
     return log
 

@@ -189,7 +189,12 @@ def test_the_application_s_limits_hold_for_real_pythons(application: Application
 def test_the_probe_and_the_start_work_in_old_and_new_pythons(
     application: Application, real: FindReal, version: tuple[int, int]
 ) -> None:
-    application.path = [real(version).parent]
+    # On a Mac, /usr/bin/python3 is an installer, but Debian has its Python there.
+    folder = application.root / "bin"
+    folder.mkdir()
+    starter = folder / f"python{version[0]}"
+    starter.symlink_to(real(version).resolve())
+    application.path = [folder]
     application.settings = {"modules": ("zlib", "ctypes", "sqlite3")}
     application.configure()
     done = application.run("--python", "{}.{}".format(*version), "a b")

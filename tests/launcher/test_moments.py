@@ -41,7 +41,8 @@ def own(native: Application) -> Path:
 def test_the_only_python_is_probed_again_after_it_was_slow_once(native: Application, own: Path) -> None:
     slow = native.root / "slow"
     slow.touch()
-    (own / "sitecustomize.py").write_text(
+    (own / "slow.pth").write_text("import slow_once\n")
+    (own / "slow_once.py").write_text(
         f"import os, time\nif os.path.exists({str(slow)!r}):\n"
         f"    os.remove({str(slow)!r})\n    time.sleep(600)\n"
     )

@@ -2,6 +2,7 @@
 
 import re
 import sys
+import sysconfig
 from pathlib import Path
 
 import pymw_platforms
@@ -74,7 +75,7 @@ def test_the_same_inputs_make_the_same_bytes_wherever_they_are_made(
     assert contents(again.folder) == contents(windows_runtime.folder)
     packed = next(windows_runtime.folder.glob("python3*.zip")).read_bytes()
     assert str(Path(library.__file__).parents[3]).encode() not in packed
-    assert sys.base_prefix.encode() not in packed
+    assert sysconfig.get_path("stdlib").encode() not in packed
 
 
 def test_what_no_wheel_brings_is_one_sentence_and_leaves_nothing(tmp_path: Path) -> None:

@@ -222,7 +222,7 @@ def test_the_promise_says_when_more_calls_may_come_and_is_said_again(night):
     assert night.said("If the program has no more") == 1 and night.open_calls() == [1, 2, 3]
 
 
-@pytest.mark.parametrize("mistake", ["typo", "next(values) / 0", *more("master.map(square, 5)")])
+@pytest.mark.parametrize("mistake", ["next(values) / 0", *more("typo", "master.map(square, 5)")])
 def test_a_mistake_at_the_next_start_cancels_nothing(night, mistake):
     left = go_home(night)
     night.start(f"with opened() as master:\n    values = master.map(square, CALLS[0])\n    {mistake}")

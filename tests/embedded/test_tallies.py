@@ -12,6 +12,7 @@ from pymw_server.embedded.web import figures, listings, timeline
 
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.support.soak import rounds
 
 pytestmark = pytest.mark.slow
 
@@ -35,22 +36,24 @@ def steps(db: sqlite3.Connection, work: Callable[[sqlite3.Connection], object]) 
     return count
 
 
-def test_a_page_costs_the_same_with_a_hundred_thousand_workunits(project: Project) -> None:
-    filled.fill(project, 100_000)
+def test_a_page_costs_the_same_with_very_many_workunits(project: Project) -> None:
+    workunits = rounds(20_000, 100_000)  # a scan takes several steps for each
+    middle = str(workunits // 2)
+    filled.fill(project, workunits)
     db = database_of(project)
     looks: dict[str, Callable[[sqlite3.Connection], object]] = {
         "front": lambda db: figures.read(db, True, 1.8e9),
         "running": lambda db: listings.running(db, ""),
         "timeline": lambda db: timeline.read(db, 1.9e9, 1.9e9, 1.9e9),
         "retries": listings.retries,
-        "failed": lambda db: listings.failed(db, "50000"),
-        "all": lambda db: listings.newest(db, "50000"),
-        "batch": lambda db: listings.newest(db, "50000", "sweep/3"),
+        "failed": lambda db: listings.failed(db, middle),
+        "all": lambda db: listings.newest(db, middle),
+        "batch": lambda db: listings.newest(db, middle, "sweep/3"),
         "batches": lambda db: listings.batches(db, ""),
         "task": lambda db: (listings.workunit(db, 500), listings.results(db, 500, "", 10)),
     }
     assert {name: count for name, look in looks.items() if (count := steps(db, look)) > 10_000} == {}
-    # Each computer's tasks are counted, and they have three thousand in this project.
+    # Each computer's tasks are counted, and they have up to three thousand in this project.
     assert steps(db, lambda db: listings.hosts(db, "")) < 40_000
     db.close()
 

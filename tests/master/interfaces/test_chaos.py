@@ -15,7 +15,7 @@ from pymw.interfaces.multicore import MulticoreInterface
 from pymw.interfaces.multicore.worker_pool import WorkerPool
 
 from tests.master.interfaces.tasks import SOON, die_if
-from tests.support.soak import rounds
+from tests.support.soak import more, rounds
 
 pytestmark = pytest.mark.slow
 
@@ -106,14 +106,14 @@ def test_a_death_that_is_noticed_late(monkeypatch):
         assert isinstance(guilty.exception(SOON), errors.WorkerDied)
 
 
-def test_cancelling_everything_at_any_moment():
-    for pause in (0, 0.001, 0.01, 0.1, 0.3):
-        with pymw.Master(MulticoreInterface(2)) as master:
-            futures = [master.submit(act, "quick", number) for number in range(2000)]
-            time.sleep(pause)
-            master.cancel()
-            assert not wait(futures, TIMEOUT).not_done
-            for number, future in enumerate(futures):
-                with suppress(CancelledError):
-                    assert future.result() == number
-            assert master.submit(act, "quick", 5).result(SOON) == 5
+@pytest.mark.parametrize("pause", [0, 0.01, *more(0.001, 0.1, 0.3)])
+def test_cancelling_everything_at_any_moment(pause):
+    with pymw.Master(MulticoreInterface(2)) as master:
+        futures = [master.submit(act, "quick", number) for number in range(2000)]
+        time.sleep(pause)
+        master.cancel()
+        assert not wait(futures, TIMEOUT).not_done
+        for number, future in enumerate(futures):
+            with suppress(CancelledError):
+                assert future.result() == number
+        assert master.submit(act, "quick", 5).result(SOON) == 5

@@ -138,6 +138,17 @@ def test_a_shelf_is_first_of_all_an_input(name, options, flag, master, study, ca
     assert (tree(study), caplog.text) == (before, "")
 
 
+@pytest.mark.parametrize(("here", "there"), [("dir", "db"), ("db", "dir"), ("", "dir"), ("dir", "")])
+def test_a_shelf_is_an_input_although_the_task_s_python_names_it_otherwise(
+    here, there, master, study, caplog
+):
+    ours, theirs = (f"masses.{suffix}".rstrip(".") for suffix in (here, there))
+    Path(ours).write_text("the program's shelf")
+    task = function_of("open(n, 'a').close()", study, f"from_{here}_to_{there}")
+    master.submit(task, theirs).result(SOON)
+    assert pasted(caplog.text)["files"] == [ours]
+
+
 def test_a_hidden_directory_that_the_code_does_not_name_gets_no_wildcard():
     line = file_hints.line_for_withheld(["out/.vscode/tasks.json"], Options(files=True), of_code=("out/*",))
     assert pasted(f"set {line}") == {"outputs": [True, "out/.vscode/tasks.json"]}

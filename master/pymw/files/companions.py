@@ -58,6 +58,17 @@ def known(path: Path) -> list[Path]:
     return [path.parent / name for name in _names_like(path) if name.lower() in wanted]
 
 
+def forms(name: str) -> list[str]:
+    """Return a file's name, and those that it has with other Pythons if it is a shelf.
+
+    Each Python creates a shelf with the best kind of dbm that it was built with, and these differ in suffix.
+    """
+    stem, suffix = os.path.splitext(name)  # noqa: PTH122
+    if suffix not in (".db", ".dir"):
+        stem = name
+    return list(dict.fromkeys([name, stem, f"{stem}.db", f"{stem}.dat", f"{stem}.dir"]))
+
+
 def has_journal(path: Path) -> bool:
     """Return whether a file is a database whose latest changes are in another file."""
     journals = [other for other in known(path) if other.name.endswith(_JOURNALS)]

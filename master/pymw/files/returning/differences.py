@@ -97,7 +97,8 @@ class Differences:
 
     def _unsent(self, task: Task, names: list[str]) -> list[Path]:
         """Return the program's files of these names that a task has not got, and that no task has written."""
-        existing = [name for name in names[:_MAX_LACKING] if os.path.isfile(path_of(name, Path()))]  # noqa: PTH113
+        forms = dict.fromkeys(form for name in names[:_MAX_LACKING] for form in companions.forms(name))
+        existing = [name for name in forms if os.path.isfile(path_of(name, Path()))]  # noqa: PTH113
         inputs = inputs_of(task) if existing else {}
         unsent = [name for name in existing if name not in inputs]
         return [path_of(name, Path()) for name in unsent if not self._is_output(path_of(name, Path.cwd()))]
@@ -363,8 +364,12 @@ def _left_behind(report: FileReport, wanted: set[str], lacking: list[Path]) -> l
     left = [name for name in left if not companions.is_rebuilt(name)]
     # What the task has lacked is first of all an input: its own version must not replace the program's.
     # Files with the same stem are parts of that version.
-    stems = {_without_suffix(name) for name in report.written if path_of(name, Path()) in lacking}
+    stems = {_without_suffix(name) for name in report.written if _was_lacking(name, lacking)}
     return [name for name in left if _without_suffix(name) not in stems]
+
+
+def _was_lacking(name: str, lacking: list[Path]) -> bool:
+    return bool(lacking) and any(path_of(form, Path()) in lacking for form in companions.forms(name))
 
 
 def _how_to_get(task: Task, names: list[str], about_inputs: str = "") -> str:

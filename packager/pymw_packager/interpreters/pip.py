@@ -82,6 +82,7 @@ NO_WHEEL = re.compile(
 NOT_FOUND = re.compile(r"(?:No matching distribution found for|The user requested) (?P<name>\w[\w.-]*)")
 DEFAULT_INDEX = re.compile(r"--index-url <url>.*?(?P<address>https://[\w./-]*\w)")  # in pip's help
 BACKTRACKING = "pip is looking at multiple versions of"
+EXAMINED = re.compile(r"(?:Processing|Downloading|Using cached) (?:.*[/\\])?([\w.]+)-([^-\s]+)-\S+\.whl")
 
 
 def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | None = None) -> bool:
@@ -98,7 +99,7 @@ def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | N
         MissingToolError: the running Python has no pip.
     """
     environment = {**_others(), **settings(), "PIP_CONFIG_FILE": os.devnull, **(variables or {})}
-    # With --no-input, pip asks the keyring for passwords only if this is set.
+    # With --no-input, pip asks the keyring for passwords only if this is set, and never before 23.1.
     if importlib.util.find_spec("keyring"):
         environment.setdefault("PIP_KEYRING_PROVIDER", "import")
     elif shutil.which("keyring"):
@@ -112,7 +113,14 @@ def run(arguments: Sequence[str], problem: str, variables: Mapping[str, str] | N
         except FetchError as error:
             raise _explained(error, _text(log)) from error
         text = _text(log)
-    return BACKTRACKING in text
+    return _has_backtracked(text)
+
+
+def _has_backtracked(text: str) -> bool:
+    """Read it from pip's log. Before 23.1, as in Debian 12, pip examines an older wheel without saying so."""
+    releases = set(EXAMINED.findall(text))
+    packages = {package for package, _ in releases}
+    return BACKTRACKING in text or len(releases) > len(packages)
 
 
 def _text(log: Path) -> str:

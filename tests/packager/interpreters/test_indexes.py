@@ -79,7 +79,7 @@ def test_a_project_whose_build_tools_cannot_be_fetched_gets_the_cause(
 
 def test_the_keyring_knows_the_password(index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # An older pip, such as Debian 12's, asks the keyring only where it may also ask the user.
-    newer_pip = ["install", "--quiet", "--no-compile", "--target", tmp_path / "pip", "pip>=23.1"]
+    newer_pip = ["install", "--quiet", "--no-compile", "--target", tmp_path / "pip", "pip==24.0"]
     subprocess.run([sys.executable, "-m", "pip", *newer_pip], check=True)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path / "pip"))
     keyring = tmp_path / "bin" / "keyring"

@@ -50,11 +50,11 @@ def test_a_module_without_source_travels(tmp_path: Path) -> None:
 
 
 def test_a_compiled_module_travels(tmp_path: Path) -> None:
-    import _bisect
+    import mmap
 
-    path = getattr(_bisect, "__file__", None)
+    path = getattr(mmap, "__file__", None)
     if path is None:
         pytest.skip("this Python has its modules built in")
-    shutil.copy(path, tmp_path / ("tool" + Path(path).name.removeprefix("_bisect")))
+    shutil.copy(path, tmp_path / ("tool" + Path(path).name.removeprefix("mmap")))
     code, _ = run_program(tmp_path, "def task():\n    import tool\n" + END.replace("ARGS", "()"))
     assert [Path(name).name.partition(".")[0] for name in sent(code)] == ["tool"]

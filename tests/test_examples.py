@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.docs.reader import REHEARSED_LIST
 from tests.support.examples import ROOT, run
 from tests.support.require import require
 
@@ -25,7 +26,7 @@ EXAMPLES = {
 def test_an_example_prints_its_result(name: str, interface: str) -> None:
     options, words = EXAMPLES[name]
     done = run(f"examples/{name}.py", "-i", interface, "-n", "2", *options)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert (done.returncode, REHEARSED_LIST.sub("", done.stderr)) == (0, "")
     assert words in done.stdout
 
 

@@ -10,7 +10,9 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from pymw import results
 from pymw.boinc.protocol.abilities import StoredPiece
+from pymw.interfaces.packing.job import each_agrees
 from pymw.interfaces.packing.parts import Parts
+from pymw.programs.bundles import several_calls
 from pymw.results import call_record, grouped_calls, pickled_items
 from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
@@ -46,6 +48,15 @@ def test_the_values_beside_a_refused_one_are_those_of_single_calls(returned, pla
         value, error = results.value_of(call_record.ending_of(result.record(position), {}), read)
         assert error.asked if expected is print else repr(value) == repr(expected)
     assert result.record(6) is result.record(7 + len(returned)) is None
+
+
+@pytest.mark.parametrize("failure", [(10**5000, "", None), ("E", [[]], None), ("E", "", 10**5000)])
+def test_a_failure_that_is_not_text_is_refused_in_each_form(failure):
+    read, result = results.untrusted_reader(), ([None], {0: failure})
+    assert grouped_calls.result_of(Ending(ending.VALUE, pickle.dumps(result)), read) is None
+    assert grouped_calls.of_part(parts.Record(parts.FAILURE, pickle.dumps((*failure, ""))), read) is None
+    assert not several_calls.is_result(result, 1)
+    assert not each_agrees(lambda *_: True)(result, result)
 
 
 def test_values_that_share_an_object_are_not_cut_apart():

@@ -12,6 +12,7 @@ from pymw_worker.formats import parts
 from pymw_worker.wrappers.calls import CRASHED, LACKING, UNRETURNABLE
 
 from pymw import results
+from pymw.programs.bundles.several_calls import is_failure
 from pymw.results import Reader, pickled_items
 from pymw.results.call_record import CallRecord
 from pymw.tasks import ending
@@ -62,7 +63,7 @@ def result_of(end: Ending, read: Reader) -> JobResult | None:
         return None
     if not values or (has_pickles and set(map(type, values)) != {bytes}):
         return None
-    if not all(type(failure) is tuple and len(failure) == 3 for failure in failures.values()):
+    if not all(map(is_failure, failures.values())):
         return None
     return JobResult(first, values, failures, tracebacks(end.traceback), has_pickles)
 
@@ -72,7 +73,7 @@ def of_part(record: parts.Record, read: Reader) -> CallRecord | None:
     if record.kind == parts.VALUE:
         return CallRecord(ending.VALUE, record.pickle)
     match _read_or_none(record.pickle, read):
-        case (kind, message, pickled, str(traceback)):
+        case (kind, message, pickled, str(traceback)) if is_failure((kind, message, pickled)):
             return of_failure((kind, message, pickled), traceback)
     return None
 

@@ -16,7 +16,7 @@ from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.interfaces.packing.calls_per_job import Group
 from pymw.interfaces.packing.parts import Parts, share_of_facts
 from pymw.interfaces.packing.submits import SubmitGroup
-from pymw.programs.bundles.several_calls import SeveralCalls, pack_several
+from pymw.programs.bundles.several_calls import SeveralCalls, is_failure, pack_several
 from pymw.results import call_record, grouped_calls
 from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
@@ -198,14 +198,25 @@ def each_agrees(agree: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]
     """
 
     def agree_all(first: Any, second: Any) -> bool:
-        if not all(
-            type(each) is tuple and len(each) > 1 and type(each[0]) is list for each in (first, second)
-        ):
+        if not (_is_comparable(first) and _is_comparable(second)):
             return False
-        if len(first[0]) != len(second[0]) or repr(first[1:]) != repr(second[1:]):
+        if len(first[0]) != len(second[0]) or first[1:] != second[1:]:
             return False
         # A failed call has None.
         pairs = zip(first[0], second[0], strict=True)
         return all((a is None and b is None) or agree(a, b) for a, b in pairs)
 
     return agree_all
+
+
+def _is_comparable(result: Any) -> bool:
+    """Return whether an untrusted result has a list of values, and otherwise only text and numbers."""
+    if type(result) is not tuple or len(result) < 2 or type(result[0]) is not list:
+        return False
+    return all(map(_is_plain, result[1:]))
+
+
+def _is_plain(field: Any) -> bool:
+    if type(field) is dict:
+        return all(type(position) is int and is_failure(failure) for position, failure in field.items())
+    return field is None or isinstance(field, str | bytes | int | float)

@@ -39,6 +39,16 @@ class SeveralCalls:
         return calls.Calls(self.function, is_sent=False)(arguments, seconds, stops)
 
 
+def is_failure(value: Any) -> bool:
+    """Return whether an untrusted value is a failure: its kind, its message, and perhaps its pickle.
+
+    Python 2 sends bytes. The text of any other object may be too large to make.
+    """
+    if type(value) is not tuple or len(value) != 3:
+        return False
+    return all(field is None or isinstance(field, str | bytes) for field in value)
+
+
 def is_result(value: Any, count: int) -> bool:
     """Return whether an untrusted value is one that `count` calls without a time limit can return."""
     match value:
@@ -50,7 +60,7 @@ def is_result(value: Any, count: int) -> bool:
             return False
     for position, failure in failures.items():
         is_call = type(position) is int and 0 <= position < len(values)
-        if not (is_call and type(failure) is tuple and len(failure) == 3):
+        if not (is_call and is_failure(failure)):
             return False
     has_stopped = len(values) - 1 in failures
     return len(values) == count or (len(values) < count and has_stopped)

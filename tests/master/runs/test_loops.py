@@ -268,6 +268,20 @@ def test_after_a_break_no_call_with_effects_has_a_value_from_before_its_map(worl
     assert len(set(mapping(CALLS)) - from_old_inputs) == len(CALLS)
     assert len(world.project.computed) == len(from_old_inputs) + len(CALLS)
     assert not world.project.open_calls() and not world.said(WITHDRAWN)
+    assert not world.said("may overwrite")
+
+
+@pytest.mark.usefixtures("with_effects")
+def test_a_repeated_call_with_effects_that_stays_in_its_old_job_is_a_doubt(world):
+    with pymw.Pool(interface="boinc", **world.options) as pool:
+        leave(world, partial(pool.imap, draw, range(200, 500)))
+        largest = max(world.project.open_jobs(), key=lambda job: len(job.calls))
+        world.project.deliver_call(largest)
+        world.settle()
+        list(pool.imap(draw, largest.calls[-2:]))
+        world.project.finish_next(None)
+        world.settle()
+    assert world.said("may overwrite") == 1
 
 
 @pytest.mark.usefixtures("with_effects")

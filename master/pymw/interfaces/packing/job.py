@@ -81,12 +81,13 @@ class PackedJob(GroupJob):
 
     Attributes:
         each: The seconds of a call on a typical computer; 0 if unknown.
+        has_cancelled_call: Whether a call was cancelled after it was packed.
         is_adopted: Whether an earlier program has made it.
         packed_calls: How many calls its arguments have, also cancelled ones; 0 if it is adopted.
         parts: What it has delivered before its end.
     """
 
-    __slots__ = ("_submits", "_survives", "each", "is_adopted", "packed_calls", "parts")
+    __slots__ = ("_submits", "_survives", "each", "has_cancelled_call", "is_adopted", "packed_calls", "parts")
 
     def __init__(
         self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes], survives: bool = False
@@ -94,6 +95,7 @@ class PackedJob(GroupJob):
         """With `survives`, the job continues with its next call after a crash."""
         super().__init__(group, tasks, arguments)
         self.each = group.sizes.pace.seconds * group.speed
+        self.has_cancelled_call = False
         self.is_adopted = not arguments
         self.packed_calls = len(arguments)
         self._submits = dict(tasks) if isinstance(group, SubmitGroup) else {}  # also those that leave it

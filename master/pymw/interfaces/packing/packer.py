@@ -24,6 +24,7 @@ from functools import partial
 from typing import Any
 
 from pymw_packager.layers.plan import Plan
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker.errors import Unloadable
 
 from pymw.boinc.protocol.backend import LimitExceeded
@@ -39,6 +40,7 @@ from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
 from pymw.interfaces.packing.job import GroupJob, PackedJob, calls_of
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
+from pymw.system import doubts
 from pymw.tasks import call_handles, ending
 from pymw.tasks.dependence import NO_ROOM, Dependence
 from pymw.tasks.ending import Ending
@@ -52,6 +54,10 @@ _TASKS = 100_000  # the maximum number here: with more known tasks, they can be 
 _PIECES = 10  # jobs that replace a failed one
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
 _UNPACKED = Reason("unpacked", "it goes into a later job, behind those that the project has")
+_CANCELLED_EFFECTS = (
+    "cancelled calls of {} with shared_disk=True or network=True still run, because they travel with other "
+    "calls: if a later map has repeated them, they may overwrite its files, so map them once more afterwards"
+)
 
 log = logging.getLogger("pymw")
 
@@ -81,6 +87,7 @@ class Packer(Interface):
         self._submits = submits.SubmitGroups()
         self._reserves: weakref.WeakKeyDictionary[Group, Reserve] = weakref.WeakKeyDictionary()
         self._sizes: dict[tuple[str, bool], Sizes] = {}  # the least recently used first
+        self._warnings = WarnOnce()
         self._own_jobs = Lane()  # the tasks that wait for a job of their own
         self._provisional: weakref.WeakKeyDictionary[Task, Ending] = weakref.WeakKeyDictionary()
         self._computers: dict[str, int] = {}  # the number of processors of each
@@ -141,11 +148,13 @@ class Packer(Interface):
     def cancel(self, task: Task) -> None:
         """Stop a task; its job continues as long as one of its calls is needed."""
         with self._lock:
-            is_known = self._table.place_of(task) is not None
+            place = self._table.place_of(task)
+            if isinstance(place, Job) and isinstance(place.task, PackedJob):
+                place.task.has_cancelled_call = True
             emptied = self._table.remove(task)
         if emptied is not None:
             self._interface.cancel(emptied.task)
-        elif not is_known:
+        elif place is None:
             self._interface.cancel(task)
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
@@ -246,6 +255,7 @@ class Packer(Interface):
             if (job := self._table.job_of(task)) is not None:
                 self._table.end(job, "its interface has reported its end")
             if isinstance(task, PackedJob):
+                self._warn_of_cancelled_effects(task)
                 ends += self._last_delivered(task)
             ends += self._endings(task, end) if isinstance(task, GroupJob) else [(task, end)]
         self.listener.ended(ends)
@@ -254,6 +264,7 @@ class Packer(Interface):
         """Report the ends of the calls that have come in the parts of these unfinished jobs."""
         for job in jobs:
             assert isinstance(job.task, PackedJob)
+            self._warn_of_cancelled_effects(job.task)
             ends = job.task.delivered_endings(self.read, is_over=False)
             for task, end in ends:
                 self._note_delivery(task, end)
@@ -314,6 +325,11 @@ class Packer(Interface):
             for groups in by_digest.values():
                 yield from groups
         yield from self._submits.waiting()
+
+    def _warn_of_cancelled_effects(self, job: PackedJob) -> None:
+        """Say if a job that has run for its other calls has a cancelled one with effects. Needs no lock."""
+        if job.has_cancelled_call and job.tasks and job.options.has_effects:
+            self._warnings.warn(_CANCELLED_EFFECTS.format(job.work.name), show=doubts.log)
 
     def _may_share(self, task: Task) -> bool:
         """Return whether a task may share a job with others.

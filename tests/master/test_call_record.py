@@ -3,6 +3,7 @@
 import pickle
 from decimal import Decimal
 from fractions import Fraction
+from types import SimpleNamespace
 
 import numpy
 import pytest
@@ -10,7 +11,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from pymw import results
 from pymw.boinc.protocol.abilities import StoredPiece
-from pymw.interfaces.packing.job import each_agrees
+from pymw.interfaces.packing import job
 from pymw.interfaces.packing.parts import Parts
 from pymw.programs.bundles import several_calls
 from pymw.results import call_record, grouped_calls, pickled_items
@@ -56,7 +57,7 @@ def test_a_failure_that_is_not_text_is_refused_in_each_form(failure):
     assert grouped_calls.result_of(Ending(ending.VALUE, pickle.dumps(result)), read) is None
     assert grouped_calls.of_part(parts.Record(parts.FAILURE, pickle.dumps((*failure, ""))), read) is None
     assert not several_calls.is_result(result, 1)
-    assert not each_agrees(lambda *_: True)(result, result)
+    assert not job.each_agrees(lambda *_: True)(result, result)
 
 
 def test_values_that_share_an_object_are_not_cut_apart():
@@ -97,3 +98,11 @@ def test_output_and_findings_of_parts_arrive_once(is_old_worker):
     assert end.stderr == b"".join(printed).decode(errors="replace")
     assert (end.findings.take(), end.findings.take()) == (b"".join(found).decode(), "")
     assert end.facts["modules"] == "m0:1 m1:1 m2:1 m3:1"
+
+
+@pytest.mark.parametrize("status", [ending.UNRETURNABLE, ending.UNLOADABLE])
+def test_a_job_s_findings_come_first_with_a_call_whose_files_are_reported(status):
+    statuses = [status, ending.EXCEPTION, ending.VALUE]
+    finished = [job._Finished(number, None, CallRecord(each), {}) for number, each in enumerate(statuses)]
+    ends = job.PackedJob._endings_of(SimpleNamespace(parts=Parts()), finished)
+    assert [end.status for _, end in ends] == [ending.EXCEPTION, ending.VALUE, status]

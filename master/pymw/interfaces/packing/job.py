@@ -22,6 +22,7 @@ from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
+_WITHOUT_REPORT = (ending.UNRETURNABLE, ending.UNLOADABLE)
 _DIED_IN = re.compile(r"\(in call (\d{1,9}) of this job\)")  # IN_CALL of pymw_worker/supervisor/deliver.py
 
 
@@ -170,7 +171,8 @@ class PackedJob(GroupJob):
         silent = CallLog(findings=self.parts.findings)
         doubts: list[str] = []
         ends = []
-        for call in finished:
+        # The first call takes the findings, and only one that has returned or raised reports its files.
+        for call in sorted(finished, key=lambda call: call.record.status in _WITHOUT_REPORT):
             shared_log = self.parts.take_log() if call is printer else silent
             call.record.log = self.parts.own_log(call.position) or shared_log
             end = call_record.ending_of(call.record, call.facts)

@@ -216,10 +216,13 @@ class PyMW_Master(Master):
     def _options_with(self, modules: Any, dep_funcs: Any, data_files: Iterable[str] = ()) -> Options:
         """Return the master's options, with a task's modules, functions and files added to its own."""
         own = self._options
+        # As in the original, data files have their short names, whatever files the master has.
+        of_task = dict(Options().changed(files=tuple(data_files)).listed_files)
+        of_master = [file for file in own.files if file is True or file[0] not in of_task]
         return own.changed(
             modules=(*own.modules, *modules),
             dep_funcs=(*own.dep_funcs, *dep_funcs),
-            files=(*own.files, *data_files),
+            files=(*of_master, *of_task.items()),
         )
 
     def _sends_source(self, modules: Any, dep_funcs: Any) -> bool:

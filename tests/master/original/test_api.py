@@ -194,6 +194,21 @@ def test_data_files_are_in_the_task_s_folder(master: pymw.PyMW_Master, tmp_path:
     assert master.get_result(task) == (task, True)
 
 
+def text_of(name):  # type: ignore[no-untyped-def]
+    return Path(name.lower()).read_text()
+
+
+@pytest.mark.parametrize("files", [["params.txt"], True])
+def test_data_files_have_their_short_names_beside_the_master_s_files(files, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("case7").mkdir()
+    Path("params.txt").write_text("of the master")
+    Path("case7/params.txt").write_text("of the task")
+    with pymw.PyMW_Master(files=files) as master:
+        task = master.submit_task(text_of, ("PARAMS.TXT",), data_files=["case7/params.txt"])
+        assert master.get_result(task) == (task, "of the task")
+
+
 SCRIPT = """
 import pickle, sys
 with open(sys.argv[1], "rb") as stream:

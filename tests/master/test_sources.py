@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+import math
+import sys
+from math import tau
 from pathlib import Path
 
 import pytest
+from pymw.errors import FunctionError
+from pymw.programs import code_bundle, syntax
 from pymw_worker.formats import bundle
 
 from tests.master.programs import run_files, run_program, write
@@ -70,3 +75,17 @@ def test_names_resolve_in_a_task_as_in_the_program(
     (tmp_path / "slot").mkdir()
     assert run_files(code.data, given, tmp_path / "slot") == value
     assert sent(code) == (set(FILES) if source.startswith(NAMES) else set())
+
+
+def whole_turn():
+    return math.cos(tau)
+
+
+def test_a_repeated_refusal_parses_nothing_and_ends_with_its_cause(monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(sys.modules[__name__], "tau", 6.0)
+        for _ in range(2):
+            with pytest.raises(FunctionError, match="uses the name tau"):
+                code_bundle.from_source(whole_turn)
+            patch.setattr(syntax, "parse", pytest.fail)
+    assert b"from math import tau as tau" in bundle.read(code_bundle.from_source(whole_turn).data).function()

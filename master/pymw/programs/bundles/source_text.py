@@ -19,6 +19,7 @@ import inspect
 import sys
 import textwrap
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
@@ -30,6 +31,7 @@ from pymw.programs.own_modules.shipped_modules import Modules
 
 _ALWAYS_DEFINED = {*dir(builtins), "__name__", "__file__", "__module__", "__qualname__"}
 _POSTPONE_ANNOTATIONS = "from __future__ import annotations\n"
+_PARSED_TEXTS = 64  # are remembered: `submit_task` tries each call as source, even if the last was refused
 
 
 class _FromImport(NamedTuple):
@@ -96,6 +98,11 @@ def _has_postponed_annotations(definition: Any, text: str) -> bool:
     """Return whether it needs the import from __future__, which Python < 3.7 does not support."""
     if _globals_of(definition).get("annotations") is not __future__.annotations:
         return False
+    return _has_annotations(text)
+
+
+@lru_cache(_PARSED_TEXTS)
+def _has_annotations(text: str) -> bool:
     nodes = ast.walk(syntax.parse(text))
     return any(getattr(node, "annotation", None) or getattr(node, "returns", None) for node in nodes)
 
@@ -126,14 +133,18 @@ def _import_lines(name: str, definition: Any, text: str, needed: Modules) -> lis
 def _submodules_used(name: str, package: str, text: str) -> list[str]:
     """Return the submodules used through a package, as in xml.dom.minidom.parse after `import xml`."""
     candidates = set()
-    for node in ast.walk(syntax.parse(text)):
-        if not isinstance(node, ast.Attribute):
-            continue
-        variable, *attributes = ast.unparse(node).split(".")
+    for dotted_name in _dotted_names(text):
+        variable, *attributes = dotted_name.split(".")
         if variable == name:
             candidates.update(module_origin.prefixes(".".join([package, *attributes])))
     candidates.difference_update(module_origin.prefixes(package))
     return sorted(module for module in candidates if module in sys.modules)
+
+
+@lru_cache(_PARSED_TEXTS)
+def _dotted_names(text: str) -> frozenset[str]:
+    nodes = ast.walk(syntax.parse(text))
+    return frozenset(ast.unparse(node) for node in nodes if isinstance(node, ast.Attribute))
 
 
 def _import_of(name: str, value: Any, definition: Any) -> _FromImport:
@@ -160,14 +171,16 @@ def _import_in_program(name: str, value: Any, module_name: str) -> _FromImport |
     module = sys.modules.get(module_name)
     if module is None:
         return None
+    package = str(getattr(module, "__package__", None) or "")
     try:
-        tree = syntax.parse(inspect.getsource(module))
+        statements = _imports_binding(name, inspect.getsource(module), package)
     except (OSError, TypeError, SyntaxError):
         return None
-    package = str(getattr(module, "__package__", None) or "")
-    for bound_name, path in source_imports.bindings(ast.walk(tree), package):
-        if bound_name == name and len(path) == 2:
-            statement = _FromImport(*path)
-            if statement.gives(value):
-                return statement
-    return None
+    return next((statement for statement in statements if statement.gives(value)), None)
+
+
+@lru_cache(_PARSED_TEXTS)
+def _imports_binding(name: str, text: str, package: str) -> tuple[_FromImport, ...]:
+    """Return the statements in a module's text that import something as this name."""
+    bindings = source_imports.bindings(ast.walk(syntax.parse(text)), package)
+    return tuple(_FromImport(*path) for bound_name, path in bindings if bound_name == name and len(path) == 2)

@@ -11,13 +11,33 @@ import select
 import signal
 import sys
 import time
+from collections import defaultdict
 from pathlib import Path
 
 import psutil
 
-EVERY = 1.5  # seconds; each check examines all processes of the computer
+EVERY = 1.5  # seconds between two checks
 SOON = 0.2  # seconds after a message: of many quick tests, only one is examined
 GRACE = 60  # seconds that pytest has to end
+
+
+def descendants_of(process: psutil.Process, strangers: set[int]) -> list[psutil.Process]:
+    """Return a process's descendants, and update `strangers`, the ids of all other processes.
+
+    A stranger never becomes a descendant, so it is examined once. psutil would read all of them each time.
+    """
+    living = set(psutil.pids())
+    strangers &= living
+    children = defaultdict(list)
+    for pid in living - strangers:
+        with contextlib.suppress(psutil.Error):
+            candidate = psutil.Process(pid)
+            children[candidate.ppid()].append(candidate)
+    descendants = children.pop(process.pid, [])
+    for descendant in descendants:  # the list grows meanwhile
+        descendants += children.pop(descendant.pid, [])
+    strangers |= living - {descendant.pid for descendant in descendants}
+    return descendants
 
 
 def size_of(process: psutil.Process, exactly: bool) -> int:
@@ -50,6 +70,7 @@ def watch(process: psutil.Process, report: str) -> None:
     """Wait until the process has ended, or end it when it takes too much; nothing that it started stays."""
     name, deadline, memory, unread, tree = "", 0.0, 0, b"", [process]
     last_check, wait = 0.0, EVERY
+    strangers: set[int] = set()
     with contextlib.suppress(psutil.NoSuchProcess):
         while process.status() != psutil.STATUS_ZOMBIE:
             if select.select([0], [], [], wait)[0]:
@@ -69,7 +90,7 @@ def watch(process: psutil.Process, report: str) -> None:
                     wait = SOON
                     continue
             last_check, wait = time.monotonic(), EVERY
-            descendants = process.children(recursive=True)
+            descendants = descendants_of(process, strangers)
             if process.status() == psutil.STATUS_ZOMBIE:  # it has lost its children during this look
                 break
             tree = [process, *descendants]

@@ -114,16 +114,16 @@ def test_nothing_stays_of_tests_that_are_killed_while_the_guard_looks(
 ) -> None:
     looks = []
 
-    class Dying(psutil.Process):
-        def children(self, recursive=False):
-            if looks:
-                self.kill()
-                wait_for(lambda: self.status() == psutil.STATUS_ZOMBIE)
-            looks.append(super().children(recursive))
-            return looks[-1]
+    def look(process, strangers, descendants_of=guard.descendants_of):
+        if looks:
+            process.kill()
+            wait_for(lambda: process.status() == psutil.STATUS_ZOMBIE)
+        looks.append(descendants_of(process, strangers))
+        return looks[-1]
 
+    monkeypatch.setattr(guard, "descendants_of", look)
     monkeypatch.setattr(guard, "select", SimpleNamespace(select=lambda *_: ([], [], [])))
     with subprocess.Popen(["sh", "-c", "sleep 100 & echo $!; wait"], stdout=subprocess.PIPE) as tests:
         child = int(tests.stdout.readline())
-        guard.watch(Dying(tests.pid), "")
+        guard.watch(psutil.Process(tests.pid), "")
     wait_for(lambda: not psutil.pid_exists(child))

@@ -49,6 +49,7 @@ def unknown_in(text: str) -> list[str]:
     return unknown
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", PAGES, ids=name_of)
 def test_commands_and_their_options_exist(page: Path) -> None:
     shell = [block.commands for block in blocks_of(page) if block.language in ("sh", "console")]

@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.warm_python import WarmPython
 
-pytestmark = [pytest.mark.moderate, pytest.mark.only_if(sys.platform == "linux", reason="it forks")]
+pytestmark = [pytest.mark.slow, pytest.mark.only_if(sys.platform == "linux", reason="it forks")]
 
 PROGRAM = """
 import atexit, os, sys

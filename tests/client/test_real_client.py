@@ -14,7 +14,7 @@ from tests.support.chroot import Chroot
 from tests.support.fake_client import is_all_read
 from tests.support.packages import Packages, job_of, log_facts, value_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 Volunteer = Callable[[Job], Trial]
 
@@ -39,6 +39,7 @@ def volunteer(request: pytest.FixtureRequest) -> Iterator[Volunteer]:
     yield request.getfixturevalue(request.param)
 
 
+@pytest.mark.usual
 def test_the_value_comes_back_and_the_log_says_where_it_was_computed(volunteer: Volunteer) -> None:
     with volunteer(job_of(jobs.total, [20, 22])) as trial:
         ended = trial.wait(60)

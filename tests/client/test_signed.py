@@ -18,8 +18,6 @@ from pymw_packager.trial import Trial
 from tests.client import jobs
 from tests.support.packages import job_of, value_in
 
-pytestmark = pytest.mark.usual
-
 TIMEOUT = 60  # seconds
 
 
@@ -43,6 +41,7 @@ def signed(job: Job, key: TaskKey) -> Job:
     return replace(job, inputs=inputs, command_line=f"{job.command_line} --task test")
 
 
+@pytest.mark.usual
 def test_a_signed_task_runs(trusting: Path, key: TaskKey, tmp_path: Path) -> None:
     with Trial(tmp_path / "client", trusting, signed(job_of(jobs.total, [20, 22]), key)) as trial:
         ended = trial.wait(TIMEOUT)

@@ -9,8 +9,6 @@ from pymw_server.embedded.project import Project
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 
-pytestmark = pytest.mark.usual
-
 PASSWORD = hashlib.md5(b"secretv@example.org", usedforsecurity=False).hexdigest()
 WRONG = hashlib.md5(b"other", usedforsecurity=False).hexdigest()
 
@@ -30,6 +28,7 @@ def create(http: httpx.Client, password: str = PASSWORD, email: str = "v@example
     return call(http, "create", email_addr=email, passwd_hash=password, user_name="V & <co>")
 
 
+@pytest.mark.usual
 def test_an_account_is_made_once_and_found_again(http: httpx.Client) -> None:
     key = create(http).value("authenticator")
     assert len(key) == 32

@@ -15,8 +15,6 @@ from pymw_server.embedded.project import Project
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.listeners import BATCH, Heard
 
-pytestmark = pytest.mark.usual
-
 
 def no_news(backend: EmbeddedBackend, seconds: float) -> list[object]:
     """Return no news, as if the listening thread had already skipped it."""

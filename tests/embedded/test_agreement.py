@@ -26,8 +26,6 @@ from tests.embedded.volunteering import work
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usual
-
 NewClient = Callable[..., FakeVolunteer]
 
 
@@ -97,6 +95,7 @@ def test_differing_results_end_the_task_soon_without_a_third_computer(
         future.result(30)
 
 
+@pytest.mark.usual
 def test_alike_sends_replicas_to_computers_of_one_kind(
     project: Project, new_client: NewClient, master: pymw.Master
 ) -> None:

@@ -28,8 +28,6 @@ from tests.embedded.endings import Lost, die_at_once, fail, greet, wait_long
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usual
-
 SOON = 240.0  # seconds for some tasks through a real client, on a busy machine
 
 
@@ -196,6 +194,7 @@ def _original(home: Path) -> BOINCInterface:
     return created
 
 
+@pytest.mark.usual
 def test_values_and_logs_come_back(answers: Answers, shared_lab: Lab) -> None:
     assert answers.greeting.result(SOON) == {
         "name": "volunteer",
@@ -216,6 +215,7 @@ def test_a_program_that_was_sent_along_runs_in_the_sandbox(answers: Answers) -> 
     assert "nonsense" in str(failure) and "nonsense" in str(failure.stderr)
 
 
+@pytest.mark.usual
 def test_output_files_come_back(answers: Answers) -> None:
     assert answers.leaving.exception(SOON) is None
     assert list(answers.leaving.files) == ["out.csv"]
@@ -237,6 +237,7 @@ def test_a_project_with_old_workers_refuses_output_files(
         assert isinstance(error, InterfaceError) and "too old for the option outputs" in str(error)
 
 
+@pytest.mark.usual
 def test_an_exception_comes_back_with_its_traceback(answers: Answers) -> None:
     with pytest.raises(Lost, match="lost there") as caught:
         answers.failing.result(SOON)

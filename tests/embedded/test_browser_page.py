@@ -91,6 +91,7 @@ def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None
         site.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("by_url", [False, True])
 def test_progress_counts_the_calls_of_a_map(
     project: Project, site: Site, by_url: bool, monkeypatch: pytest.MonkeyPatch

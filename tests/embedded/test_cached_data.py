@@ -19,7 +19,7 @@ from pymw_worker.stay.messages import JOB, NOTHING
 from tests.embedded.fake_worker import start_workers
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 KB, BOUND = 1000, 10**7
 SIZE = 100 * KB

@@ -10,8 +10,6 @@ from pymw_worker.stay import messages
 
 from tests.embedded.fake_worker import FakeWorker, start_workers
 
-pytestmark = pytest.mark.usual
-
 
 @pytest.fixture(autouse=True)
 def patience(monkeypatch):

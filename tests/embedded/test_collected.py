@@ -2,7 +2,6 @@
 
 from contextlib import closing
 
-import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout, held
@@ -10,8 +9,6 @@ from pymw_server.embedded.validation import transitions
 from pymw_worker import names
 
 from tests.embedded.fake_worker import start_workers
-
-pytestmark = pytest.mark.usual
 
 
 def uploads(project):

@@ -79,7 +79,6 @@ def client_of(server: Server) -> int:
     return 0
 
 
-@pytest.mark.usual
 @pytest.mark.slow
 def test_the_client_is_the_same_computer_after_each_kind_of_end(
     boinc_client: None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -5,8 +5,6 @@ import pytest
 from tests.embedded.command import run
 from tests.embedded.situations import tidy
 
-pytestmark = pytest.mark.usual
-
 CRASH = 195
 
 
@@ -25,6 +23,7 @@ def crash_on(clients, submit, status=CRASH):
         client.ask(0)
 
 
+@pytest.mark.usual
 def test_a_crash_on_both_computers_of_a_lab_is_reported_at_once(project, new_client, submit):
     clients = new_client(), new_client()
     for number, client in enumerate(clients):

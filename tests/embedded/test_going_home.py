@@ -29,7 +29,7 @@ from tests.embedded.volunteering import work_on_all
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 CALLS = 100
 PROMISE = "you may now stop this program"
@@ -153,6 +153,7 @@ def test_a_run_may_have_more_jobs_than_another_program(project: Project, run: Pa
     assert open_calls(project) == 30, "an error withdraws only the calls of maps"
 
 
+@pytest.mark.usual
 def test_a_program_that_is_stopped_early_says_how_many_calls_wait(project: Project, run, caplog, monkeypatch):
     monkeypatch.setattr("pymw.interfaces.packing.advance._WITHOUT_VALUE", 3600)
     with ended_by(KeyboardInterrupt, opened(project, run)) as master:

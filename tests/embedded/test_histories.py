@@ -30,7 +30,7 @@ from pymw_worker.stay.messages import Ask
 from tests.embedded.server_core import INPUTS, KEY, Given, ServerCore, empty_project, given_in
 from tests.support.soak import rounds
 
-pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.usual]
+pytestmark = [pytest.mark.slow, pytest.mark.soak]
 
 HOSTS = 5
 CALLS = 8  # of a workunit that delivers in parts

@@ -11,8 +11,6 @@ from pymw_server.embedded.records.job_queries import Success
 
 from tests.embedded.fake_volunteer import FakeVolunteer
 
-pytestmark = pytest.mark.usual
-
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 

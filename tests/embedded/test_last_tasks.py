@@ -25,7 +25,7 @@ from pymw_worker import names
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server_core import empty_project, next_job
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 STEP = 10  # seconds between a client's requests
 CRASHED = 195
@@ -129,6 +129,7 @@ def stall(site, how="is_suspended", **about):
     return late, idle
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize(("how", "word"), [("is_suspended", "suspended"), ("is_silent", "silent")])
 def test_a_stalled_task_is_copied_once_and_the_loser_is_stopped(site, how, word):
     late, idle = stall(site, how)

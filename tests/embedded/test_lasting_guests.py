@@ -26,7 +26,7 @@ from pymw_worker.stay.messages import (
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server_core import INPUTS, KEY, ServerCore, given_in
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 STEP = 4  # seconds between the asks of workers, and the requests of clients
 HOUR = 3600
@@ -156,6 +156,7 @@ def test_a_long_guest_sits_out_a_pause_and_a_restart_of_the_server(lab, state):
     assert (lab.outcomes(), worker.client.aborted) == ([Outcome.SUCCESS], [])
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize("state", [STARTED, RUNNING])
 def test_heartbeats_slow_down_with_the_age_of_their_job(lab, state):
     worker = lab.stay() if state == RUNNING else None

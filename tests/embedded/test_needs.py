@@ -10,8 +10,6 @@ from pymw_server.embedded.project import Project
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.situations import why
 
-pytestmark = pytest.mark.usual
-
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 

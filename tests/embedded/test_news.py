@@ -30,7 +30,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 NewClient = Callable[..., FakeVolunteer]
 BATCH = "pymw_0123456789ab"
@@ -121,6 +121,7 @@ def test_cancelling_a_workunit_wakes_a_waiting_thread(project: Project, by_direc
         assert not waiting.is_alive()
 
 
+@pytest.mark.usual
 def test_a_small_value_comes_with_the_news(
     by_url: Backend, new_client: NewClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -4,8 +4,6 @@ import pytest
 from pymw_server.embedded.scheduling import paces
 from pymw_worker.formats import log
 
-pytestmark = pytest.mark.usual
-
 
 @pytest.mark.parametrize(("said", "counted"), [("2", 2), (None, 6), ("0", 6), ("999", 6), ("-1", 6)])
 def test_calls_that_were_given_back_do_not_make_a_computer_seem_fast(

@@ -15,7 +15,7 @@ from pymw_server.embedded.web import display, plots
 from tests.embedded import filled
 from tests.embedded.site import OWNER, PRIVATE, Site, read
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 # What clients read.
 
@@ -46,6 +46,7 @@ def test_what_the_manager_opens_is_there_and_repeats_no_key(full: Site, page: st
 # What volunteers read.
 
 
+@pytest.mark.usual
 def test_the_page_says_what_the_project_is_and_how_to_join(project: Project) -> None:
     site = Site(
         project,

@@ -2,14 +2,11 @@
 
 import re
 
-import pytest
 from pymw_server.cli import project_tables
 from pymw_server.embedded.records.time_shares import TimeShares
 from pymw_server.embedded.web import rendering
 
 from tests.embedded.site import OWNER, read
-
-pytestmark = pytest.mark.usual
 
 RUNS = ("pymw_sweep_0123456789ab", "pymw_sweep_fedcba987654")
 

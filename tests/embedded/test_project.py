@@ -26,12 +26,13 @@ from tests.embedded.situations import change
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.usual, pytest.mark.moderate]
+pytestmark = pytest.mark.slow
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
 
 
+@pytest.mark.usual
 def test_a_project_is_made_once_and_opened_again(project: Project) -> None:
     with Project.open(project.folder) as reopened:
         assert reopened.settings == project.settings

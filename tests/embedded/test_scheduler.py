@@ -14,7 +14,7 @@ from pymw_server.embedded.validation import transitions
 
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, Task
 
-pytestmark = [pytest.mark.small_build, pytest.mark.moderate]
+pytestmark = pytest.mark.slow
 
 DATA = Path(__file__).parent / "data"
 NewClient = Callable[..., FakeVolunteer]
@@ -26,6 +26,7 @@ def only(project: Project) -> Success | Failure:
     return finished.outcome
 
 
+@pytest.mark.usual
 def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, new_client: NewClient) -> None:
     client = new_client()
     first = client.ask(0)
@@ -35,6 +36,7 @@ def test_a_first_contact_gets_an_identity_and_the_key_once(project: Project, new
     assert (second.value("hostid"), second.blocks("code_sign_key")) == ("", [])
 
 
+@pytest.mark.usual
 def test_a_task_is_sent_reported_and_finished(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
@@ -81,6 +83,7 @@ def test_no_computer_gets_two_results_of_a_workunit(
     assert list(other.tasks) == ["wu_1"]
 
 
+@pytest.mark.usual
 def test_replicas_that_differ_are_decided_by_a_third(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:

@@ -11,8 +11,6 @@ from pymw_worker.stay import messages
 
 from tests.embedded.fake_worker import start_workers
 
-pytestmark = pytest.mark.usual
-
 MOST = 62  # with BEGIN and COMMIT, and without the statements of triggers
 
 

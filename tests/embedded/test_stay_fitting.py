@@ -12,7 +12,7 @@ from pymw_worker.stay.messages import JOB, LEAVE, NOTHING
 
 from tests.embedded.fake_worker import start_workers
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SHARED = "<resource_share_fraction>0.5</resource_share_fraction>"
 

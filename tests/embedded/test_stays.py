@@ -27,7 +27,7 @@ from tests.support.packages import Packages
 from tests.support.soak import more, rounds
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
@@ -69,6 +69,7 @@ def change(project: Project, **settings: object) -> None:
         object.__setattr__(project.settings, name, value)
 
 
+@pytest.mark.usual
 def test_a_worker_delivers_its_value_and_gets_ordinary_jobs(
     project: Project, new_client: NewClient, submit: Submit
 ) -> None:
@@ -92,6 +93,7 @@ def test_a_worker_delivers_its_value_and_gets_ordinary_jobs(
     assert [(line.host, line.validity, line.credit > 0) for line in lines] == [(1, Validity.VALID, True)] * 2
 
 
+@pytest.mark.usual
 def test_a_waiting_worker_gets_a_job_as_soon_as_it_is_submitted(
     project: Project, submit: Submit, request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -14,8 +14,6 @@ from pymw_server.embedded.project import Project
 from tests.embedded.command import run
 from tests.support.packages import Packages
 
-pytestmark = pytest.mark.usual
-
 LINUX = "x86_64-pc-linux-gnu"
 
 

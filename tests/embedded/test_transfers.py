@@ -16,8 +16,6 @@ from pymw_server.embedded.project import Project
 from tests.embedded.fake_volunteer import FakeVolunteer, Reply, upload_request
 from tests.embedded.fake_worker import start_workers
 
-pytestmark = pytest.mark.usual
-
 UPLOAD = "/pymw/file_upload_handler"
 LARGE = random.Random(1).randbytes(1_000_000)
 
@@ -87,6 +85,7 @@ def test_a_client_skips_the_output_of_a_job_that_was_removed(
     assert int(size(http, name).value("file_size")) >= max_nbytes
 
 
+@pytest.mark.usual
 def test_an_upload_resumes(project: Project, http: httpx.Client, ticket: tuple[str, str, int]) -> None:
     name, certificate, limit = ticket
     request = upload_request(name, LARGE, certificate, limit)
@@ -239,6 +238,7 @@ def test_an_upload_that_does_not_end_is_cut(
     assert uploaded(project, name) == b"exact"
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize("content", [b"", b"small", LARGE], ids=["empty", "small", "large"])
 def test_a_file_is_downloaded_whole_or_from_a_byte_on(
     project: Project, http: httpx.Client, content: bytes

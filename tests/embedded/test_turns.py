@@ -14,7 +14,7 @@ from tests.embedded.computers import Bench, Client, opened
 from tests.embedded.simulation import Model, Simulation
 from tests.support.soak import more
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
@@ -33,6 +33,7 @@ def name_of(guest: object) -> str:
     return guest.workunit.name
 
 
+@pytest.mark.usual
 def test_a_colleague_s_call_is_the_next_guest(bench: Bench) -> None:
     client = bench.client(2)
     bench.submit("sweep", 500, seconds=None)
@@ -63,6 +64,7 @@ def test_tasks_with_effects_are_not_fetched_ahead_instead_of_being_given_back(be
     assert set(client.tasks) == set(held) and len(held) <= 5
 
 
+@pytest.mark.usual
 def test_priority_orders_a_program_s_tasks_but_not_the_programs(bench: Bench) -> None:
     client = bench.client()
     bench.submit("a", 20, seconds=300)
@@ -142,7 +144,6 @@ def test_a_series_of_new_programs_does_not_hold_back_a_task_with_two_cores(bench
     assert MakeWay in answers
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *more(1, 2, 3)])
 @pytest.mark.parametrize("can_stay", [True, False])
 def test_programs_with_unlike_tasks_get_equal_shares(tmp_path: Path, can_stay: bool, seed: int) -> None:
@@ -382,7 +383,6 @@ def test_a_program_whose_tasks_fit_no_computer_is_not_ahead(bench: Bench) -> Non
     assert bench.why("mine_1").text == "it waits for its turn, behind tasks of the program huge"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("waiting", [3000, *more(100_000)])
 def test_a_request_costs_no_more_with_a_long_queue(tmp_path: Path, waiting: int) -> None:
     """It counts the steps of SQLite's virtual machine, of which each row that is read takes several."""

@@ -17,7 +17,7 @@ from tests.embedded.server import Server
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 LINUX = "x86_64-pc-linux-gnu"
 # In the place of `pymw-package`: the first three attempts fail.
@@ -54,6 +54,7 @@ def test_serving_a_missing_folder_says_how_to_create_it(
     assert "pymw project create" in capsys.readouterr().err
 
 
+@pytest.mark.usual
 def test_only_what_is_missing_is_built_whoever_has_built_the_others(tmp_path: Path) -> None:
     first, *others = usual.missing(tmp_path)
     (tmp_path / "pymw" / usual.VERSION / first).mkdir(parents=True)

@@ -29,7 +29,7 @@ from tests.embedded.situations import change, why
 from tests.embedded.trickles import message
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 NewClient = Callable[..., FakeVolunteer]
 Submit = Callable[..., Workunit]
@@ -39,6 +39,7 @@ def no_version(project: Project) -> str:
     return f"the project has no app version: build one with `{project.packaging_command()}`"
 
 
+@pytest.mark.usual
 def test_a_missing_server_app_version_or_computer_is_reported(project: Project, submit: Submit) -> None:
     submit()
     assert why(project) == (

@@ -62,11 +62,13 @@ def test_the_app_version_is_good(stored: Path) -> None:
     assert "1.00" in run("pymw-package", "--check", stored / "lab" / "apps")
 
 
+@pytest.mark.slow
 def test_the_run_shows_what_is_done(stored: Path) -> None:
     assert "cube" in run("pymw", "status", stored / "run")
     assert run("pymw", "export", stored / "run").count('"value"') == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["9bcab69", "a93e751", "1453d054"])
 def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     with tarfile.open(HERE / "killed_runs.tar.xz") as archive:
@@ -79,6 +81,7 @@ def test_a_killed_run_continues(release: str, tmp_path: Path, monkeypatch: pytes
     assert list(map(json.loads, run("pymw", "export", "half").splitlines()))[:5] == finished
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["source", "pickle", "pickle with an alias"])
 def test_its_app_version_runs_functions_that_report(stored: Path, form: str) -> None:
     (worker,) = (stored / "lab" / "apps").rglob("pymw_worker_*.zip")
@@ -116,6 +119,7 @@ def test_its_app_version_runs_jobs_of_several_calls(stored: Path) -> None:
     assert (values, failures[2][:2]) == ([1, 2, None], ("ValueError", "-1"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_several", [False, True])
 def test_its_app_version_gets_large_data_and_a_partial_beside_the_bundle(
     stored: Path, is_several: bool
@@ -150,6 +154,7 @@ def sum_of_ends(weights: bytearray, data: bytes) -> int:
     return TABLE[-1] + weights.pop() + data[-1] + LEAST - 1 - len(weights)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("portable", [True, False])
 def test_its_app_version_finds_files_by_the_paths_of_the_program(
     stored: Path, portable: bool, monkeypatch: pytest.MonkeyPatch

@@ -51,6 +51,7 @@ WORKUNITS = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(WORKUNITS)
 def test_a_job_is_read_as_it_was_written(workunit: Workunit) -> None:
     text = rpc_format.job(workunit)
@@ -76,6 +77,7 @@ def test_a_job_that_is_not_understood_is_refused(old: str, new: str) -> None:
 FILES = st.dictionaries(NAMES, st.binary(max_size=300) | st.just(b"\r\n--"), max_size=4)
 
 
+@pytest.mark.slow
 @given(st.data(), FILES, st.integers(1, 50))
 def test_files_arrive_wherever_the_form_is_split(
     data: st.DataObject, files: dict[str, bytes], step: int

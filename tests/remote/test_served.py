@@ -21,8 +21,6 @@ from tests.remote.conftest import Site
 from tests.remote.uploads import multipart
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usual
-
 FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 COMMANDS = (
     *("create_batch", "submit_batch", "query_batches", "query_batch", "query_batch2", "query_job"),
@@ -95,6 +93,7 @@ def test_the_key_of_a_volunteer_is_not_the_owner_s(http: httpx.Client) -> None:
     assert "bad authenticator" in ask(http, "query_batches", element("authenticator", key))
 
 
+@pytest.mark.usual
 def test_files_get_their_names_when_they_are_whole(http: httpx.Client, idle: Site) -> None:
     assert "<success/>" in upload(http, idle.key, {"one": b"1" * 300_000, "two": b""})
     place = Layout(idle.project.folder)

@@ -13,9 +13,10 @@ from pymw_worker.task_process import self_check
 from tests.stay.bench import RETURN, SECRET, log_in, value_in
 from tests.worker.job import alive
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
+@pytest.mark.usual
 def test_a_job_delivers_its_own_result_and_then_runs_others(carriers, project):
     carrier = carriers(RETURN, "own").begin()
     assert [carrier.call(RETURN, number) for number in range(3)] == [(0,), (1,), (2,)]

@@ -15,8 +15,6 @@ from pymw_worker.task_process import left_files
 from tests.master.programs import write
 from tests.support.soak import more
 
-pytestmark = pytest.mark.usual
-
 HEAD = """
 import ctypes, functools, os, shutil, sqlite3, tempfile
 from pathlib import Path

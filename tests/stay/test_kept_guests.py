@@ -18,7 +18,7 @@ from tests.stay.bench import COUNT, RETURN, http_reply, log_in, value_in
 from tests.support.soak import more
 from tests.worker.job import alive, processes_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))
 # Evaluates an expression; returns its process, how many jobs that has run, and the value.
@@ -65,6 +65,7 @@ def call(carrier, *args, **options):
     return value_in(carrier.ending_of(job_of(carrier.remote, *args, **options)))
 
 
+@pytest.mark.usual
 def test_the_process_of_the_job_s_own_task_serves_its_guests(carriers, project):
     carrier = carriers(SOURCE, keep="first").begin()
     ending = carrier.ending_of(job_of(project, "print('second')"))

@@ -15,8 +15,6 @@ from pymw_worker.system.clock import Clock
 from tests.stay.bench import RETURN, value_in
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usual
-
 HTTP_PROXY = (
     "<use_http_proxy/><http_server_name>127.0.0.1</http_server_name><http_server_port>%d</http_server_port>"
 )
@@ -27,6 +25,7 @@ def is_stopped(pid):
     return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] == "T"
 
 
+@pytest.mark.usual
 @pytest.mark.slow
 def test_a_guest_stops_while_it_is_suspended_and_survives_throttling(carrier, project):
     name = carrier.begin().count()

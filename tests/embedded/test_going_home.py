@@ -93,7 +93,7 @@ def by_executor(project: Project, run: Path):
     return executor, executor.map(square, iter(range(CALLS)))
 
 
-@pytest.mark.parametrize("begin", [by_map, by_pool, *more(by_chunks, by_executor)])
+@pytest.mark.parametrize("begin", [by_map, *more(by_pool, by_chunks, by_executor)])
 @pytest.mark.parametrize("kind", [KeyboardInterrupt, NameError])
 def test_without_any_value_all_calls_are_handed_over_and_stay_after_any_exception(
     begin, kind, project: Project, run: Path, caplog

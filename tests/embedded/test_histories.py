@@ -501,7 +501,7 @@ class History(RuleBasedStateMachine):
 
 
 TestHistories = History.TestCase
-TestHistories.settings = settings(max_examples=rounds(60, 1000), stateful_step_count=40, deadline=None)
+TestHistories.settings = settings(max_examples=rounds(30, 1000), stateful_step_count=40, deadline=None)
 
 
 def test_results_that_a_computer_may_not_have_are_scanned_only_once(tmp_path: Path) -> None:

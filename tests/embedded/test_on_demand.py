@@ -30,6 +30,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer, Reply
 from tests.embedded.server import Server, reserved_port
 from tests.support.chroot import Chroot
 from tests.support.packages import Packages
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 from tests.support.wine import Wine
 from tests.windows.debian_client import prefix_with_wine
@@ -232,16 +233,17 @@ def computes(lab: Lab, client: Volunteer, platform: str) -> tuple[str, int]:
     return future.result()
 
 
+@pytest.mark.parametrize("platform", more(LINUX_32))  # CI has the next test
 @pytest.mark.slow
 @pytest.mark.timeout(1200)
 def test_a_real_client_of_32_bit_linux_gets_its_app_version(
-    boinc_client: None, chroot: Chroot, chroot_folder: Path, packages: Packages, tmp_path: Path
+    boinc_client: None, chroot: Chroot, chroot_folder: Path, packages: Packages, tmp_path: Path, platform: str
 ) -> None:
     folder = chroot_folder / "client"
     with served(tmp_path, packages) as lab:
         prefix = [*chroot.prefix(folder), "setarch", "i686"]
         client = Volunteer(folder, lab.project.settings.url, lab.project.volunteer_key(), 1, prefix)
-        assert computes(lab, client, LINUX_32) == ("linux", 32)
+        assert computes(lab, client, platform) == ("linux", 32)
 
 
 @pytest.mark.slow

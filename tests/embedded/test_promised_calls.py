@@ -407,7 +407,7 @@ master.shutdown()
 """
 
 
-@pytest.mark.parametrize("body", ["pass", "time.sleep(600)"], ids=["waiting", "in the body"])
+@pytest.mark.parametrize("body", [*more("pass"), "time.sleep(600)"], ids=["waiting", "in the body"])
 def test_a_repeated_map_takes_over_the_calls_of_an_interrupted_one(night, body):
     night.submit(6)
     night.start(NOTEBOOK.format(body=body))
@@ -453,7 +453,7 @@ MASTER, POOL = "master = opened()", "pool = pymw.Pool(interface='boinc', **OPTIO
     ("opening", "making"),
     [
         (MASTER, "master.map(square, CALLS[0])"),
-        (POOL, "pool.imap(square, CALLS[0])"),
+        *more((POOL, "pool.imap(square, CALLS[0])")),
         *more((MASTER, "master.map(square, iter(CALLS[0]))"), (POOL, "pool.imap(square, iter(CALLS[0]))")),
     ],
 )
@@ -493,7 +493,7 @@ def test_the_project_sends_the_calls_of_a_left_loop_last(night):
     assert night.computed == dict.fromkeys(range(6), 1)
 
 
-@pytest.mark.parametrize("way", ["url", "directory"])
+@pytest.mark.parametrize("way", ["url", *more("directory")])
 def test_status_says_when_the_project_deletes_the_values(night, way, capsys):
     place = {"project": str(night.project.folder)} if way == "directory" else {}
     night.submit(2)

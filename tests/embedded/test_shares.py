@@ -20,6 +20,7 @@ from pymw_server.embedded.settings import Settings
 
 from tests.embedded.fake_volunteer import Reply
 from tests.embedded.server_core import empty_project
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -148,7 +149,7 @@ def test_a_client_that_is_slower_than_it_says_gets_less_in_the_end(site: Site) -
     assert seconds <= 1.2 * 500 * 2 * 4 / 5
 
 
-@pytest.mark.parametrize("deadline", [1.5, 4, 24])
+@pytest.mark.parametrize("deadline", [4, *more(1.5, 24)])
 def test_no_client_holds_more_than_it_can_finish(site: Site, deadline: float) -> None:
     clients = [Client(2), Client(4), Client(16)]
     seconds = site.run(

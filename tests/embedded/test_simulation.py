@@ -45,7 +45,7 @@ def test_equal_and_reliable_computers_make_no_copies(tmp_path, seed, spread):
     "odd_one",
     [
         Model(processors=4, changes=[(75, Mode.SUSPENDED)]),
-        Model(processors=4, changes=[(-30, Mode.SUSPENDED)]),
+        *more(Model(processors=4, changes=[(-30, Mode.SUSPENDED)])),
         Model(processors=4, changes=[(75, Mode.OFF)]),
         Model(processors=4, speed=0.1),
     ],

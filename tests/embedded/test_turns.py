@@ -145,7 +145,7 @@ def test_a_series_of_new_programs_does_not_hold_back_a_task_with_two_cores(bench
 
 
 @pytest.mark.parametrize("seed", [0, *more(1, 2, 3)])
-@pytest.mark.parametrize("can_stay", [True, False])
+@pytest.mark.parametrize("can_stay", [True, *more(False)])
 def test_programs_with_unlike_tasks_get_equal_shares(tmp_path: Path, can_stay: bool, seed: int) -> None:
     """No program states its run times. What counts is the work done while all have more."""
     chance = random.Random(seed)

@@ -53,7 +53,7 @@ class Node:
             (folder / name.replace("_", ".", 1)).write_text(f"{value}\n")
 
 
-@pytest.fixture(params=["busybox", "bash", *more("dash")])
+@pytest.fixture(params=["busybox", *more("bash", "dash")])
 def node(request: pytest.FixtureRequest, join_script: bytes, tmp_path: Path) -> Iterator[Node]:
     is_small = request.param == "busybox"
     with (with_busybox if is_small else with_debian)(tmp_path / "node", "node1") as computer:

@@ -16,6 +16,7 @@ from tests.master.interfaces.conformance import OnProject, Shared
 from tests.master.interfaces.tasks import SOON
 from tests.remote.conftest import Site, opened, quick
 from tests.support.packages import Packages
+from tests.support.soak import only_soaking
 
 
 class OnRemoteProject(Shared, OnProject):
@@ -63,8 +64,8 @@ class TestGuests(OnRemoteProject):
         assert sum(client.started for client in site.clients) == started
 
 
-@pytest.mark.sampled
 class TestOrdinaryJobs(OnRemoteProject):
     """On computers whose workers cannot stay, as under separate accounts."""
 
+    pytestmark = only_soaking("TestStockServer has ordinary jobs, and tests/roads sends them by URL")
     can_stay = False

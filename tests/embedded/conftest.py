@@ -25,6 +25,7 @@ from pymw_server.embedded.volunteer import Volunteer
 
 from tests.embedded import filled
 from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.embedded.loaded_once import loaded_once
 from tests.embedded.server import Server, reserved_port
 from tests.embedded.site import Site
 from tests.support.packages import Packages
@@ -83,8 +84,8 @@ class Lab:
 
 @pytest.fixture(scope="module", autouse=True)
 def same_app_versions() -> Iterator[None]:
-    """Hundreds of projects get the same app version."""
-    with handled_once():
+    """Hundreds of projects get the same app version and the same pages."""
+    with handled_once(), loaded_once():
         yield
 
 

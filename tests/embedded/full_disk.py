@@ -35,7 +35,9 @@ def main(folder: Path, version: Path) -> None:
         project.submit([Workunit(name=f"wu{number}", inputs=inputs) for number in range(2)])
         with (
             served(project) as port,
-            httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False) as http,
+            httpx.Client(
+                base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False, verify=False
+            ) as http,
         ):
             worker = FakeVolunteer(http, project.volunteer_key(), "f" * 32)
             worker.ask(1)

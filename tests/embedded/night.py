@@ -7,6 +7,7 @@ Which calls a job makes is read from the project's files, so the checks rely on 
 from __future__ import annotations
 
 import json
+import os
 import pickle
 import resource
 import signal
@@ -137,7 +138,9 @@ class Night:
         self._server.enter_context(only_server(Layout(self.project.folder)))
         self.network.target = self._server.enter_context(served(self.project))
         address = f"http://127.0.0.1:{self.network.target}"
-        self._http = self._server.enter_context(httpx.Client(base_url=address, timeout=30, trust_env=False))
+        self._http = self._server.enter_context(
+            httpx.Client(base_url=address, timeout=30, trust_env=False, verify=False)
+        )
         self.client = self.new_client(LINUX)
 
     def new_client(self, platform: str) -> FakeVolunteer:
@@ -231,7 +234,10 @@ class Night:
         program.write_text(HEAD + textwrap.dedent(body), encoding="utf-8")
         command = [*dies_with_us(), sys.executable, program, json.dumps(self.options), json.dumps(self.maps)]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-        self.process = subprocess.Popen(command, text=True, cwd=self.folder, **pipes)
+        variables = dict(os.environ)
+        if "environment" not in self.options:  # plain HTTP need not load certificates
+            variables["SSL_CERT_FILE"] = os.devnull
+        self.process = subprocess.Popen(command, text=True, cwd=self.folder, env=variables, **pipes)
         self.lines = []
         self._reader = threading.Thread(target=self._read, args=(self.process, self.lines), daemon=True)
         self._reader.start()

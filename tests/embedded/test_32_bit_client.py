@@ -47,7 +47,9 @@ def test_a_32_bit_client_is_given_its_application(
         (host,) = lab.project.hosts()
         assert (host.platform, host.client) == (PLATFORM, "7.20.5")
 
-        with httpx.Client(base_url=lab.project.settings.url.removesuffix("/pymw/"), trust_env=False) as http:
+        with httpx.Client(
+            base_url=lab.project.settings.url.removesuffix("/pymw/"), trust_env=False, verify=False
+        ) as http:
             wide = FakeVolunteer(http, lab.project.volunteer_key(), "6" * 32)
             wide.ask(0)
             future = master.submit(size_of_bytes, 3_000_000_000)

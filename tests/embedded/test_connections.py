@@ -85,7 +85,10 @@ def test_a_client_may_ask_again_as_soon_as_it_has_a_files_last_byte(project, mon
     path = Layout(project.folder).download("table")
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(bytes(size))
-    with served(project) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
+    with (
+        served(project) as port,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False, verify=False) as http,
+    ):
         try:
             first = http.get("/pymw/download/table", timeout=60)
             second = http.get("/pymw/get_project_config.php", timeout=60)

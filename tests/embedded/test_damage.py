@@ -41,7 +41,7 @@ def original(tmp_path_factory, packages):
             project.submit([Workunit(name=name, inputs=(arguments,))])
         with (
             served(project) as port,
-            httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http,
+            httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False, verify=False) as http,
         ):
             for name in ("collected", "finished"):
                 client = FakeVolunteer(http, project.volunteer_key(), name.encode().hex().ljust(32, "0"))

@@ -14,7 +14,7 @@ from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project, Success
 
-from tests.embedded.command import run
+from tests.embedded.command import run_in_fork as run
 from tests.embedded.conftest import served
 from tests.embedded.fake_volunteer import FakeVolunteer, md5
 from tests.support.packages import Packages
@@ -117,7 +117,7 @@ def test_old_batches_and_computers_are_removed(
     with (
         Administration.create(tmp_path / "lab", name="Lab", **options) as project,
         served(project) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=30, trust_env=False, verify=False) as http,
     ):
         project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
         inputs = (Input(project.stage(b"code", "bundle"), "pymw_bundle"),)

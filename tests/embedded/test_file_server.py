@@ -33,11 +33,12 @@ def test_tasks_succeed_through_a_separate_file_server(packages: Packages, tmp_pa
                     base_url=f"http://127.0.0.1:{stack.enter_context(served(project))}",
                     timeout=60,
                     trust_env=False,
+                    verify=False,
                 )
             )
             stack.callback(server.kill)
             server.start()
-            files = stack.enter_context(httpx.Client(timeout=60, trust_env=False))
+            files = stack.enter_context(httpx.Client(timeout=60, trust_env=False, verify=False))
             client = FakeVolunteer(main, project.volunteer_key(), "c")
             reply = client.ask()
             assert files.get(f"{files_url}download/{bundle}").content == b"code"

@@ -23,7 +23,9 @@ def move(http: httpx.Client) -> Iterator[Callable[[FakeVolunteer, str], None]]:
         def moved(client: FakeVolunteer, address: str) -> None:
             headers = {"X-Forwarded-For": address}
             client.http = stack.enter_context(
-                httpx.Client(base_url=http.base_url, headers=headers, timeout=30, trust_env=False)
+                httpx.Client(
+                    base_url=http.base_url, headers=headers, timeout=30, trust_env=False, verify=False
+                )
             )
 
         yield moved

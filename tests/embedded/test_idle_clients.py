@@ -70,7 +70,7 @@ def test_a_client_that_has_gone_meanwhile_gets_nothing(held, http, new_client, s
 
 
 def test_a_server_that_stops_answers_first(held, project) -> None:
-    with ThreadPoolExecutor(1) as pool, httpx.Client(timeout=60, trust_env=False) as http:
+    with ThreadPoolExecutor(1) as pool, httpx.Client(timeout=60, trust_env=False, verify=False) as http:
         with served(project) as port:
             http.base_url = f"http://127.0.0.1:{port}"
             private = FakeVolunteer(http, project.volunteer_key(), "cpid")

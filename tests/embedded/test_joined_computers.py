@@ -398,7 +398,7 @@ def test_a_real_client_joins_with_the_script_s_settings_and_leaves(lab: Lab, tmp
         (folder / name).write_text(text)
     lab.clients.append(client := ClientProcess(folder, private_client.RETRY_DELAYS))
     client.start()
-    with httpx.Client(base_url=url.removesuffix("/pymw/"), trust_env=False) as http:
+    with httpx.Client(base_url=url.removesuffix("/pymw/"), trust_env=False, verify=False) as http:
         wait_for(lambda: told(http, "status", secret)["state"] == "joined", "a request", 100, lab.tell)
         assert [host.ncpus for host in lab.project.hosts()] == [3]
         assert not list(folder.glob("master_*")), "it has asked without reading the front page first"

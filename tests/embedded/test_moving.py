@@ -96,7 +96,9 @@ def test_a_backup_is_complete_and_no_id_is_reused_after_a_restore(
         assert finished.outcome.files["pymw_result"].read_bytes() == b"value"
         with (
             served(copy) as port,
-            httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+            httpx.Client(
+                base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False
+            ) as http,
         ):
             other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)
             other.path = "/x/"
@@ -117,7 +119,7 @@ def test_a_copy_does_not_wait_for_the_first_project_s_computers(
     with (
         Project.open(tmp_path / "lab2") as copy,
         served(copy) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False) as http,
     ):
         assert copy.hosts() == []
         other = FakeVolunteer(http, copy.volunteer_key(), "e" * 32)

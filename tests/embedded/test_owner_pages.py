@@ -201,9 +201,9 @@ def test_pages_follow_one_another_to_the_end(
     assert len(seen) == len(set(seen)) == count
 
 
-@pytest.mark.parametrize("after", ["x", "-1", "9" * 30, "nan,1", "inf,inf", "1e999,", "\x00", "' OR 1=1"])
-def test_an_invalid_page_cursor_is_not_an_error(full: Site, after: str) -> None:
+def test_an_invalid_page_cursor_is_not_an_error(full: Site) -> None:
     full.sign_in()
-    for page in PRIVATE:
-        assert full.get(f"{OWNER}/{page}?{urlencode({'after': after})}").status_code == 200
+    for after in ("x", "-1", "9" * 30, "nan,1", "inf,inf", "1e999,", "\x00", "' OR 1=1"):
+        for page in PRIVATE:
+            assert full.get(f"{OWNER}/{page}?{urlencode({'after': after})}").status_code == 200, (page, after)
     assert full.get(f"{OWNER}/task/{10**30}").status_code == 404

@@ -24,7 +24,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.settings import Settings
 
 from tests.embedded import filled
-from tests.embedded.command import run
+from tests.embedded.command import run_in_fork as run
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.support.packages import Packages
@@ -170,7 +170,12 @@ def test_a_log_file_begins_anew_each_day(project: Project, tmp_path: Path) -> No
     os.utime(log, (0, 0))
     server = Server(project.folder, free_port(), "--log", str(log))
     server.start()
-    assert httpx.get(f"http://127.0.0.1:{server.port}/pymw/", timeout=60, trust_env=False).status_code == 200
+    assert (
+        httpx.get(
+            f"http://127.0.0.1:{server.port}/pymw/", timeout=60, trust_env=False, verify=False
+        ).status_code
+        == 200
+    )
     assert server.stop() == 0
     assert "serving http://127.0.0.1:8080/pymw/" in log.read_text()
     (earlier,) = tmp_path.glob("server.log.*")

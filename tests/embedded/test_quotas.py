@@ -84,7 +84,9 @@ def test_an_account_s_new_computers_per_day_are_limited(packages: Packages, tmp_
     ) as project:
         with (
             served(project) as port,
-            httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+            httpx.Client(
+                base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False
+            ) as http,
         ):
             clients = [FakeVolunteer(http, project.volunteer_key(), f"{number:032x}") for number in range(4)]
             replies = [client.ask(0) for client in clients]
@@ -98,6 +100,8 @@ def test_an_account_s_new_computers_per_day_are_limited(packages: Packages, tmp_
             db.execute("UPDATE host SET created = created - 90000 WHERE id = 1")  # yesterday
         with (
             served(project) as port,
-            httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+            httpx.Client(
+                base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False
+            ) as http,
         ):
             assert FakeVolunteer(http, project.volunteer_key(), "new").ask(0).value("hostid") == "5"

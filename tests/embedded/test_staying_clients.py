@@ -213,7 +213,7 @@ def test_a_secret_is_useless_for_another_job_and_after_its_stay(staying_lab: Lab
 
     def status_of(ask: messages.Ask) -> int:
         url = project.settings.url + messages.ROUTE
-        return httpx.post(url, content=ask.pack(), timeout=SECONDS, trust_env=False).status_code
+        return httpx.post(url, content=ask.pack(), timeout=SECONDS, trust_env=False, verify=False).status_code
 
     try:
         wait_for(both_run, "two jobs with secrets", SECONDS, staying_lab.tell)

@@ -343,7 +343,10 @@ def test_a_guest_that_is_given_back_again_and_again_goes_through_the_client(
 
 @contextmanager
 def server(project: Project) -> Iterator[httpx.Client]:
-    with served(project) as port, httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False) as http:
+    with (
+        served(project) as port,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", trust_env=False, verify=False) as http,
+    ):
         http.timeout = 60
         yield http
 

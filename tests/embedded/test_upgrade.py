@@ -70,7 +70,7 @@ def test_old_keys_still_work_and_are_hashed(earlier: Path) -> None:
     with (
         Project.open(earlier) as project,
         served(project) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False) as http,
     ):
         assert in_clear(earlier) == []
         assert project.owner_key() == OWNER
@@ -224,7 +224,7 @@ def test_a_new_owner_s_key_leaves_the_old_one_to_volunteers(project: Project) ->
     old = project.owner_key()
     with (
         served(project) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False) as http,
     ):
         FakeVolunteer(http, old, "c").ask(0)
         assert ["owner's key" in sentence for sentence in project.weaknesses()] == [True]
@@ -232,7 +232,7 @@ def test_a_new_owner_s_key_leaves_the_old_one_to_volunteers(project: Project) ->
     assert project.weaknesses() == [] and project.owner_key() == new != old
     with (
         served(project) as port,
-        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False) as http,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False) as http,
     ):
         client = FakeVolunteer(http, old, "c")
         assert client.ask(0).value("hostid") == "1"

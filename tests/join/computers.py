@@ -93,10 +93,12 @@ class Computer:
 
     def hurry(self) -> None:
         """Give the user's processes the usual priority: BOINC's lowest would stall beside other tests."""
-        for pid in self.processes():
-            with suppress(ProcessLookupError):
-                os.setpriority(os.PRIO_PROCESS, pid, 0)
-                os.sched_setscheduler(pid, os.SCHED_OTHER, os.sched_param(0))
+        with os.scandir("/proc") as entries:  # tests call this often, so it reads no files
+            for entry in entries:
+                with suppress(FileNotFoundError, ProcessLookupError):
+                    if entry.name.isdigit() and entry.stat().st_uid == self.user:
+                        os.setpriority(os.PRIO_PROCESS, int(entry.name), 0)
+                        os.sched_setscheduler(int(entry.name), os.SCHED_OTHER, os.sched_param(0))
 
     def traces(self) -> list[Path]:
         """Return the user's files in the temporary directories, and what a script has made in /ada."""

@@ -99,7 +99,9 @@ def test_a_restored_project_serves_what_earlier_scripts_name(
     with Project.open(tmp_path / "restored") as project, served(project) as port:
         assert len(archives_in(join_script)) == 2
         for name, sha256 in archives_in(join_script).items():
-            answer = httpx.get(f"http://127.0.0.1:{port}/pymw/download/{name}", trust_env=False, timeout=60)
+            answer = httpx.get(
+                f"http://127.0.0.1:{port}/pymw/download/{name}", trust_env=False, verify=False, timeout=60
+            )
             assert hashlib.sha256(answer.content).hexdigest() == sha256 and sha256 in name
 
 

@@ -227,6 +227,7 @@ def test_it_admits_that_it_could_not_tell_the_project(lab: Lab, computer: Comput
         f"http://127.0.0.1:{lab.server.port}/pymw/computer/leave",
         content=secret,
         trust_env=False,
+        verify=False,
         timeout=SOON,
     )
 

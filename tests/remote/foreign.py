@@ -10,7 +10,7 @@ from tests.remote.web_server import web_server
 @contextmanager
 def proxy(site, intercept):
     """Yield a URL that leads to a project, except when `intercept` returns an answer for a request."""
-    with httpx.Client(trust_env=False, timeout=60) as http:
+    with httpx.Client(trust_env=False, verify=False, timeout=60) as http:
 
         def answer(path, body):
             if foreign := intercept(path.encode() + body):

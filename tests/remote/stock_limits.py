@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import email
 import json
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -31,9 +30,9 @@ class Limits:
             return self._error("can't parse request message: ")
         if not body.startswith(b"--"):
             return None
-        head = b"Content-Type: multipart/form-data; boundary=" + body.split(None, 1)[0][2:] + b"\r\n\r\n"
-        parts = email.message_from_bytes(head + body).get_payload()
-        sizes = [len(part.get_payload(decode=True)) for part in parts if part.get_filename()]
+        delimiter = b"\r\n" + body.split(None, 1)[0]
+        parts = [part.partition(b"\r\n\r\n") for part in body.split(delimiter)]  # `email` takes seconds
+        sizes = [len(content) for head, _, content in parts if b"filename=" in head]
         if len(sizes) > self.max_file_uploads:
             return self._error(
                 f"# of uploaded files ({self.max_file_uploads}) doesn't agree with request ({len(sizes)})"
@@ -53,7 +52,7 @@ class Limits:
 @contextmanager
 def as_stock_server(site, limits):
     """Yield a URL at which an embedded project looks like a stock server with these limits."""
-    facts = httpx.get(f"{site.url}pymw.json", trust_env=False).json()
+    facts = httpx.get(f"{site.url}pymw.json", trust_env=False, verify=False).json()
     facts |= {"agreements": [], "messages": False, "targets": []}
 
     def intercept(request):

@@ -22,7 +22,9 @@ def test_a_stalled_job_is_copied_and_then_cancelled(tmp_path, packages, monkeypa
         quick(),
         opened(tmp_path, packages, 0) as site,
         as_stock_server(site, Limits()) as url,
-        httpx.Client(base_url=site.url.removesuffix("/pymw/"), timeout=30, trust_env=False) as http,
+        httpx.Client(
+            base_url=site.url.removesuffix("/pymw/"), timeout=30, trust_env=False, verify=False
+        ) as http,
     ):
         monkeypatch.setenv(VARIABLE, site.key)
         stalled = FakeVolunteer(http, site.key, "f" * 32)

@@ -32,7 +32,7 @@ COMMANDS = (
 
 @pytest.fixture
 def http(idle: Site) -> Iterator[httpx.Client]:
-    with httpx.Client(base_url=idle.url, timeout=30, trust_env=False) as client:
+    with httpx.Client(base_url=idle.url, timeout=30, trust_env=False, verify=False) as client:
         yield client
 
 

@@ -232,7 +232,7 @@ def volunteers(
             except BaseException as error:
                 problems.append(error)
 
-    about = {"base_url": url.removesuffix("/pymw/"), "timeout": 30, "trust_env": False}
+    about = {"base_url": url.removesuffix("/pymw/"), "timeout": 30, "trust_env": False, "verify": False}
     clients = [Client(httpx.Client(**about), key, number, folder, can_stay) for number in range(count)]
     for client, platform in zip(clients, platforms, strict=False):
         client.platforms = (platform,)

@@ -7,7 +7,7 @@ from tests.launcher.configurations import GOOD, SHA256
 from tests.launcher.conftest import MakeFake
 from tests.launcher.pythons import forward
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize(
@@ -60,6 +60,7 @@ def test_a_bad_configuration_is_refused(application: Application, text: str, com
     assert complaint in line
 
 
+@pytest.mark.usual
 def test_keys_come_before_the_job_s_arguments(application: Application, fake: MakeFake) -> None:
     application.path = [fake("python3", forward()).parent]
     application.configure(GOOD + "trust = 12ab,34cd\nrevoked = 56ef\n")

@@ -93,6 +93,7 @@ def jobs(embedded: Application) -> Iterator[list[Job]]:
     "what",
     ["flipped", pytest.param("deleted", marks=pytest.mark.fault("the runtime is deleted while in use"))],
 )
+@pytest.mark.slow
 def test_a_task_that_fails_in_a_damaged_runtime_runs_again_after_the_repair(
     embedded: Application, jobs: list[Job], what: str
 ) -> None:

@@ -36,7 +36,6 @@ def test_it_runs_a_task_in_the_real_worker(embedded: Application) -> None:
     assert job.value() == 42
 
 
-@pytest.mark.usual
 def test_it_unpacks_its_python_once(embedded: Application) -> None:
     first, second = embedded.run("one", "two words"), embedded.run()
     assert started_from(embedded, embedded.runtime()), second.stderr
@@ -101,7 +100,6 @@ def python37(tmp_path_factory: pytest.TempPathFactory) -> Path:
     ).folder
 
 
-@pytest.mark.usual
 def test_the_last_python_for_these_macs_reaches_its_main_function(mac32: Application, python37: Path) -> None:
     assert (python37 / "LICENSE.txt").read_text() == "as it says"
     names = ("python", "libpython3.7.dylib", "lib/python37.zip", "lib/python3.7/os.py")

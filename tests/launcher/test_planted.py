@@ -140,6 +140,7 @@ def add(name: str) -> Callable[[Application], None]:
         add(".pymw_evil.pth"),
     ],
 )
+@pytest.mark.slow
 def test_a_write_into_a_runtime_between_two_starts_counts_as_damage(
     embedded: Application, change: Callable[[Application], None]
 ) -> None:

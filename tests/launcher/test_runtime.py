@@ -58,6 +58,7 @@ def test_a_python_of_the_machine_that_fits_is_preferred_by_default(
 
 
 @pytest.mark.fault("two slots unpack the same runtime at once", "32 starts at once")
+@pytest.mark.slow
 def test_32_starts_at_once_unpack_once(embedded: Application, held: Held) -> None:
     slots = [embedded.root / "slots" / str(number) for number in range(1, 33)]
     for slot in slots:
@@ -121,6 +122,7 @@ def put_link(path: Path) -> None:
         lambda folder: folder.rename(folder.with_name("gone")).joinpath("python").rename(folder),
     ],
 )
+@pytest.mark.slow
 def test_a_damaged_runtime_is_unpacked_again(embedded: Application, damage: object) -> None:
     embedded.run()
     assert callable(damage)

@@ -223,6 +223,7 @@ def test_where_the_folder_is_read_only_and_noexec_the_runtime_goes_elsewhere(by_
 
 
 @pytest.mark.parametrize("limit", ["umask 0777", "ulimit -f 8"])
+@pytest.mark.slow
 def test_no_umask_or_limit_keeps_a_python_of_the_machine_from_starting(
     application: Application, fake: MakeFake, limit: str
 ) -> None:

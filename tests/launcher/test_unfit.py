@@ -13,7 +13,7 @@ from pymw_worker.formats import bundle
 from tests.launcher.application import Application
 from tests.worker.job import Job
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 FindReal = Callable[[tuple[int, int]], Path]
 

@@ -17,7 +17,7 @@ from pymw_packager.warn_once import WarnOnce
 from tests.layers.index import Index, install
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, WINDOWS, files_for, packages_for, plan
 
-pytestmark = [pytest.mark.usefixtures("quick_pip", "index", "site"), pytest.mark.moderate]
+pytestmark = [pytest.mark.usefixtures("quick_pip", "index", "site"), pytest.mark.slow]
 
 
 def test_a_file_that_was_put_into_a_package_travels_once_the_package_is_named(index, site, caplog):
@@ -63,7 +63,6 @@ with pymw.Master(max_workers=1) as master:
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("steps", "is_stale"),
     [

@@ -21,7 +21,7 @@ from tests.layers.conda_channel import (
 from tests.layers.index import install, served
 from tests.layers.planning import LINUX, MAC, WINDOWS, files_for, plan
 
-pytestmark = [pytest.mark.usefixtures("index", "site"), pytest.mark.moderate]
+pytestmark = [pytest.mark.usefixtures("index", "site"), pytest.mark.slow]
 
 
 def stated(folder, text, name="environment.yml"):
@@ -29,6 +29,7 @@ def stated(folder, text, name="environment.yml"):
     return folder / name
 
 
+@pytest.mark.usual
 def test_each_usual_platform_gets_conda_s_files_without_links_or_tools_on_this_computer(
     channel, tmp_path, monkeypatch
 ):

@@ -248,6 +248,7 @@ def test_nothing_leaves_if_pymwignore_is_unclear(content, message, caplog):
     assert published(["data/"]) == [] and message in caplog.text and "files=" not in caplog.text
 
 
+@pytest.mark.slow
 def test_a_line_of_pymwignore_keeps_all_that_git_would():
     chance = random.Random(14)
     names = ["a.csv", "a b.csv", "d/a.csv", "d/b[1]", "d/e/#a", "e/{a,b}"]

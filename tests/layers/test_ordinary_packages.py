@@ -9,7 +9,7 @@ from pymw_packager.errors import IncompleteError
 from tests.layers.index import install
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, WINDOWS, packages_for, plan
 
-pytestmark = [pytest.mark.usefixtures("quick_pip"), pytest.mark.moderate]
+pytestmark = [pytest.mark.usefixtures("quick_pip"), pytest.mark.slow]
 
 
 def test_debian_s_variant_of_a_release_without_a_wheel_gets_a_remedy_that_works(index, site):

@@ -26,7 +26,7 @@ from tests.layers.index import BALLAST, Index, came_from, install, note_conda, s
 from tests.layers.planning import FOR_LINUX, FOR_WINDOWS, LINUX, MAC, WINDOWS, files_for, packages_for, plan
 from tests.packager.interpreters import small_wheels
 
-pytestmark = [pytest.mark.usefixtures("quick_pip", "index", "site"), pytest.mark.moderate]
+pytestmark = [pytest.mark.usefixtures("quick_pip", "index", "site"), pytest.mark.slow]
 
 
 @pytest.fixture
@@ -131,6 +131,7 @@ def test_the_download_includes_the_app_version_and_is_told_only_when_it_is_new(i
     assert "downloads once" in capsys.readouterr().err
 
 
+@pytest.mark.usual
 def test_each_platform_gets_its_own_wheels_or_no_tasks_and_the_next_start_needs_no_index(
     index, site, caplog, capsys, monkeypatch
 ):

@@ -76,6 +76,7 @@ class World:
 
 
 @pytest.mark.parametrize("seed", [*range(8), *more(*range(8, 100))])
+@pytest.mark.slow
 def test_a_task_gets_the_program_s_files_or_is_not_sent(
     seed, index, site, server, tmp_path, monkeypatch, quick_pip
 ):
@@ -122,6 +123,7 @@ def test_an_xz_file_has_the_bytes_that_were_written(seed, tmp_path, monkeypatch)
     assert lzma.decompress((tmp_path / "file").read_bytes()) == b"".join(pieces)
 
 
+@pytest.mark.slow
 def test_what_does_not_shrink_is_not_compressed(tmp_path, monkeypatch):
     monkeypatch.delattr(lzma, "compress")
     chance = random.Random(1)

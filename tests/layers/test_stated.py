@@ -14,7 +14,7 @@ from pymw_packager.layers.stated import poetry
 
 from tests.layers.index import Index, install
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip"), pytest.mark.usual]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
 
 SCRIPT = """\
 # /// script
@@ -144,6 +144,7 @@ def on(platform: str, file: Path) -> set[str]:
 
 
 @pytest.mark.parametrize("name", FILES)
+@pytest.mark.usual
 def test_each_kind_of_file_gives_the_same_packages(index: Index, tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text(FILES[name])
     file = stated.as_requirements(tmp_path / name)

@@ -25,7 +25,7 @@ from tests.support.packages import log_facts, value_in
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Job
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))
@@ -77,6 +77,7 @@ def computer(tmp_path: Path, index: Index) -> Computer:
     return Computer(tmp_path, index)
 
 
+@pytest.mark.usual
 def test_a_layer_is_unpacked_and_compiled_once_and_its_commands_run(tmp_path: Path, index: Index) -> None:
     files = {
         "fitter/tool.py": "import fitter\ndef main(): print(fitter.VERSION)\n",

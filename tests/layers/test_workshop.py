@@ -18,7 +18,7 @@ from pymw_packager.progress import Progress
 from tests.layers.planning import LINUX, packages_for, plan
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 KILLED = """
 import os, pathlib, sys
@@ -38,7 +38,6 @@ def test_no_wheel_stays_open_since_windows_could_not_remove_its_folder(index, qu
     assert [file.path for file in psutil.Process().open_files() if file.path.endswith(".whl")] == []
 
 
-@pytest.mark.slow
 def test_a_full_temporary_folder_postpones_what_pip_must_fetch(index, site, small_disk, monkeypatch):
     index.add("fitter")
     monkeypatch.setenv("TMPDIR", str(small_disk))

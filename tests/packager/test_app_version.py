@@ -28,7 +28,7 @@ from pymw_platforms import Platform, load
 
 from tests.packager.programs import native_program
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 LINUX, MAC = load("x86_64-pc-linux-gnu"), load("i686-apple-darwin")
 SMALL = Recipe(platform=LINUX, version="1.04", interpreter="none")
@@ -42,6 +42,7 @@ def names(folder: Path) -> set[str]:
     return {path.relative_to(folder).as_posix() for path in folder.rglob("*")}
 
 
+@pytest.mark.usual
 def test_an_app_version_is_laid_out_as_documented(tmp_path: Path) -> None:
     built = build(tmp_path)
     assert built.folder == tmp_path / "pymw" / "1.04" / "x86_64-pc-linux-gnu"
@@ -73,6 +74,7 @@ def test_same_inputs_give_same_bytes_in_any_folder(tmp_path: Path) -> None:
     assert (set(same), differing, odd) == (names(other.folder), [], [])
 
 
+@pytest.mark.usual
 def test_building_the_same_again_changes_nothing(tmp_path: Path) -> None:
     first = build(tmp_path)
     (first.folder / "version.xml.sig").write_text("signed by the project")

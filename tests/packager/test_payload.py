@@ -18,7 +18,7 @@ from pymw_platforms import load
 
 from tests.support.archives import extract
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 LINUX, WINDOWS = load("x86_64-pc-linux-gnu"), load("windows_intelx86")
 # More than one job of the compressor, so that threads could make a difference.
@@ -54,6 +54,7 @@ def plain(path: Path) -> bytes:
         return zstandard.ZstdDecompressor(max_window_size=8 << 20).stream_reader(file).read()
 
 
+@pytest.mark.usual
 def test_what_is_packed_is_read_back(tmp_path: Path) -> None:
     runtime = plant(tmp_path / "runtime")
     packed = pack(runtime, tmp_path / "out")

@@ -90,6 +90,7 @@ def test_jumps_of_all_kinds_come_back() -> None:
 @given(st.lists(st.tuples(st.integers(0, 4095), st.integers(0, 255)), max_size=12), st.integers(0, 6000))
 @example([(550, 0)], 0)  # relocations without a place for them
 @example([(203, 128)], 0)  # an image of more than 2 GiB, by its own account
+@pytest.mark.slow
 def test_damage_raises_nothing_and_is_kept(changes: list[tuple[int, int]], cut: int) -> None:
     """Headers with wrong bytes: what is stored comes back, and what is read raises nothing."""
     plain = bytearray(image(X86)[: 200_000 - cut])

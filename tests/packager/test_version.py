@@ -19,6 +19,7 @@ def test_the_module_has_the_version_of_the_distribution() -> None:
 
 
 @pytest.mark.parametrize("command", [command.name for command in COMMANDS])
+@pytest.mark.slow
 def test_every_command_says_its_version(command: str) -> None:
     program = Path(sys.executable).with_name(command)
     done = subprocess.run([program, "--version"], capture_output=True, text=True, timeout=60, check=False)

@@ -42,6 +42,7 @@ def test_arrays_of_all_kinds_come_back_and_can_be_changed() -> None:
         found[name][...] = 0
 
 
+@pytest.mark.slow
 def test_a_large_array_is_not_copied(traced: None) -> None:
     checkpoint.save(np.zeros(1))  # what is imported for it
     grid = np.ones(64 * MB, "u1")

@@ -11,10 +11,11 @@ import pytest
 from tests.support.fake_client import SECRET
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.fault("the client's process is gone")
+@pytest.mark.usual
 def test_when_the_client_dies_the_task_dies_too(jobs: Jobs) -> None:
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as client:
         job = jobs(COUNT, fields={"client_pid": client.pid})

@@ -17,7 +17,7 @@ from hypothesis import strategies as st
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle, container, log, manifest, outcome
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 facts = st.dictionaries(st.from_regex("[a-z][a-z0-9-]{0,10}", fullmatch=True), st.text(), max_size=4)
 names = st.from_regex("[a-z]{1,8}", fullmatch=True).filter(
@@ -32,6 +32,7 @@ def read_all(data: bytes, kind: str = "log") -> tuple[dict[str, str], dict[str, 
 
 
 @given(facts, members, st.booleans())
+@pytest.mark.usual
 def test_what_was_packed_is_read(facts: dict[str, str], members: dict[str, bytes], compress: bool) -> None:
     assert read_all(container.pack("log", facts, members, compress)) == (facts, members)
 
@@ -72,6 +73,7 @@ def test_any_bytes_are_a_format_error_for_every_reader(start: bytes, rest: bytes
         assert "\n" not in str(error.value)
 
 
+@pytest.mark.usual
 def test_every_flipped_bit_of_one_result_is_noticed(tmp_path: Path) -> None:
     path = tmp_path / "result"
     outcome.write(path, outcome.EXCEPTION, "KeyError", "'x'", exception_bytes=b"pickle")

@@ -9,7 +9,7 @@ from pymw_worker.wrappers import calls
 
 from tests.support.soak import more
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SOURCE = """
 import os, signal, pymw_calls
@@ -31,6 +31,7 @@ def job_of(jobs, actions: list[str], survives: bool = True):
     return jobs("", [(action,) for action in actions], None, False, survives, code=code)
 
 
+@pytest.mark.usual
 def test_each_crash_is_recorded_and_the_other_calls_are_made(jobs) -> None:
     job = job_of(jobs, ["SIGSEGV", "a", "", "exit", "b", "SIGABRT"])
     assert job.run() == 0 and job.succeeded()

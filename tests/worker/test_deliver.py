@@ -55,6 +55,7 @@ def test_an_exception_is_a_result_like_any_other(jobs: Jobs) -> None:
         pytest.param("raise MemoryError()", 205, "memory", marks=pytest.mark.fault("is killed for memory")),
     ],
 )
+@pytest.mark.slow
 def test_what_depends_on_the_computer_is_an_error_exit_that_explains_itself(
     jobs: Jobs, body: str, code: int, words: str
 ) -> None:
@@ -93,6 +94,7 @@ def test_a_result_larger_than_allowed_becomes_unreturnable(jobs: Jobs) -> None:
 
 
 @pytest.mark.fault("prints 100 MB")
+@pytest.mark.slow
 def test_a_hundred_megabytes_of_output_leave_the_last_and_say_how_much_was_cut(jobs: Jobs) -> None:
     job = jobs(
         "import sys\ndef task():\n"

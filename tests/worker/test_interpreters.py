@@ -62,7 +62,7 @@ def _is_newer_syntax(node: ast.AST) -> bool:
 @pytest.mark.parametrize(
     "version",
     [
-        pytest.param(RUNNING, marks=pytest.mark.usual),
+        RUNNING,
         *(version for version in VERSIONS if version != RUNNING),
         *(pytest.param(other, marks=only_soaking("more versions")) for other in OTHERS if other != RUNNING),
     ],

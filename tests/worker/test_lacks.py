@@ -7,7 +7,7 @@ from pymw_worker.formats import bundle, missing_list
 
 from tests.worker.job import Job, Jobs
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 LOOKS = """
 import importlib.metadata, importlib.util, multiprocessing, os, pickle, shutil, subprocess, sys

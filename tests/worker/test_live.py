@@ -19,7 +19,7 @@ from pymw_worker.task_api import reports
 from tests.support.waiting import wait_for
 from tests.worker.job import Job, Jobs
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 TALKS = """
 import os, time, pymw_worker
@@ -61,6 +61,7 @@ def next_values(job: Job) -> list[int]:
 
 
 @pytest.mark.forks_too
+@pytest.mark.usual
 def test_messages_bring_what_is_new_and_continue_after_a_restart(jobs: Jobs) -> None:
     job = jobs(TALKS, live=arguments.Live(1, True))
     job.start()

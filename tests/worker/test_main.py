@@ -13,7 +13,7 @@ import pytest
 
 from tests.worker.job import BOOT, COUNT, EMBEDDED, RETURN, ROOT, Jobs, count, processes_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 THREADS = """
 import os
@@ -23,6 +23,7 @@ def task():
 
 
 @pytest.mark.fault("standalone, without a client", "init_data.xml is missing")
+@pytest.mark.usual
 def test_by_hand_it_runs_without_client_files_and_cleans_up(jobs: Jobs) -> None:
     job = jobs(RETURN, 1, client=False)
     assert job.run() == 0

@@ -83,6 +83,7 @@ def described(tmp_path):
 
 @pytest.mark.usefixtures("described")
 @pytest.mark.parametrize("use", USES)
+@pytest.mark.slow
 def test_a_call_reports_the_differences_that_it_uses(tmp_path, use):
     (tmp_path / "case").mkdir()
     for name, source in SCRIPTS.items():

@@ -13,7 +13,7 @@ from tests.support.chroot import as_root, can_be_root
 from tests.support.require import require
 from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count, processes_in
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 JUMPING = """
 import sys, time

@@ -11,7 +11,7 @@ from pymw_worker.supervisor import postponing
 
 from tests.worker.job import Job
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 Jobs = Callable[..., Job]
 FULL_DISK = "import os\ndef task():\n    os._exit(74)\n"

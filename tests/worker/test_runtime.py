@@ -8,7 +8,7 @@ import pytest
 
 from tests.worker.job import Job, Jobs
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 # Finds out where its snapshot is, and does what a file beside the script says.
 PROGRAM = """#!/bin/sh

@@ -14,7 +14,6 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.forks_too,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
-    pytest.mark.usual,
 ]
 
 TRY = """
@@ -40,6 +39,7 @@ def test_a_task_reads_none_of_the_volunteer_s_files(jobs: Jobs, path: str) -> No
     assert attempt(jobs, path, "r") == "EACCES"
 
 
+@pytest.mark.usual
 def test_a_task_reads_no_other_job_s_files(jobs: Jobs, tmp_path: Path) -> None:
     (tmp_path / "gui_rpc_auth.cfg").write_text("secret")
     assert attempt(jobs, tmp_path / "gui_rpc_auth.cfg", "r") == "EACCES"

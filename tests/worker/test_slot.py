@@ -11,7 +11,7 @@ import pytest
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, COUNT, RETURN, Job, Jobs, count
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.fault("a stale finish file")

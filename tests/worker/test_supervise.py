@@ -14,7 +14,7 @@ from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 from tests.worker.job import COUNT, RETURN, Jobs, count, processes_in, task_states, tasks_in
 
-pytestmark = [pytest.mark.slow, pytest.mark.forks_too, pytest.mark.usual]
+pytestmark = [pytest.mark.slow, pytest.mark.forks_too]
 
 CHECKPOINTED = """
 import time, pymw_worker
@@ -38,6 +38,7 @@ def task(steps):
 
 
 @pytest.mark.fault("suspended and resumed")
+@pytest.mark.usual
 def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     job = jobs(COUNT)
     started = time.monotonic()
@@ -118,6 +119,7 @@ def test_throttling_every_second_holds_the_task_half_of_the_time(jobs: Jobs, hel
         pytest.param("<abort/>", 194, True, marks=pytest.mark.fault("aborted")),
     ],
 )
+@pytest.mark.usual
 def test_quit_and_abort_end_the_whole_tree_without_a_finish_file(
     jobs: Jobs, message: str, code: int, suspended: bool
 ) -> None:

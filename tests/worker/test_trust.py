@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey,
 from tests.worker.job import Job, Jobs
 from tests.worker.signing import OTHER, OURS, TASK, TRUST, sign_files
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SOURCE = "open('../ran', 'w').close()\ndef task(*args):\n    return args\n"
 
@@ -33,6 +33,7 @@ def refused(job: Job, *options: str, kind: str = "untrusted") -> str:
 
 
 @pytest.mark.parametrize("client", [True, False])
+@pytest.mark.usual
 def test_what_a_trusted_key_has_signed_runs(jobs: Jobs, client: bool) -> None:
     job = jobs(SOURCE, 1, client=client)
     sign_files(job)
@@ -47,6 +48,7 @@ def test_without_keys_anything_runs_and_signatures_do_not_matter(jobs: Jobs) -> 
 
 
 @pytest.mark.parametrize("client", [True, False])
+@pytest.mark.usual
 def test_unsigned_files_are_refused(jobs: Jobs, client: bool) -> None:
     assert "the code bundle is not signed" in refused(jobs(SOURCE, client=client))
 
@@ -57,6 +59,7 @@ def test_signed_code_with_unsigned_arguments_is_refused(jobs: Jobs) -> None:
     assert "the arguments file is not signed" in refused(job)
 
 
+@pytest.mark.usual
 def test_another_key_is_refused(jobs: Jobs) -> None:
     job = jobs(SOURCE)
     sign_files(job, OTHER)

@@ -57,6 +57,7 @@ def test_two_folders_and_caches_give_the_same_bytes(name: str, new_cache: Path, 
     assert str(tmp_path).encode() not in first
 
 
+@pytest.mark.slow
 def test_only_what_includes_a_changed_file_is_compiled_again(new_cache: Path, tmp_path: Path) -> None:
     folder = sources(tmp_path / "sources")
 

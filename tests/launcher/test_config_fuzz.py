@@ -48,7 +48,7 @@ def test_any_configuration_is_obeyed_or_refused_with_a_message(
 
     # Hypothesis tries the constants of our source; this one would leave no room for later examples.
     @given((configuration | st.binary(max_size=200)).filter(lambda data: in_launcher.END not in data))
-    @settings(max_examples=rounds(300, 4000), deadline=None)
+    @settings(max_examples=rounds(150, 4000), deadline=None)
     def start(data: bytes) -> None:
         nonlocal tried
         tried += 1

@@ -32,7 +32,7 @@ def test_killed_at_any_moment_the_next_start_works(
     windows: WindowsApplication, runtime: Path, held: Held
 ) -> None:
     embed(windows, runtime)
-    number = soak.rounds(5, 30)
+    number = soak.rounds(4, 30)
     result = windows.drive(
         runtime,
         f"""

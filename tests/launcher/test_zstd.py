@@ -117,7 +117,7 @@ def test_what_was_compressed_comes_back(native: Application, compress: Callable[
 def test_a_payload_that_was_malformed_when_it_was_hashed_is_an_error_and_no_crash(
     native: Application,
 ) -> None:
-    whole = at_level(19)(archive())
+    whole = at_level(19 if soak.SOAKING else 8)(archive())
     for seed in range(soak.rounds(20, 200)):
         chance = random.Random(seed)
         data = bytearray(whole)

@@ -19,6 +19,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw_server.protocol import code_signing
 from pymw_worker.formats import bundle
 
+from tests.support.soak import rounds
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -274,7 +275,7 @@ def test_a_line_of_pymwignore_keeps_all_that_git_would():
     ]
     for name in names:
         write(name, "1")
-    for _ in range(500):
+    for _ in range(rounds(200, 2000)):
         line = "".join(chance.choices(pieces, k=chance.randint(1, 5)))
         write(".pymwignore", line)
         kept = {name for name in names if reason(name)}

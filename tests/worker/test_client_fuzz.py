@@ -60,7 +60,7 @@ def test_any_init_data_is_read_or_unreadable(tmp_path: Path, held: Held) -> None
     tried = 0
 
     @given(document | st.binary(max_size=300))
-    @settings(max_examples=rounds(1000, 10_000), deadline=SLOWEST)
+    @settings(max_examples=rounds(300, 10_000), deadline=SLOWEST)
     def read(data: bytes) -> None:
         nonlocal tried
         tried += 1
@@ -87,7 +87,7 @@ def test_any_message_is_a_request_or_ignored(tmp_path: Path, held: Held) -> None
     known = {client.SUSPEND, client.RESUME, client.QUIT, client.ABORT}
 
     @given(message | st.binary(max_size=1100), st.binary(max_size=1100), st.integers(0, 255))
-    @settings(max_examples=rounds(1500, 10_000), deadline=SLOWEST)
+    @settings(max_examples=rounds(400, 10_000), deadline=SLOWEST)
     def hear(control: bytes, heartbeat: bytes, flag: int) -> None:
         nonlocal tried
         tried += 1
@@ -112,7 +112,7 @@ def test_any_first_line_is_a_soft_link_or_a_file(tmp_path: Path, held: Held) -> 
     @given(
         st.binary(max_size=600) | st.binary(max_size=600).map(lambda b: b"<soft_link>" + b + b"</soft_link>")
     )
-    @settings(max_examples=rounds(500, 5000), deadline=SLOWEST)
+    @settings(max_examples=rounds(200, 5000), deadline=SLOWEST)
     def resolve(data: bytes) -> None:
         nonlocal tried
         tried += 1
@@ -131,7 +131,7 @@ def test_a_worker_whose_client_writes_nonsense_does_its_job(jobs: Jobs, held: He
     tried = 0
 
     @given(document, message.filter(lambda text: b"quit" not in text and b"abort" not in text))
-    @settings(max_examples=rounds(15, 300), deadline=None)
+    @settings(max_examples=rounds(6, 300), deadline=None)
     def work(data: bytes, control: bytes) -> None:
         nonlocal tried
         tried += 1

@@ -7,6 +7,8 @@ from types import CodeType
 import pytest
 from pymw_packager.interpreters import compact, library
 
+from tests.support.soak import rounds
+
 pytestmark = pytest.mark.slow
 
 DOCUMENTED = (ast.Module, ast.ClassDef, ast.FunctionDef, ast.AsyncFunctionDef)
@@ -28,9 +30,9 @@ def lines(code: CodeType) -> list[list[tuple[int | None, int]]]:
 
 
 def test_modules_of_the_library_keep_their_meaning_and_their_lines() -> None:
-    """Every third, which takes four seconds."""
+    """Every twelfth, and in the soak every third."""
     differing = []
-    for name, source in list(library.running().items())[::3]:
+    for name, source in list(library.running().items())[:: rounds(12, 3)]:
         text = compact.narrow(compact.bare(source))
         same = ast.dump(ast.parse(text)) == without_docstrings(source)
         if not same or text.count("\n") != source.count(b"\n"):

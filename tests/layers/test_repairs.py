@@ -139,7 +139,7 @@ def add(number):
 """
 
 
-@pytest.mark.parametrize(("first", "second"), [(0, 0), ("one", "another")])
+@pytest.mark.parametrize(("first", "second"), [("one", "another"), *more((0, 0))])
 def test_a_package_that_does_not_help_is_neither_kept_nor_tried_again(
     first, second, master, index, site, caplog
 ):

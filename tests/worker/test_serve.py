@@ -13,6 +13,7 @@ import pytest
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor.serve import Master
 
+from tests.support.soak import more
 from tests.support.waiting import PATIENCE, wait_for
 from tests.worker.job import COUNT, RETURN, ROOT, alive, processes_in
 from tests.worker.service import Run, Serve
@@ -249,7 +250,7 @@ def test_progress_is_in_the_slot_while_the_task_runs(serve: Serve) -> None:
     assert service.answer() == "cancelled"
 
 
-@pytest.mark.parametrize("version", ["2.7", "3.6", "3.12", "3.13"])
+@pytest.mark.parametrize("version", ["2.7", "3.6", "3.13", *more("3.12")])
 def test_it_serves_under_python(serve: Serve, find_python: Callable[[str], Path], version: str) -> None:
     service = serve(python=str(find_python(version)))
     assert service.ready.startswith(f"ready {version}.")

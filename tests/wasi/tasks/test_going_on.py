@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 from pymw_worker.formats.arguments import Live
 
-from tests.support.soak import only_soaking, rounds
+from tests.support.soak import more, only_soaking, rounds
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.wasi.tasks.conftest import MakeJob, jobs
@@ -70,9 +70,7 @@ def in_one_go(
         return _run(make_job(programs.walk, STEPS, live=Live()), start)
 
 
-@pytest.mark.parametrize(
-    "version", ["2.7", pytest.param("3.6", marks=SOAK), "{}.{}".format(*sys.version_info[:2])]
-)
+@pytest.mark.parametrize("version", ["2.7", *more("3.6", "{}.{}".format(*sys.version_info[:2]))])
 def test_a_task_that_is_ended_again_and_again_gives_the_same_result(
     make_job: MakeJob,
     start: Callable[[Job], None],

@@ -99,7 +99,7 @@ def embed(native: Application, data: bytes) -> None:
         ],
         pytest.param(at_level(13, window_log=10), id="least window"),
         pytest.param(at_level(9, window_log=27, enable_ldm=1), id="largest window"),
-        pytest.param(at_level(13, write_checksum=1, write_content_size=0), id="checksum, no size"),
+        pytest.param(at_level(3, write_checksum=1, write_content_size=0), id="checksum, no size"),
         pytest.param(at_level(3, threads=2, job_size=1 << 20), id="jobs"),
         in_pieces,
         flushed,

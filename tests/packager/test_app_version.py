@@ -23,15 +23,23 @@ from pymw_packager import (
 from pymw_packager.app_version import AppVersion, Recipe
 from pymw_packager.check import check
 from pymw_packager.errors import FormatError, ImmutableError, InterpreterError, StorageError, UsageError
+from pymw_packager.interpreters import runtime
 from pymw_packager.progress import Progress
 from pymw_platforms import Platform, load
 
 from tests.packager.programs import native_program
+from tests.support.packages import LEVEL
 
 pytestmark = pytest.mark.slow
 
 LINUX, MAC = load("x86_64-pc-linux-gnu"), load("i686-apple-darwin")
 SMALL = Recipe(platform=LINUX, version="1.04", interpreter="none")
+
+
+@pytest.fixture(autouse=True)
+def _quick_compression(monkeypatch: pytest.MonkeyPatch) -> None:
+    """test_payload.py has the usual level, which is slow even for a few bytes."""
+    monkeypatch.setattr(payload, "LEVEL", LEVEL)
 
 
 def build(output: Path, recipe: Recipe = SMALL) -> AppVersion:
@@ -170,7 +178,7 @@ def test_a_repeated_build_continues_after_this_machine_s_python_was_updated(
     windows = load("windows_intelx86")
     python = plant_python(tmp_path / "python", windows, windows)
     package = python / "Lib/site-packages/mine.py"
-    package.parent.mkdir()
+    package.with_name("tzdata").mkdir(parents=True)  # or each build would add its hundreds of files
     package.write_text("x = 1")
     recipe = Recipe(platform=windows, version="1.04", interpreter=str(python))
     first = build(tmp_path, recipe)
@@ -240,6 +248,7 @@ def test_platforms_are_built_side_by_side_and_compressed_in_turn(
     recipes = []
     for name in ("windows_intelx86", "i686-pc-linux-gnu"):
         python = plant_python(tmp_path / name, load(name), load(name))
+        (python / runtime.layout(load(name).system, "3.11").packages / "tzdata").mkdir(parents=True)
         recipes.append(Recipe(platform=load(name), version="1.04", interpreter=str(python)))
     recipes.append(replace(SMALL, prefer="embedded"))
     turns = Turns()

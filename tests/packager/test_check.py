@@ -21,6 +21,7 @@ from pymw_packager.version_xml import VersionXml
 from pymw_platforms import Platform, all_platforms, load
 
 from tests.packager.programs import linked, native_program
+from tests.support.packages import LEVEL
 
 pytestmark = pytest.mark.slow
 
@@ -46,7 +47,7 @@ def plant(output: Path, platform: Platform, runtime: Path | None, *, is_old: boo
     (folder / worker).write_bytes(archive)
     entry = None
     if runtime:
-        packed = payload.pack(runtime, "pymw_python3.11.9", folder, platform, Progress())
+        packed = payload.pack(runtime, "pymw_python3.11.9", folder, platform, Progress(), level=LEVEL)
         entry = PayloadEntry(
             name=packed.path.name,
             sha256=packed.sha256,

@@ -24,6 +24,7 @@ def python(folder: Path, platform: str, numpy: str, version: str = "3.11.9") -> 
     metadata = folder / "Lib" / "site-packages" / f"numpy-{numpy}.dist-info" / "METADATA"
     metadata.parent.mkdir(parents=True)
     metadata.write_text(f"Name: numpy\nVersion: {numpy}\n")
+    metadata.parent.with_name("tzdata").mkdir()  # or each build would add its hundreds of files
     return folder
 
 

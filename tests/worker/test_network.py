@@ -123,7 +123,7 @@ def test_no_other_error_names_it(jobs: Jobs) -> None:
 @pytest.fixture(scope="module")
 def generous(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The worker archive of an app version that `pymw-package --network` has built."""
-    name, data = worker_archive.build(network=True)
+    name, data = worker_archive.build("{}.{}".format(*sys.version_info), network=True)
     path = tmp_path_factory.mktemp("network") / name
     path.write_bytes(data)
     return path

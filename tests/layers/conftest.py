@@ -5,16 +5,17 @@ import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pymw.programs.own_modules import module_origin
 from pymw.tasks.options import HERE
-from pymw_packager import cache
+from pymw_packager import cache, subprocesses
 from pymw_packager.layers import distributions
 
 from tests.layers.conda_channel import BUILT_IN, SUBDIRS, Channel, in_folder, pure
 from tests.layers.index import Index, Server, as_only_index, served
-from tests.support.warm_pip import Run, warm_pip
+from tests.support.warm_pip import PIP, Run, warm_pip
 
 
 @pytest.fixture
@@ -87,11 +88,16 @@ def _warm_pip() -> Iterator[Run]:
 
 @pytest.fixture
 def quick_pip(monkeypatch: pytest.MonkeyPatch, _warm_pip: Run) -> None:
-    """Runs pip in forks of one process, one command at a time."""
+    """Runs the packager's pip in forks of one process, one command at a time.
+
+    `subprocess` itself stays as it is, because PyMW would send a change of it to tasks.
+    """
     lock = threading.Lock()
 
-    def run(*arguments, **options):  # type: ignore[no-untyped-def]
+    def run(command, **options):  # type: ignore[no-untyped-def]
+        if list(command[: len(PIP)]) != PIP:
+            return subprocess.run(command, **options)  # noqa: PLW1510  the caller decides
         with lock:
-            return _warm_pip(*arguments, **options)
+            return _warm_pip(command, **options)
 
-    monkeypatch.setattr(subprocess, "run", run)
+    monkeypatch.setattr(subprocesses, "subprocess", SimpleNamespace(**{**vars(subprocess), "run": run}))

@@ -14,7 +14,7 @@ from tests.layers.index import Index, came_from, install
 from tests.layers.planning import FOR_LINUX, LINUX, MAC, files_for, plan
 from tests.packager.programs import linked
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
 
 FOR_MAC = "py3-none-macosx_11_0_arm64"
 CORE, POOL = "fitter/core.abi3.so", "fitter/pool.abi3.so"

@@ -90,6 +90,7 @@ class TestRealPackages:
                 assert master.submit(command).result(SOON).stdout == "3.10\n"
 
 
+@pytest.mark.usefixtures("quick_pip")
 def test_generic_runs_a_task_in_its_layers_without_the_program_s_other_packages(index: Index) -> None:
     index.add("shared")
     with pymw.Master("generic", packages=["shared", "iniconfig"]) as master:
@@ -116,6 +117,7 @@ def tables():  # type: ignore[no-untyped-def]
     return [sorted(path.name for path in Path(prefix, "share").iterdir()) for prefix in prefixes]
 
 
+@pytest.mark.usefixtures("quick_pip")
 def test_packages_find_their_data_below_the_prefix(index: Index) -> None:
     for name in ("one", "two"):  # each is large enough for a separate layer
         data = {f"{name}-1.0.data/data/share/{folder}/table": "" for folder in (name, "man")}
@@ -192,6 +194,7 @@ def two_platforms(
     return linux, windows
 
 
+@pytest.mark.usefixtures("quick_pip")
 def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also_after_outages(
     project: Project,  # noqa: F811
     http: httpx.Client,  # noqa: F811
@@ -212,6 +215,7 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
         future.cancel()
 
 
+@pytest.mark.usefixtures("quick_pip")
 def test_a_started_task_gets_a_new_platform_only_when_its_quorum_needs_it(
     project: Project,  # noqa: F811
     http: httpx.Client,  # noqa: F811
@@ -395,6 +399,7 @@ def fails_if_told(fails):
     return 1 / (not fails), fitter.VERSION
 
 
+@pytest.mark.usefixtures("quick_pip")
 def test_a_run_warns_only_of_results_that_it_has_and_so_does_pymw_retry(
     index: Index, site: Path, installed_in_site: None, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -15,7 +15,7 @@ from tests.layers.index import Index, came_from, install
 from tests.layers.late_imports import add, convert, correlate, instantiate, notes_of, save, styles
 from tests.support.soak import more, only_soaking
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("quick_pip")]
 
 SOON = 120
 

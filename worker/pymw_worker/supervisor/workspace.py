@@ -268,7 +268,7 @@ class Workspace(object):
 
         Args:
             may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
-                those of an earlier run of this job are kept if it has saved any work.
+                those of an earlier run of this job are kept if it has saved a checkpoint.
         """
         durable.sweep(self.folder)
         if self.state.starts == 0 or not may_resume:
@@ -282,6 +282,9 @@ class Workspace(object):
                 remove(self._slot.path(name))
             self._remove_all(_BESIDE_CHECKPOINT)
             self._empty_outbox()
+        elif _size(self.checkpoint) is None:
+            # The interrupted call begins anew. A job with a journal has no output files to lose.
+            empty(self.task_folder)
         self._clear_scratch()
         for name in (
             names.OUTCOME,

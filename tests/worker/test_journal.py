@@ -1,0 +1,35 @@
+"""A journal keeps a job's finished calls, and has none of the other effects of a checkpoint."""
+
+import pytest
+from pymw_worker import names
+from pymw_worker.formats import parts
+
+pytestmark = pytest.mark.moderate
+
+CALLS = """
+import os
+from pymw_worker.wrappers.calls import Calls
+
+def append():
+    with open("work", "a") as work:
+        work.write("x")
+    if not os.path.exists("../stopped"):
+        open("../stopped", "w").close()
+        os.kill(os.getpid(), 15)
+    return open("work").read()
+
+def task(expressions, token):
+    return Calls(lambda text: eval(text))([(each,) for each in expressions], None, False, False, True, token)
+"""
+
+
+def in_parts(jobs, *expressions, token=None):
+    job = jobs(CALLS, expressions, token)
+    job.client.link(parts.mark(0), str(job.path(names.BUNDLE)))
+    return job
+
+
+def test_an_interrupted_call_does_not_find_its_own_files(jobs):
+    job = in_parts(jobs, "os.path.exists('../stopped')", "append()")
+    assert [job.run(), job.run()] == [0, 0]
+    assert job.value() == (0, [False, "x"], {})

@@ -3,6 +3,7 @@
 import pytest
 from pymw_worker import names
 from pymw_worker.formats import parts
+from pymw_worker.supervisor import postponing
 
 pytestmark = pytest.mark.moderate
 
@@ -33,3 +34,11 @@ def test_an_interrupted_call_does_not_find_its_own_files(jobs):
     job = in_parts(jobs, "os.path.exists('../stopped')", "append()")
     assert [job.run(), job.run()] == [0, 0]
     assert job.value() == (0, [False, "x"], {})
+
+
+@pytest.mark.slow
+def test_a_journal_does_not_lift_the_limit_of_postponements(jobs):
+    job = in_parts(jobs, "0", "os._exit(72)")
+    for number in range(postponing.MOST - 1):
+        (job.slot / (postponing.MARK % number)).touch()
+    assert [job.run(), job.run()] == [0, 206]

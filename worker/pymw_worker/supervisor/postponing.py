@@ -45,7 +45,7 @@ def can_pass(error):
     return error.errno in PASSING or getattr(error, "winerror", None) in _PASSING_ON_WINDOWS
 
 
-def refusal(error, slot, client, has_saved):
+def refusal(error, slot, client, has_saved, has_journal=False):
     """Return the Unloadable with which a job ends after an error; None if it is postponed.
 
     The project learns why the job waits, so that an idle computer may take it.
@@ -53,6 +53,7 @@ def refusal(error, slot, client, has_saved):
     Args:
         error: a Postponed or an EnvironmentError.
         has_saved: whether the task has saved a checkpoint or its outcome, which is worth waiting for.
+        has_journal: whether it has finished calls, which are worth MOST tries after any error.
     """
     is_planned = isinstance(error, Postponed)
     if is_planned and error.seconds <= SOON:  # as after a shutdown: the computer lacks nothing
@@ -60,7 +61,7 @@ def refusal(error, slot, client, has_saved):
     count = _count(slot)
     reason = message_of(error)
     if not has_saved:
-        if not is_planned and not can_pass(error):
+        if not (is_planned or has_journal or can_pass(error)):
             return Unloadable("the task cannot be started on this computer: %s" % reason)
         if count >= MOST:
             return Unloadable("the task was postponed %d times: %s" % (count, reason), Unloadable.BUSY)

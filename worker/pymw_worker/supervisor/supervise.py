@@ -190,8 +190,9 @@ class Supervisor(object):
 
     def _refusal_after(self, error):
         """Return the Unloadable with which the job ends after an error; None if it is postponed."""
-        has_saved = self.has_saved() or bool(self._workspace.saved_work())
-        return postponing.refusal(error, self._slot, self._client, has_saved)
+        has_saved = self.has_saved()
+        has_journal = not has_saved and bool(self._workspace.saved_work())
+        return postponing.refusal(error, self._slot, self._client, has_saved, has_journal)
 
     def _refuse(self, refusal):
         """Deliver an Unloadable in the place of the task's outcome; return the exit code."""

@@ -23,6 +23,10 @@ _PLAIN = (type(None), bool, int, float, text.BYTES, text.TEXT)
 _APPEND = os.O_WRONLY | os.O_CREAT | os.O_APPEND | getattr(os, "O_BINARY", 0)
 _PRIVATE = int("600", 8)
 
+# Functions that end a process whose calls must not count. They are called before each new record, which may
+# leave at once, and are told whether it is the first of this Journal.
+checks = []
+
 
 class Journal(object):
     """The journal of one job. After any trouble it takes no more calls: the job's result has them all anyway.
@@ -98,6 +102,8 @@ class Journal(object):
         self._position += 1
         if self._is_broken or position < self._first_new:
             return
+        for check in checks:
+            check(position == self._first_new)
         try:
             pickled = pickled or _pickle_of(value)
             if len(pickled) > self._limit:

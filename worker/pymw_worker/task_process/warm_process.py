@@ -69,6 +69,8 @@ def main():
         durable.do_without_sync()  # as in the resident worker
     durable.postpone_sync()  # until a task saves a checkpoint
     task.import_common()
+    from pymw_worker.task_process import journal  # noqa: F401
+
     imported = mmap.mmap(-1, _MOST_BYTES)  # shared with the forks
     was_clean = sandbox is not None and not _has_shared_memory()
     gc.freeze()  # novm: otherwise a fork's collector copies all objects by looking at them
@@ -210,6 +212,8 @@ def _fork_orphan():
 
 def _be_task(request, streams, sandbox, preloaded, imported):
     """In the fork: become like a newly started process, and run the task. Never returns."""
+    from pymw_worker.task_process import journal
+
     try:
         paths, folder, changed = request
         _start_afresh(folder, streams)
@@ -219,25 +223,44 @@ def _be_task(request, streams, sandbox, preloaded, imported):
             durable.write_in_place(os.path.join(paths[2], names.SANDBOX), sandbox)
         watch = _ImportWatch()
         watch.begin()
+        has_libraries = bool(set(LIBRARIES).intersection(preloaded))
+
+        def check_libraries():
+            is_unchanged = not watch.has_seen_changes() and not _has_redirected_files()
+            if has_libraries and not is_unchanged:
+                _give_back(paths[2])
+            return is_unchanged
+
+        def before_record(is_first):
+            if has_libraries:
+                check_libraries()
+            if is_first:  # only loading the function replaces modules
+                _check_worker_modules(preloaded, paths[2])
 
         def after_job():
-            wanted = []
-            if not watch.has_seen_changes() and not _has_redirected_files():
-                wanted += [name for name in list(sys.modules) if name.startswith(LIBRARIES)]
-            elif set(LIBRARIES) & set(preloaded):
-                _give_back(paths[2])
-            of_worker = [name for name in list(sys.modules) if name.startswith("pymw_worker.")]
-            if not any(map(_is_from_bundle, of_worker)):
-                wanted += of_worker
-            elif any(map(_is_for_bundles, preloaded)):
-                _give_back(paths[2])
-            _list_modules(wanted, imported)
+            wanted = _loaded(LIBRARIES) if check_libraries() else []
+            _list_modules(wanted + _check_worker_modules(preloaded, paths[2]), imported)
 
+        journal.checks.append(before_record)
         leaving.end(task.run(preloaded, after_job=after_job))
     except:
         sys.excepthook(*sys.exc_info())
     finally:
         os._exit(_FAILED)
+
+
+def _loaded(prefixes):
+    return [name for name in list(sys.modules) if name.startswith(prefixes)]
+
+
+def _check_worker_modules(preloaded, slot):
+    """Return the worker's modules that may be preloaded. Give back a task that has replaced one too late."""
+    of_worker = _loaded("pymw_worker.")
+    if not any(map(_is_from_bundle, of_worker)):
+        return of_worker
+    if any(map(_is_for_bundles, preloaded)):
+        _give_back(slot)
+    return []
 
 
 def _give_back(slot):

@@ -44,9 +44,14 @@ def write(path, text):
 
 
 def read(path):
-    """Return the text of a note; None if there is none, or a link that leads to another folder."""
+    """Return the text of a note; None if there is none, or a link that leads to another folder.
+
+    Raises EnvironmentError if it cannot be read now.
+    """
     try:
         text = os.readlink(path)
     except EnvironmentError:
+        if sys.exc_info()[1].errno in (errno.EIO, errno.ESTALE, errno.ENOMEM):
+            raise
         return None
     return text if text[:1] not in ("", ".", "/") else None

@@ -186,7 +186,7 @@ class Supervisor(object):
     def has_saved(self):
         """Return whether the task has left a checkpoint or its outcome, from which a later run continues."""
         saved = self._workspace.checkpoint, self._workspace.path(names.OUTCOME)
-        return bool([path for path in saved if os.path.exists(path)])
+        return bool([path for path in saved if workspace.may_exist(path)])
 
     def _refusal_after(self, error):
         """Return the Unloadable with which the job ends after an error; None if it is postponed."""
@@ -315,7 +315,7 @@ class Supervisor(object):
     def _act_on_full_disk(self):
         """Fail a task that has filled the disk, or start it again if room comes, as disk_watch.py says."""
         is_at_fault, peak = self._disk.is_task_at_fault(), self._disk.peak()
-        if is_at_fault or not os.path.exists(self._workspace.checkpoint):
+        if is_at_fault or not workspace.may_exist(self._workspace.checkpoint):
             self._disk.remove_task_s_files()
         if is_at_fault:
             message = "the task wrote more than its limit of %g MB to files, and the computer's disk ran out"

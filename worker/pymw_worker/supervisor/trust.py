@@ -9,8 +9,9 @@ import re
 import sys
 
 from pymw_worker import names, outputs, permissions, text
-from pymw_worker.errors import FormatError, Unloadable, Untrusted
+from pymw_worker.errors import FormatError, Unloadable, Unreadable, Untrusted
 from pymw_worker.formats import arguments, bundle, container, member_names, signatures
+from pymw_worker.supervisor import postponing, workspace
 from pymw_worker.system import paths
 
 _ID = re.compile("[0-9a-f]{16}\\Z")
@@ -101,7 +102,7 @@ def misnamed(slot, options):
 
 
 def refusal(slot, options, bundle_path, arguments_path):
-    """Return None, or an Unloadable that says why the job must not be run.
+    """Return None, or an Unloadable that says why the job must not be run. Raises EnvironmentError.
 
     Args:
         options: of the task's command line.
@@ -112,6 +113,7 @@ def refusal(slot, options, bundle_path, arguments_path):
     try:
         options.trust.check(bundle_path, arguments_path, options.task, options.run, data)
     except FormatError:
+        _raise_if_passing(sys.exc_info()[1])
         return Unloadable(text.message_of(sys.exc_info()[1]))
     except Untrusted:
         return sys.exc_info()[1]
@@ -133,12 +135,12 @@ def may_have_planted(files, bundle_path):
 
     The folder's name is random, but a traceback may have shown it: in a part, or from an earlier job in a
     KeptFolder. A server can send files only before a start of the worker, so these are newer than the
-    checkpoint.
+    checkpoint. Raises EnvironmentError if only a later start can tell.
 
     Args:
         files: the job's Workspace.
     """
-    if not files.state.kept and not os.path.lexists(files.journal):  # nothing has shown the name
+    if not files.state.kept and not workspace.may_exist(files.journal):  # nothing has shown the name
         return False
     if not files.saved_work():  # the folder is not used again
         return False
@@ -148,15 +150,24 @@ def may_have_planted(files, bundle_path):
         signed = bundle.read(bundle_path).inputs()
         changed = outputs.chosen(newer, ["**"], signed)
     except (EnvironmentError, FormatError):
+        _raise_if_passing(sys.exc_info()[1])
         return True
     signed_names = set(map(member_names.folded, signed))
     return bool([name for name in changed if member_names.folded(name) in signed_names or _is_code(name)])
 
 
+def _raise_if_passing(error):
+    """Raise an error of the system that may go away, so that the job waits and keeps its saved work."""
+    if isinstance(error, Unreadable):
+        error = error.error
+    if isinstance(error, EnvironmentError) and postponing.can_pass(error):
+        raise error
+
+
 def _files_since(folder, moment):
     """Return the paths of the files below a folder that are newer than a time, by their names there."""
     top, files = paths.whole(folder), {}
-    for parent, _, file_names in os.walk(top):
+    for parent, _, file_names in os.walk(top, onerror=_raise_if_passing):
         for path in [os.path.join(parent, name) for name in file_names]:
             status = os.lstat(path)
             # On Windows, a copy has the original's time of change; st_ctime is the time of its creation.

@@ -48,6 +48,7 @@ _SECRET_STEM = re.compile("[a-z2-7]{8}\\Z")
 _BESIDE_CHECKPOINT = re.compile("([a-z2-7]{8}|%s)\\.(s[0-9][0-9]|jnl)\\Z" % names.CHECKPOINT)
 # Of Windows' GetFileAttributes: its failure, and FILE_ATTRIBUTE_REPARSE_POINT with FILE_ATTRIBUTE_DIRECTORY.
 _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
+_MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
 _NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
 _NEWER = ("reported", "memory", "checked")  # missing in the state of an older worker
@@ -112,7 +113,7 @@ def read_state(path, job, sealed=False):
         sealed: whether only a note of `seals` is accepted, with a secret.
     """
     state = JobState(job, sealed)
-    if not os.path.lexists(path):
+    if not may_exist(path):
         return state
     try:
         if sealed:
@@ -257,7 +258,7 @@ class Workspace(object):
         if self.state.starts == 0:
             return False
         has_left = self.state.kept and _is_outcome(self._slot.path(names.OUTCOME))
-        if has_left or not os.path.isdir(self.folder):
+        if has_left or not may_exist(self.folder) or os.path.isfile(self.folder):
             self.enter("")
         if self.state.kept:  # an earlier worker may have been killed before it could do so
             remove_links_in(self.folder)
@@ -342,12 +343,21 @@ class Workspace(object):
                 remove(self._own(name))
 
 
+def may_exist(path):
+    """Return False only if a name is known to be missing. os.path.lexists also says so after a read error."""
+    try:
+        os.lstat(path)
+    except OSError:
+        return sys.exc_info()[1].errno not in _MISSING
+    return True
+
+
 def _size(path):
     """Return the bytes of a file; None if it is missing. Raises EnvironmentError if that is not known."""
     try:
         return os.stat(path).st_size
     except OSError:
-        if sys.exc_info()[1].errno not in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+        if sys.exc_info()[1].errno not in _MISSING:
             raise
     return None
 

@@ -42,3 +42,9 @@ def test_a_journal_does_not_lift_the_limit_of_postponements(jobs):
     for number in range(postponing.MOST - 1):
         (job.slot / (postponing.MARK % number)).touch()
     assert [job.run(), job.run()] == [0, 206]
+
+
+def test_submits_share_a_job_in_a_process_that_is_not_kept(jobs):
+    job = in_parts(jobs, "0", "1", "2", token="token")
+    assert job.run() == 0
+    assert job.value() == (0, [0, 1, 2], {})

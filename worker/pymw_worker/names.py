@@ -30,6 +30,7 @@ CARD = "pymw_card"
 CALL_TIME = "pymw_call_time"
 CALL_NUMBER = "pymw_call_number"
 JOURNAL = "pymw_journal"
+JOURNAL_SUFFIX = ".jnl"  # of the journal itself, after the stem of the checkpoint
 LACKS = "pymw_lacks"
 FINDINGS = "pymw_findings"
 FILE_REPORT = "pymw_file_report"

@@ -7,12 +7,13 @@ synced, so a power failure may leave any bytes in it. Only the records before th
 import binascii
 import os
 
+from pymw_worker import names
 from pymw_worker.formats import parts
 
 
 def path_beside(checkpoint):
     """Return the path of a job's journal. Loading it runs code, so it has the checkpoint's secret name."""
-    return os.path.splitext(checkpoint)[0] + ".jnl"
+    return os.path.splitext(checkpoint)[0] + names.JOURNAL_SUFFIX
 
 
 def pack(record, position):

@@ -57,7 +57,7 @@ class Watch(object):
         self._checkpoint = ""
         self.begin_job(os.environ.get(names.CHECKPOINT_VARIABLE) or names.CHECKPOINT)
         # A job that continues from a checkpoint has the files of its earlier calls.
-        self._has_left = any([name.startswith(self._checkpoint) for name in listdir(slot)])
+        self._has_left = any(map(self._is_saved_work, listdir(slot)))
         _watches[:] = [self]
 
     def begin_job(self, checkpoint):
@@ -82,6 +82,11 @@ class Watch(object):
             has_all = self._required.issubset(states)
             self._has_left = not has_all or not all(map(self._is_of_library, changed))
         return self._has_left
+
+    def _is_saved_work(self, name):
+        if name == self._checkpoint + names.JOURNAL_SUFFIX:  # this process may just have created it
+            return lstat(self._path_of(name)).st_size > 0
+        return name.startswith(self._checkpoint)
 
     def _states(self):
         """Return what changes with each file and folder, by its path in the slot. Doubt equals nothing."""

@@ -9,7 +9,8 @@ from pymw_worker.supervisor.journal_reader import JournalReader
 
 
 def test_a_large_value_waits_until_its_job_has_turned_out_long(tmp_path, monkeypatch):
-    files = SimpleNamespace(journal=str(tmp_path / "journal"), outbox=str(tmp_path))
+    files = SimpleNamespace(journal=str(tmp_path / "journal"), outbox=str(tmp_path), path=tmp_path.joinpath)
+    (tmp_path / "pymw_call_number").write_bytes(b"3")
     small, large = parts.Record(parts.VALUE, b"1"), parts.Record(parts.VALUE, bytes(2_000_000))
     (tmp_path / "journal").write_bytes(journal.pack(small, 0) + journal.pack(large, 1))
     clock = SimpleNamespace(now=lambda: 0.0, seconds=lambda: 0.0)

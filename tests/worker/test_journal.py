@@ -1,9 +1,12 @@
 """A journal keeps a job's finished calls, and has none of the other effects of a checkpoint."""
 
+from types import SimpleNamespace
+
 import pytest
 from pymw_worker import names
-from pymw_worker.formats import parts
+from pymw_worker.formats import journal, parts
 from pymw_worker.supervisor import postponing
+from pymw_worker.supervisor.journal_reader import JournalReader
 
 pytestmark = pytest.mark.moderate
 
@@ -48,3 +51,15 @@ def test_submits_share_a_job_in_a_process_that_is_not_kept(jobs):
     job = in_parts(jobs, "0", "1", "2", token="token")
     assert job.run() == 0
     assert job.value() == (0, [0, 1, 2], {})
+
+
+@pytest.mark.parametrize(("running", "sent"), [(b"4", 3), (b"0", 2)])
+def test_no_part_has_the_job_s_last_call(tmp_path, monkeypatch, running, sent):
+    files = SimpleNamespace(journal=tmp_path / "journal", outbox=str(tmp_path), path=tmp_path.joinpath)
+    record = parts.Record(parts.VALUE, b"1")
+    files.journal.write_bytes(b"".join(journal.pack(record, position) for position in range(3)))
+    files.path(names.CALL_NUMBER).write_bytes(running)
+    reader = JournalReader(0, files, (), SimpleNamespace(seconds=float), None, None)
+    monkeypatch.setattr(reader, "_log", lambda calls: None)
+    assert len(reader.next_part(0, None).records) == sent
+    assert reader.next_part(sent, None) is None

@@ -137,7 +137,11 @@ class JournalReader(object):
         records, end = [], self._offset
         stream = durable.open_plain(self._files.journal)
         try:
+            size = os.fstat(stream.fileno()).st_size
             for _, record in self._records(stream, limit):
+                # The project refuses a part with the job's last call, which is written when none runs.
+                if stream.tell() >= size and not deliver.running_call(self._files):
+                    break
                 end = stream.tell()
                 if self._position < delivered:
                     self._offset = end

@@ -15,15 +15,13 @@ from __future__ import annotations
 import sqlite3
 from enum import Enum
 
-from pymw.boinc.protocol.exit_statuses import EXCEEDED_MEMORY
 from pymw.boinc.protocol.statuses import ErrorMask
 
 from pymw_server.embedded.records.schema import IN_PROGRESS, SUCCESS
 from pymw_server.embedded.validation import transitions
-from pymw_server.embedded.validation.causes import Cause
+from pymw_server.embedded.validation.causes import Cause, raise_memory_need
 
 _MOST = 0.75  # of what a job lends; its other calls and its workers have used the rest
-_EQUAL = 1.01  # jobs of one size lend slightly different amounts on different nodes
 
 _LENT = "SELECT lent_memory FROM host WHERE id = ? AND script_heard IS NOT NULL AND lent_memory > 0"
 _RUNNING = f"SELECT id, workunit FROM result WHERE name = ? AND host = ? AND {IN_PROGRESS} AND cause != ?"
@@ -31,14 +29,7 @@ _RESULT = """
 SELECT cause, workunit, calls - delivered AS calls
 FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.id = ?"""
 _SET_CAUSE = "UPDATE result SET cause = ? WHERE id = ?"
-# A quorum of computers must have said so, because a single one may lie.
-_TOO_LITTLE = f"""
-UPDATE workunit SET too_little_memory = coalesce((
-    SELECT {_EQUAL} * lent_memory FROM host WHERE id IN (
-        SELECT host FROM result
-        WHERE workunit = ?1 AND (cause = '{Cause.MEMORY.value}' OR exit_status = {EXCEEDED_MEMORY}))
-    ORDER BY lent_memory DESC LIMIT 1 OFFSET (SELECT min_quorum - 1 FROM workunit WHERE id = ?1)), 0)
-WHERE id = ?1"""
+_FORGET_NEED = "UPDATE workunit SET too_little_memory = 0 WHERE id = ?"
 _SILENT = f"""
 SELECT result.id FROM host CROSS JOIN result INDEXED BY result_host ON host.id = result.host
 WHERE last_rpc BETWEEN 0 AND ?1 AND script_heard < ?1 AND {IN_PROGRESS} AND cause = '{Cause.MEMORY.value}'"""
@@ -79,6 +70,7 @@ def take_back(db: sqlite3.Connection, result: int, end: End, now: float) -> None
         if row["calls"] > 1:  # the others must not wait with it: its program sends them in smaller jobs
             transitions.fail(db, [row["workunit"]], ErrorMask.TOO_MANY_ERRORS)
     elif has_exceeded:
+        db.execute(_FORGET_NEED, (row["workunit"],))  # only its other results count now
         _change_cause(db, result, row["workunit"], Cause.LEFT)
     else:
         db.execute(_SET_CAUSE, (Cause.LEFT.value, result))
@@ -98,4 +90,4 @@ def exceeded(db: sqlite3.Connection, workunit: int) -> float:
 
 def _change_cause(db: sqlite3.Connection, result: int, workunit: int, cause: Cause) -> None:
     db.execute(_SET_CAUSE, (cause.value, result))
-    db.execute(_TOO_LITTLE, (workunit,))
+    raise_memory_need(db, workunit)

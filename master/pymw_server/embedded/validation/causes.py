@@ -60,12 +60,17 @@ _NOTE_POSTPONED = (
 )
 _POSTPONED_AGAIN = f"""
 SELECT 1 FROM result WHERE workunit = :workunit AND cause = '{Cause.POSTPONED.value}' AND {_IS_POSTPONED}"""
+_EQUAL = 1.01  # batch jobs of one size lend slightly different amounts on different nodes
 _SHORT_OF_MEMORY = f"""
-SELECT lent_memory FROM host WHERE id IN (
-    SELECT host FROM result
-    WHERE workunit = ? AND exit_status IN ({EXCEEDED_MEMORY}, {exit_codes.OUT_OF_MEMORY}))
-ORDER BY lent_memory DESC LIMIT 1 OFFSET ?"""
-_TOO_LITTLE = "UPDATE workunit SET too_little_memory = max(too_little_memory, ?) WHERE id = ?"
+SELECT lent_memory * max(CASE cause WHEN '{Cause.MEMORY.value}' THEN {_EQUAL} ELSE 1 END) AS lent
+FROM result JOIN host ON host.id = result.host
+WHERE workunit = :workunit AND (cause = '{Cause.MEMORY.value}' OR exit_status IN ({EXCEEDED_MEMORY}, :status))
+GROUP BY host.id ORDER BY lent DESC
+LIMIT 1 OFFSET (SELECT max(min_quorum, :witnesses) - 1 FROM workunit WHERE id = :workunit)"""
+_TOO_LITTLE = f"""
+UPDATE workunit SET too_little_memory = max(too_little_memory, coalesce(({_SHORT_OF_MEMORY}), 0))
+WHERE id = :workunit"""
+_WITNESSES = {EXCEEDED_MEMORY: 1, exit_codes.OUT_OF_MEMORY: 2}
 
 
 def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: str) -> Cause:
@@ -105,20 +110,19 @@ def is_postponed_again(db: sqlite3.Connection, result: int, workunit: int) -> bo
 
 
 def note_lack_of_memory(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int) -> None:
+    """Call `raise_memory_need` if a recorded failure, whose row has `workunit`, was for lack of memory."""
+    if exit_status in _WITNESSES:
+        raise_memory_need(db, result["workunit"])
+
+
+def raise_memory_need(db: sqlite3.Connection, workunit: int) -> None:
     """Keep a workunit from computers that lend no more memory than those on which it has lacked it.
 
-    A client has measured the task. A kill or a MemoryError may also be due to other programs, so it must
-    happen twice. A quorum of computers must have reported it, because a single one may lie.
-
-    Args:
-        result: A recorded failure's row, with `workunit` and `min_quorum`.
+    A client or a worker has measured the task. A kill or a MemoryError may also be due to other programs, so
+    it must happen twice. A quorum of computers must have reported it, because a single one may lie.
     """
-    if exit_status not in (EXCEEDED_MEMORY, exit_codes.OUT_OF_MEMORY):
-        return
-    witnesses = max(result["min_quorum"], 1 if exit_status == EXCEEDED_MEMORY else 2)
-    row = db.execute(_SHORT_OF_MEMORY, (result["workunit"], witnesses - 1)).fetchone()
-    if row is not None:
-        db.execute(_TOO_LITTLE, (row["lent_memory"], result["workunit"]))
+    for status, witnesses in _WITNESSES.items():
+        db.execute(_TOO_LITTLE, {"workunit": workunit, "status": status, "witnesses": witnesses})
 
 
 def failing_versions(db: sqlite3.Connection, workunit: int) -> set[int]:

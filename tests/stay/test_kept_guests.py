@@ -96,8 +96,8 @@ def test_a_kept_process_reaches_only_its_own_files_and_cannot_change_its_inputs(
 
 def test_a_process_that_leaves_a_damaged_value_serves_no_further_job(carrier):
     damage = (
-        "from pymw_worker.formats import container; pack = container.pack;"
-        "container.pack = lambda *args: pack(*args)[:-1] + b'?'"
+        "from pymw_worker.formats import container; encode = container._encode;"
+        "container._encode = lambda *args: (encode(*args)[0], args[1][:-1] + b'?')"
     )
     carrier.begin()
     ending = carrier.ending_of(job_of(carrier.remote, f"exec({damage!r}, {{}})"))

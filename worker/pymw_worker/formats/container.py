@@ -119,10 +119,14 @@ def pack(kind, facts, members, compress=False):
         members: a dictionary of bytes by name.
         compress: whether to compress members that become smaller.
     """
+    return "".encode("ascii").join(_head_and_bodies(kind, facts, members, compress))
+
+
+def _head_and_bodies(kind, facts, members, compress):
     named = sorted([(text.to_bytes(name), data) for name, data in members.items()])
     bodies = [_encode(text.to_text(name), data, compress) for name, data in named]
     head = manifest.pack(kind, facts, [member for member, _ in bodies])
-    return "".encode("ascii").join([head] + [body for _, body in bodies])
+    return [head] + [body for _, body in bodies]
 
 
 def compressed(data, kind):
@@ -133,7 +137,8 @@ def compressed(data, kind):
 
 def write(path, kind, facts, members, compress=False):
     """Write a container durably; see pack for the arguments. Raises FormatError, OSError or IOError."""
-    durable.write_bytes(path, pack(kind, facts, members, compress))
+    pieces = _head_and_bodies(kind, facts, members, compress)
+    durable.write_stream(path, lambda stream: stream.writelines(pieces))
 
 
 def write_pieces(path, kind, facts, members):

@@ -18,8 +18,8 @@ def path_beside(checkpoint):
 
 def pack(record, position):
     """Return the bytes that a call adds to the journal."""
-    packed = record.pack()
-    return packed + _checksum(packed, position)
+    head = record.head()
+    return head[:0].join([head, record.pickle, _checksum(head, record.pickle, position)])
 
 
 def records(stream, position, limit):
@@ -33,12 +33,13 @@ def records(stream, position, limit):
         record = parts.read_record(stream, limit)
         if record is None:
             return
-        expected = _checksum(record.pack(), position)
+        expected = _checksum(record.head(), record.pickle, position)
         if stream.read(len(expected)) != expected:
             return
         yield position, record
         position += 1
 
 
-def _checksum(packed, position):
-    return ("%08x\n" % (binascii.crc32(packed, position) & 0xFFFFFFFF)).encode("ascii")
+def _checksum(head, pickle, position):
+    checksum = binascii.crc32(pickle, binascii.crc32(head, position))
+    return ("%08x\n" % (checksum & 0xFFFFFFFF)).encode("ascii")

@@ -112,6 +112,15 @@ def read(source, limit=None):
     return result
 
 
+def check(source):
+    """Check all of a result, and return its Outcome without its pickles. Raises FormatError."""
+    box = container.read(source, KIND)
+    result = _head_of(box)
+    for name in box.members:
+        box.copy(name, lambda piece: None)
+    return result
+
+
 def read_head(source):
     """Return a result's Outcome without its pickles, which stay unchecked. Raises FormatError."""
     return _head_of(container.read(source, KIND))

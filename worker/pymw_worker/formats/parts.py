@@ -33,9 +33,13 @@ class Record(object):
         self.kind = kind
         self.pickle = pickle
 
+    def head(self):
+        """Return the bytes of the line before its pickle."""
+        return ("%s %d\n" % (self.kind, len(self.pickle))).encode("ascii")
+
     def pack(self):
         """Return its bytes."""
-        return ("%s %d\n" % (self.kind, len(self.pickle))).encode("ascii") + self.pickle
+        return self.head() + self.pickle
 
 
 class Part(object):

@@ -64,7 +64,7 @@ def settle(path, status, description, max_result, call=0):
         )
     else:
         try:
-            written_status = outcome.read(path).status
+            written_status = outcome.check(path).status
         except FormatError:
             message = "the task's process left a damaged outcome: %s" % sys.exc_info()[1]
     if message:
@@ -100,13 +100,13 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
     # A worker that was killed may have left temporary files. Other jobs have files in this folder, too.
     for path in (result, log_path, files):
         durable.sweep(os.path.dirname(path), os.path.basename(path) + ".")
-    data = _read(workspace.path(names.OUTCOME))
     delivered = outcome.read_head(workspace.path(names.OUTCOME))  # `settle` has checked the rest
     if delivered.files and os.path.isfile(workspace.path(names.PACKED)):
         outputs.move(workspace.path(names.PACKED), files)
     elif sends_files and not os.path.exists(files):  # otherwise an earlier run has already moved it
         outputs.write(files, {})  # a client counts a task without this file as failed
-    durable.write_bytes(result, data)
+    # A copy, because a kept process may still have the file open.
+    durable.copy_plain(workspace.path(names.OUTCOME), result)
     stderr, cut = findings.Reader(workspace.outbox).after(run.stderr)
     facts = log_facts(workspace, run)
     facts["stderr-cut"] = "%d" % cut

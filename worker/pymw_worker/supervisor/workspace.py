@@ -366,7 +366,7 @@ def _is_outcome(path):
     """Return whether a file is a complete outcome. Raises EnvironmentError if it cannot be read now."""
     durable.check_readable(path)
     try:
-        outcome.read(path)
+        outcome.check(path)
     except FormatError:
         return False
     return True

@@ -13,6 +13,8 @@ from pymw_worker.system.clock import Deadline
 TEMPORARY = ".pymw-tmp"
 TIMEOUT = 5.0  # seconds; antivirus programs hold new files open for a moment
 
+_CHUNK = 1 << 16  # bytes
+
 _syncs = [True]
 _syncs_later = [False]
 
@@ -79,6 +81,16 @@ def read_plain(path, most=-1):
     stream = open_plain(path)
     try:
         return stream.read(most)
+    finally:
+        stream.close()
+
+
+def copy_plain(source, path):
+    """Copy a file that is opened by `open_plain` to `path`, as `write` does. Raises OSError or IOError."""
+    stream = open_plain(source)
+    try:
+        pieces = iter(lambda: stream.read(_CHUNK), "".encode("ascii"))
+        write(path, lambda write_piece: list(map(write_piece, pieces)))
     finally:
         stream.close()
 

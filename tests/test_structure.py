@@ -228,6 +228,7 @@ def test_text_files_are_opened_with_an_encoding() -> None:
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.slow
 def test_the_worker_runs_under_python_2_5() -> None:
     vermin = str(Path(sys.executable).with_name("vermin"))
     stubs = r"\.pyi$"  # only type checkers read them
@@ -236,6 +237,7 @@ def test_the_worker_runs_under_python_2_5() -> None:
     assert done.returncode == 0, done.stdout
 
 
+@pytest.mark.slow
 def test_functions_fit_a_screen() -> None:
     too_long = [
         f"{path.relative_to(ROOT)}: {node.name}"
@@ -247,6 +249,7 @@ def test_functions_fit_a_screen() -> None:
     assert too_long == []
 
 
+@pytest.mark.slow
 def test_no_file_imports_a_file_of_tests() -> None:
     """Shared set-ups belong in helper modules, so that a change to one file's tests breaks no others."""
     wrong = []
@@ -260,6 +263,7 @@ def test_no_file_imports_a_file_of_tests() -> None:
     assert wrong == []
 
 
+@pytest.mark.slow
 def test_no_file_names_a_machine_s_folders_or_a_registry_s_host() -> None:
     listed = subprocess.run(["git", "ls-files", "-z"], cwd=ROOT, capture_output=True, text=True, check=False)
     if listed.returncode != 0:

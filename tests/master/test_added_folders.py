@@ -10,7 +10,7 @@ from pymw.programs.own_modules import module_origin
 
 from tests.master.programs import run_program, write
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 # As a library does, it has a class that is not a record, and reads its own metadata.
 LIBRARY = """

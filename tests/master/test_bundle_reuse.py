@@ -152,6 +152,7 @@ def test_slow_checks_get_one_note_that_names_the_variable(program, monkeypatch, 
     assert "calls of look_up" in note and "pymw_test_shapes.TABLE" in note and "Use map" in note
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("method", ["map", "imap", "starmap"])
 def test_a_pool_s_map_reads_a_variable_as_often_for_many_items_as_for_few(method):
     readings = []

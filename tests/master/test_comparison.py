@@ -106,6 +106,7 @@ def test_values_agree_whose_numbers_are_close(agree: Callable[..., bool], value:
     assert agree(changed(value, times(SLIGHTLY)), value)
 
 
+@pytest.mark.slow
 @QUICK
 @given(value=VALUES)
 def test_values_do_not_agree_whose_numbers_differ_more(agree: Callable[..., bool], value: Any) -> None:
@@ -114,6 +115,7 @@ def test_values_do_not_agree_whose_numbers_differ_more(agree: Callable[..., bool
     assert not agree(value, other)
 
 
+@pytest.mark.slow
 @QUICK
 @given(value=VALUES, others=st.tuples(PLAIN, PLAIN))
 def test_all_else_must_be_equal(agree: Callable[..., bool], value: Any, others: tuple[Any, Any]) -> None:

@@ -6,7 +6,7 @@ import pymw
 import pytest
 from pymw.interfaces import cores
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
@@ -31,6 +31,7 @@ def test_without_a_quota_affinity_decides(groups):
     assert cores.usable() == 64
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize(
     ("file", "limit"),
     [

@@ -26,8 +26,6 @@ from tests.master.interfaces.tasks import SOON
 from tests.support.pseudo_terminal import Emulator
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.usual
-
 
 class Screen(io.StringIO):
     def isatty(self):
@@ -80,6 +78,7 @@ with pymw.Master("generic", max_workers=1) as master:
 """
 
 
+@pytest.mark.usual
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs a pseudo-terminal")
 def test_a_real_terminal_gets_the_bar_and_the_output_and_a_file_gets_only_the_programs_own(tmp_path):

@@ -21,7 +21,7 @@ from pymw_worker.files import file_watch
 
 from tests.master.in_place_tasks import SOON, task_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 FILES = ["study/tables/a.csv", "study/tables/b.csv", "study/tables/deep/c.csv", "study/notes.txt"]
 FILES += ["me/.config/lab/settings.ini", "me/.netrc", "me/.cache/matplotlib/fonts.json", "disk/grid.dat"]
@@ -59,6 +59,7 @@ def told(lines, caplog):
     return SimpleNamespace(warnings=caplog.text, stderr=end.stderr)
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize(
     ("search", "lacking"),
     [

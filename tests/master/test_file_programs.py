@@ -13,7 +13,7 @@ from pymw.files.returning.file_report import inputs_of
 
 from tests.support.soak import rounds
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 EXISTING = ["top.txt", "data/one.txt", "data/two.txt", "logs/run.log", "results/last.txt"]
 NEW = ["fresh.txt", "data/three.txt", "logs/other.log", "results/next.txt"]

@@ -10,7 +10,7 @@ import pytest
 from pymw.files.returning import withheld
 from pymw.files.returning.file_report import inputs_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SOON = 120
 
@@ -59,6 +59,7 @@ def tasks():
 simulate, convert, store, scratch, meddle = tasks()
 
 
+@pytest.mark.usual
 def test_new_results_replace_those_of_the_last_start(master, caplog):
     list(master.map(simulate, [1, 2]))
     assert [Path(f"results/run_{number}.txt").read_text() for number in (1, 2)] == ["new 1", "new 2"]

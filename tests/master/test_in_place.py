@@ -11,7 +11,7 @@ import pytest
 
 from tests.master.in_place_tasks import SOON, task_of
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module", params=["multicore", "generic"])
@@ -49,6 +49,7 @@ def test_the_lines_of_all_tasks_are_appended_to_the_old_ones(master, files, capl
     assert (log(), caplog.text) == ("old\n1\n1\nold\n", "")
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize(
     ("body", "files"),
     [

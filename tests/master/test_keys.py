@@ -15,7 +15,7 @@ from pymw.programs.changes import fingerprint
 
 from tests.master.programs import run_program, write
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SCRIPT = '''
 import abc, dataclasses, enum, functools, pickle, typing
@@ -149,6 +149,7 @@ def test_the_keys_of_arrays_are_the_same_in_every_process(processes: list[Keys])
         assert len({found[name] for found in processes}) == 1
 
 
+@pytest.mark.usual
 def test_different_functions_and_calls_have_different_keys(processes: list[Keys]) -> None:
     assert len(set(processes[0].values())) == len(processes[0])
     assert set(CASES) <= set(processes[0])
@@ -224,6 +225,7 @@ def test_what_can_change_the_result_changes_the_key(old: str, new: str) -> None:
     assert key_of(PROGRAM.replace(old, new)) != key_of(PROGRAM)
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize(
     ("old", "new"),
     [

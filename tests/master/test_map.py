@@ -111,6 +111,7 @@ def test_large_arguments_limit_how_far_a_map_runs_ahead():
     master.shutdown(cancel_futures=True)
 
 
+@pytest.mark.slow
 def test_a_map_does_not_keep_values_that_it_has_yielded(interface):
     with pymw.Master(interface) as master:
         for value in master.map(thing, range(20)):

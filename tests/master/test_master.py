@@ -272,6 +272,7 @@ def test_an_executor_s_future_raises_pickling_errors_like_a_process_pool_s() -> 
         assert executor.submit(abs, -1).result(60) == 1
 
 
+@pytest.mark.slow
 def test_ctrl_c_stops_a_program_and_its_workers(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(
@@ -336,6 +337,7 @@ def test_chunks_of_a_function_in_a_user_s_module_run_in_the_worker(tmp_path: Pat
     assert done.stdout == "[0, 2, 4, 6, 8]\n", done.stderr
 
 
+@pytest.mark.slow
 def test_many_waiting_tasks_can_be_cancelled() -> None:
     interface = Inline(room=0)
     master = pymw.Master(interface)

@@ -22,7 +22,7 @@ from pymw.tasks.options import Options
 from pymw_worker import names
 from pymw_worker.files import parcels as worker_parcels
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 FILES = "a.txt a.json b.txt run_1.dat run_2.dat tables/x.csv tables/y.txt tables/.env results/old.txt"
 
@@ -58,6 +58,7 @@ def task(*arguments, **keywords):
 READ = "def task(path): return Path(path).read_text()"
 
 
+@pytest.mark.usual
 def test_a_call_gets_its_own_files_and_the_function_s(generic, caplog):
     task = function_of(LIST.format("open('b.txt'), TABLES"), TABLES=Path("tables"))
     shared = ["b.txt", "tables/x.csv", "tables/y.txt"]

@@ -26,7 +26,7 @@ from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON, touch, wait_for_file
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +65,7 @@ def run_program(tmp_path: Path, source: str) -> str:
     return done.stdout
 
 
+@pytest.mark.usual
 def test_all_maps_give_what_the_built_in_one_gives_for_any_chunksize(pool):
     choose = random.Random(65)
     for _ in range(12):
@@ -80,6 +81,7 @@ def test_all_maps_give_what_the_built_in_one_gives_for_any_chunksize(pool):
         )
 
 
+@pytest.mark.usual
 def test_a_map_raises_its_first_exception_when_all_calls_have_ended(pool, tmp_path):
     paths = [tmp_path / "missing" / "a", *(tmp_path / str(number) for number in range(20))]
     with pytest.raises(FileNotFoundError) as caught:
@@ -89,6 +91,7 @@ def test_a_map_raises_its_first_exception_when_all_calls_have_ended(pool, tmp_pa
     assert len(list(tmp_path.iterdir())) == 20
 
 
+@pytest.mark.usual
 def test_results_are_ready_after_their_callbacks(pool, tmp_path):
     seen = []
 

@@ -15,7 +15,7 @@ from pymw.files import guesses, public_list, used_paths
 from pymw.files.named_files import NamedFiles
 from pymw.files.search import Search
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 SOON = 120  # seconds, on a busy machine
 
@@ -84,6 +84,7 @@ def test_a_database_that_is_open_in_wal_mode_arrives_whole_or_with_a_warning(cap
     assert "tasks get lab.db without lab.db-wal" in caplog.text
 
 
+@pytest.mark.usual
 def test_generic_lists_every_file_announces_additions_and_holds_secrets_back(capsys, caplog):
     letters = [f"{letter}.txt" for letter in "abcdefgh"]
     create(" ".join([*letters, "patients.csv", "inputs/.env", "inputs/cases.csv"]))

@@ -10,7 +10,7 @@ import pytest
 from tests.master.programs import write
 from tests.master.sent_modules import call, make, required
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

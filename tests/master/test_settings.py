@@ -43,8 +43,6 @@ from pymw_worker.task_process.library_settings.place import Place
 
 from tests.support.soak import rounds
 
-pytestmark = pytest.mark.usual
-
 PACKAGE = """
 import logging
 volume, colours, _mode = 3, {"line": "red"}, "slow"

@@ -17,6 +17,7 @@ def double(x: int) -> int:
     return 2 * x
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "options", "workers"),
     [

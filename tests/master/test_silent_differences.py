@@ -200,6 +200,7 @@ def test_looking_for_settings_has_no_effects(tmp_path):
     assert run(tmp_path, {"main.py": LOOKING, **installed("plots", PLOTTING_LIBRARY)}).stdout == "5 []\n"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pool", [pymw.Pool, pymw.Executor])
 def test_the_number_of_workers_may_be_numpy_s(pool):
     with pool(np.int64(2)) as workers:

@@ -20,7 +20,7 @@ from pymw.tasks.options import Options
 
 from tests.support.soak import rounds
 
-pytestmark = [pytest.mark.usual, pytest.mark.moderate]
+pytestmark = pytest.mark.moderate
 
 PROGRAM = """
     import pymw
@@ -249,6 +249,7 @@ def test_bound_methods_of_one_object_are_one_function(names: Any) -> None:
     assert works.get(names["THING"].method, Options()) is not works.get(names["Thing"]().method, Options())
 
 
+@pytest.mark.slow
 def test_large_functions_are_not_kept() -> None:
     works = UserFunctions()
     for number in range(40):
@@ -285,6 +286,7 @@ def warnings_of(names: dict[str, Any], source: str, arguments: str = "()") -> li
     return [str(one.message) for one in said]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", ["module"], indirect=True)
 @pytest.mark.parametrize(
     ("line", "is_said"),

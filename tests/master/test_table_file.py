@@ -61,6 +61,7 @@ def test_a_column_with_text_among_decimal_commas_is_reported(tmp_path: Path) -> 
     assert "has n/a, so it counts as text: 1,5 stays as it is" in table.note
 
 
+@pytest.mark.slow
 @settings(max_examples=200, deadline=None, derandomize=True)
 @given(st.lists(st.text("aä \r\n", max_size=5).map(str.encode)), st.integers(1, 5))
 def test_a_list_has_the_same_lines_however_it_arrives(parts: list[bytes], size: int) -> None:
@@ -95,6 +96,7 @@ def test_the_user_can_say_what_a_comma_means(tmp_path: Path) -> None:
     assert read(tmp_path / "t", content, "y", decimal=".") == [{"y": "1234"}]
 
 
+@pytest.mark.slow
 @settings(max_examples=300, deadline=None, derandomize=True)
 @given(content=st.binary(max_size=200) | st.text("xy,;\t\"'\n\r1.5 ", max_size=60).map(str.encode))
 def test_any_bytes_are_a_table_or_an_error(content: bytes, tmp_path_factory: pytest.TempPathFactory) -> None:

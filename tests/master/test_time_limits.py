@@ -17,7 +17,7 @@ from pymw.dispatching.task_queue import Limits
 from tests.master.interfaces.tasks import wait_for_file
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 class Task(SimpleNamespace):
@@ -32,6 +32,7 @@ class Task(SimpleNamespace):
         return self.ended
 
 
+@pytest.mark.usual
 def test_ended_tasks_do_not_wait_for_their_limits():
     limits = Limits()
     running = Task()

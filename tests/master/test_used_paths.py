@@ -14,8 +14,6 @@ from pymw.files.uses import reading
 
 from tests.support.soak import rounds
 
-pytestmark = pytest.mark.usual
-
 FILES = "patients.csv patient_list.xlsx run_1.npy run_2.npy run_notes.doc results/old.txt tables/a.csv"
 FILES += " tables/a.json tables/b.csv data/1.csv data/2.csv data/all.csv data/a.npy data/private/3.csv"
 RUN, RUNS = ["run_1.npy"], ["run_1.npy", "run_2.npy"]

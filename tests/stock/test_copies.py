@@ -200,6 +200,7 @@ class Hoarder:
             self.queue += self.program.take(50)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 def test_one_suspended_hoarder_of_three_delays_a_map_of_ten_minutes_by_less_than_ten(monkeypatch, seed):
     chance = random.Random(seed)

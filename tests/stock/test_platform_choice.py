@@ -198,6 +198,7 @@ def test_a_pass_reads_about_as_many_jobs_as_it_hands_out() -> None:
     assert project.reads <= 3 * SLOTS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_all_jobs_that_fit_are_taken_and_the_feeder_never_fills(seed: int) -> None:
     """Computers ask at their own intervals; some take nothing, and some kinds of jobs fit none."""

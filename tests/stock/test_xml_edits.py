@@ -22,7 +22,7 @@ from pymw_server.stock.xml_edit import XmlText
 from tests.stock.config_shapes import EMPTY, MADE, SHAPES
 from tests.stock.fresh_project import DATA
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 TASKS = Path("/srv/tasks")
 
@@ -56,6 +56,7 @@ def is_within(few: list[tuple[str, str]], many: list[tuple[str, str]]) -> bool:
     return all(each in remaining for each in few)
 
 
+@pytest.mark.usual
 @pytest.mark.parametrize("shape", [*SHAPES, *EMPTY])
 def test_daemons_are_added_to_every_shape_of_config_xml(shape: str) -> None:
     before = {**SHAPES, **EMPTY}[shape]

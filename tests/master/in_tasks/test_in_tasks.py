@@ -186,10 +186,11 @@ def test_a_module_that_imports_pymw_finds_its_definitions_as_well(tmp_path: Path
     run(tmp_path, "importing.py", interface)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "interface"),
     [
-        pytest.param(["-m", "cProfile", "-o", os.devnull], "generic", marks=pytest.mark.slow),
+        (["-m", "cProfile", "-o", os.devnull], "generic"),
         (["-m", "cProfile", "-o", os.devnull], "multicore"),
         pytest.param(
             ["-m", "trace", "--trackcalls"], "multicore", marks=soak.only_soaking("traces every line")

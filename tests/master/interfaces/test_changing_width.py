@@ -98,6 +98,7 @@ PROGRAMS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at_first", [0, 1])
 @pytest.mark.parametrize("program", PROGRAMS)
 def test_workers_that_come_during_a_map_get_calls_before_any_call_has_ended(program, at_first):

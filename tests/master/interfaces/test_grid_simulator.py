@@ -14,9 +14,10 @@ from pymw.interfaces.simulation.worker import Execution
 
 from tests.master.simulation.grids import grid_of, placed, run
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
+@pytest.mark.usual
 def test_each_task_goes_to_the_worker_that_is_free_first() -> None:
     tasks = run(grid_of(1, 2), [10, 10, 10, 10])
     assert placed(tasks) == [("W0", 0, 10), ("W1", 0, 5), ("W1", 5, 10), ("W0", 10, 20)]
@@ -39,6 +40,7 @@ def test_a_task_s_function_gets_the_worker_then_the_arguments_and_returns_cpu_se
     }
 
 
+@pytest.mark.usual
 def test_workers_are_available_only_in_their_intervals() -> None:
     grid = GridSimulatorInterface()
     lengths: list[tuple[list[float], list[float]]] = [([10, 10], [1, 0]), ([15, 100], [0, 0.5])]

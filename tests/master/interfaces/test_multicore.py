@@ -55,11 +55,13 @@ class TestMulticore(Shared, Conformance):
         future.exception(SOON)
         assert "Segmentation fault" in future.stderr and "in die" in future.stderr
 
+    @pytest.mark.slow
     def test_many_functions_are_loaded_once_each_and_forgotten_in_time(self, narrow: pymw.Master) -> None:
         functions = [lambda x, n=n: x + n for n in range(205)]
         futures = [narrow.submit(function, 1) for function in [*functions, functions[0]]]
         assert [future.result(SOON) for future in futures] == [*range(1, 206), 1]
 
+    @pytest.mark.slow
     def test_a_named_worker_gets_its_task(self) -> None:
         interface = MulticoreInterface(2)
         dispatcher = Dispatcher(interface, lambda tasks, workers: (tasks[0], workers[-1]))
@@ -131,6 +133,7 @@ def run(program: str, *arguments: str) -> subprocess.Popen[str]:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function", ["hold_on", "hold_the_lock"])
 def test_workers_die_with_a_master_that_is_killed(tmp_path: Path, function: str) -> None:
     path = tmp_path / "pid"
@@ -142,6 +145,7 @@ def test_workers_die_with_a_master_that_is_killed(tmp_path: Path, function: str)
         master.communicate(timeout=SOON)
 
 
+@pytest.mark.slow
 def test_a_program_that_ends_without_closing_ends_its_workers(tmp_path: Path) -> None:
     path = tmp_path / "pid"
     program = """
@@ -157,6 +161,7 @@ print(m._interface._pool.scratch.path)
         assert not Path(out.strip()).exists()
 
 
+@pytest.mark.slow
 def test_a_program_that_closes_leaves_nothing(tmp_path: Path) -> None:
     program = """
 with pymw.Master(MulticoreInterface(2)) as m:
@@ -173,6 +178,7 @@ assert [t.name for t in threading.enumerate()] == ["MainThread"], threading.enum
         assert last == "9" and not is_alive(int(pid)) and not Path(folder).exists()
 
 
+@pytest.mark.slow
 def test_ctrl_c_stops_the_master_and_its_workers(tmp_path: Path) -> None:
     path = tmp_path / "pid"
     program = """

@@ -37,7 +37,7 @@ from pymw_worker.wrappers import calls
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 REST = 0.02  # seconds of a slow call
 
@@ -177,6 +177,7 @@ def test_jobs_grow_until_they_last_as_long_as_they_should() -> None:
     assert 10 < interface.sizes[0] <= 200, "a hundredth of those that were there, as a job returns in time"
 
 
+@pytest.mark.usual
 def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
     interface = FakeVolunteer()
     with pymw.Master(interface) as master:
@@ -192,6 +193,7 @@ def test_calls_share_a_job_only_if_their_options_allow_it() -> None:
         interface.finish(master)
 
 
+@pytest.mark.usual
 def test_jobs_are_as_short_as_a_turn_unless_they_cost_too_much() -> None:
     limits = Limits(seconds=600, processors=2, turn=10)
     for cost, calls_per_job in ((0.2, 20), (2.0, 80)):

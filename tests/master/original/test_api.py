@@ -14,7 +14,7 @@ from pymw import interfaces, pymw
 from tests.master.original.conftest import Make
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 def null_worker(data):  # type: ignore[no-untyped-def]
@@ -73,6 +73,7 @@ def test_a_task_gets_its_master_s_modules_besides_its_own(tmp_path: Path) -> Non
         assert (pickled.options.portable, as_source.options.portable) == (False, True)
 
 
+@pytest.mark.usual
 def test_from_pymw_import_star_gives_pymw_and_interfaces() -> None:
     names: dict[str, Any] = {}
     exec("from pymw import *", names)
@@ -88,6 +89,7 @@ def test_import_pymw_and_its_submodule_are_usable_side_by_side() -> None:
     assert done.stdout.endswith("True\n")
 
 
+@pytest.mark.usual
 def test_a_function_s_result_comes_with_its_task(master: pymw.PyMW_Master) -> None:
     task = master.submit_task(null_worker, input_data=(7,))
     assert master.get_result(task) == (task, 7)

@@ -13,7 +13,7 @@ from pymw.runs import store
 from tests.master.runs.board import do
 from tests.master.runs.jobs import jobs
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
 TASKS = 20

@@ -22,7 +22,7 @@ from tests.master.runs.command import pymw
 from tests.master.runs.threads import Threads
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 def simulate(x: int) -> int:
@@ -48,6 +48,7 @@ def test_help_has_examples() -> None:
     assert "base64" in pymw("export", "--help").stdout
 
 
+@pytest.mark.usual
 def test_runs_shows_a_line_for_each(runs: Path) -> None:
     with Master(Threads(), run=runs / "other") as master:
         master.submit(simulate, 1).result()
@@ -73,6 +74,7 @@ def test_runs_continues_after_a_damaged_one(runs: Path) -> None:
     assert re.fullmatch(r"pymw: the run \S+bad is damaged: [^\n]+\n", done.stderr)
 
 
+@pytest.mark.usual
 def test_status_shows_counts_failures_functions_and_workers(runs: Path) -> None:
     done = pymw("status", "sweep-7", cwd=runs)
     assert done.returncode == 1

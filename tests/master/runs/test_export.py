@@ -29,7 +29,7 @@ from pymw_worker.pickling import values
 from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.threads import Threads
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 HERE = __name__
 
@@ -117,6 +117,7 @@ def test_values_of_all_kinds_become_json(value: Any, shown: Any, protocol: int |
     assert json.loads(json.dumps(json_values.Writer().json(json_values.load(data)))) == shown
 
 
+@pytest.mark.usual
 def test_tables_are_exported_with_or_without_pandas() -> None:
     pd = pytest.importorskip("pandas")
     rows = pd.MultiIndex.from_product([["a"], [1, 2]])
@@ -149,6 +150,7 @@ def test_tables_are_exported_with_or_without_pandas() -> None:
     ]
 
 
+@pytest.mark.usual
 def test_values_of_multicore_s_workers_are_read() -> None:
     error = ValueError("no")
     shown = json_values.Writer().json(json_values.load(returned.dumps([Point(1, 2), Point, error])))

@@ -12,7 +12,7 @@ from pymw.executor import joblib_backend
 from tests.master.runs.lockstep import PROMISE, REUSES, WITHDRAWN, Lockstep, draw
 from tests.master.runs.memory_project import RAISING
 
-pytestmark = [pytest.mark.moderate, pytest.mark.filterwarnings("ignore:.*You could benefit from adjusting")]
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*You could benefit from adjusting")]
 
 CALLS, OTHERS = range(20), range(50, 53)
 LAST_RAISES = range(RAISING - 5, RAISING + 1)
@@ -107,6 +107,7 @@ def test_a_repeated_map_reuses_read_values_only_after_ctrl_c(world, mapping, err
     assert len(world.project.computed) == len(CALLS) + 5 - reused and not world.project.open_calls()
 
 
+@pytest.mark.usual
 def test_the_first_values_of_a_repeated_map_do_not_wait_for_the_calls_that_it_takes_over(world, mapping):
     leave(world, partial(mapping, CALLS))
     leave(world, partial(mapping, CALLS))

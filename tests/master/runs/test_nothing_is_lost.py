@@ -25,7 +25,7 @@ from tests.master.runs.conftest import MakeMaster
 from tests.master.runs.jobs import jobs
 from tests.master.runs.threads import Threads
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 
 def write(text: str) -> str:

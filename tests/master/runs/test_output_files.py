@@ -13,7 +13,7 @@ from pymw.results.call_record import CallLog, CallRecord
 from pymw.runs import record
 from pymw.tasks import ending
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 SOON = 60.0
 
@@ -33,6 +33,7 @@ def files(run: Path, **options: Any) -> list[tuple[int, Path]]:
         return found
 
 
+@pytest.mark.usual
 def test_a_restarted_program_finds_the_files_also_when_the_run_was_moved(tmp_path: Path) -> None:
     first = files(tmp_path / "run")
     assert [path.relative_to(tmp_path).as_posix() for _, path in first] == [

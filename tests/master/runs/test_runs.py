@@ -26,7 +26,7 @@ from tests.master.runs.threads import Threads
 from tests.master.runs.work import calls, draw, fails, fickle, hold, holding, square
 from tests.support.soak import rounds
 
-pytestmark = [pytest.mark.slow, pytest.mark.usual]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)
@@ -47,6 +47,7 @@ def test_chunks_keep_their_values_when_a_release_changes_how_it_makes_their_call
     assert sorted(calls) == list(range(6))
 
 
+@pytest.mark.usual
 def test_finished_tasks_are_not_run_again(master: MakeMaster) -> None:
     for _ in range(3):
         interface = Threads()
@@ -72,6 +73,7 @@ def test_a_saved_task_has_the_same_attributes_as_before(master: MakeMaster) -> N
     assert told[0][:2] == ["said \udc80", "warned"]
 
 
+@pytest.mark.usual
 def test_equal_calls_are_separate_tasks(master: MakeMaster) -> None:
     drawn = []
     for number in (5, 10):
@@ -82,6 +84,7 @@ def test_equal_calls_are_separate_tasks(master: MakeMaster) -> None:
     assert sorted(drawn[1]) == list(range(1, 11))
 
 
+@pytest.mark.usual
 def test_more_tasks_may_be_asked_for_later(master: MakeMaster) -> None:
     for number in (10, 20):
         with master() as each:

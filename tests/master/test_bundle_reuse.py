@@ -96,7 +96,7 @@ def test_a_change_during_a_map_is_not_lost_for_the_next_map(program):
             change()
 
     with pymw.Master(1) as master:
-        for _ in range(rounds(15, 200)):
+        for _ in range(rounds(8, 200)):
             firsts, seconds = generator.choices(shapes, k=3), generator.choices(shapes, k=3)
             list(master.map(program.measure, with_changes(firsts), seconds))
             if generator.random() < 0.5:

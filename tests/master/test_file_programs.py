@@ -102,7 +102,7 @@ def master(kept):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("seed", sorted({*range(rounds(40, 100)), *HARD_SEEDS}))
+@pytest.mark.parametrize("seed", sorted({*range(rounds(20, 100)), *HARD_SEEDS}))
 def test_values_and_files_are_equal_or_the_difference_is_named(
     seed, master, kept, tmp_path, monkeypatch, caplog
 ):

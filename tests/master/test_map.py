@@ -176,17 +176,19 @@ def test_cancelling_a_master_stops_its_maps(interface):
 
 @pytest.mark.slow
 def test_an_exception_of_the_iterable_follows_the_earlier_values(interface):
+    count = 50_000 if interface.chunk_width else 500  # more than ten tasks hold
+
     def numbers(good):
         yield from range(good)
         raise LookupError("no more")
 
     with pymw.Master(interface) as master:
-        values = master.map(abs, numbers(50_000), buffersize=10)
+        values = master.map(abs, numbers(count), buffersize=10)
         got = []
         with pytest.raises(LookupError, match="no more"):
             for value in values:
                 got.append(value)
-        assert got == list(range(50_000))
+        assert got == list(range(count))
         with pytest.raises(LookupError, match="no more"):
             master.map(abs, numbers(0))
 

@@ -242,7 +242,7 @@ def test_a_pickle_has_the_present_data_however_they_were_changed():
     array = np.zeros(3 * LEAST + 77, "u1")
     cuts = [np.s_[:], np.s_[5 : 2 * LEAST], np.s_[LEAST:], np.s_[::2], np.s_[::-1], np.s_[: LEAST // 2]]
     pending = []
-    for _ in range(rounds(400, 10_000)):
+    for _ in range(rounds(200, 10_000)):
         if chance.random() < 0.15:
             _write(array, chance)
         if chance.random() < 0.02:

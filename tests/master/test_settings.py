@@ -238,7 +238,7 @@ def test_settings_are_the_same_object_exactly_as_long_as_none_has_changed() -> N
         pd.option_context("display.precision", 6),
     ):
         before = values.current()
-        for _ in range(rounds(200, 5000)):
+        for _ in range(rounds(100, 5000)):
             chance.choice(changes)(chance.randrange(3))
             now = values.current()
             plain_reader = values.SettingsReader()

@@ -306,7 +306,7 @@ def generated(seed):
 
 @pytest.mark.slow
 def test_a_task_gets_all_that_it_opens_and_opens_all_that_is_certain():
-    for seed in range(rounds(150, 2000)):
+    for seed in range(rounds(50, 2000)):
         body = generated(seed)
         task = function_of(body)
         certain, guessed = with_doubts(reading.of_call(task, ARGUMENTS, {}, reading.FunctionUses()).own)

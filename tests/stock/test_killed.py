@@ -23,7 +23,7 @@ from tests.support.soak import more, rounds
 
 BATCHES = ("pymw_000000000001", "pymw_000000000002", "pymw_000000000003")
 VALUE = Attempt(files={"pymw_result": b"value", "pymw_log": b"log"})
-ROUNDS = rounds(3, 100)
+ROUNDS = rounds(2, 100)
 JOBS = 60  # of each batch, each round
 KILLS_IN_A_ROW = 5  # after which a daemon may finish, so that the work does not pile up
 

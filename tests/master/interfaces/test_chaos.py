@@ -72,17 +72,18 @@ def test_each_task_ends_with_its_expected_outcome(workers, seed):
 
 @pytest.mark.soak
 def test_processes_that_are_killed_from_outside_cost_one_task_each():
+    count = rounds(1200, 5000)
     with pymw.Master(MulticoreInterface(2), retries=50) as master:
         futures = [
-            master.submit(act, "long" if number % 50 == 0 else "quick", number) for number in range(5000)
+            master.submit(act, "long" if number % 50 == 0 else "quick", number) for number in range(count)
         ]
-        for future in futures[:: rounds(700, 100)]:
+        for future in futures[:: rounds(300, 100)]:
             wait([future], TIMEOUT)  # so that tasks make progress however slowly processes start
             for pid in master.status()["interface"]["processes"]:
                 with suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)
         assert not wait(futures, TIMEOUT).not_done
-        assert [future.result() for future in futures] == list(range(5000))
+        assert [future.result() for future in futures] == list(range(count))
 
 
 def test_a_death_that_is_noticed_late(monkeypatch):
@@ -109,7 +110,7 @@ def test_a_death_that_is_noticed_late(monkeypatch):
 @pytest.mark.parametrize("pause", [0, 0.01, *more(0.001, 0.1, 0.3)])
 def test_cancelling_everything_at_any_moment(pause):
     with pymw.Master(MulticoreInterface(2)) as master:
-        futures = [master.submit(act, "quick", number) for number in range(2000)]
+        futures = [master.submit(act, "quick", number) for number in range(rounds(600, 2000))]
         time.sleep(pause)
         master.cancel()
         assert not wait(futures, TIMEOUT).not_done

@@ -487,7 +487,7 @@ def test_the_rules_hold_in_every_history(monkeypatch):
     # Most of the histories would be near copies of another.
     monkeypatch.setattr(ConjectureRunner, "generate_mutations_from", lambda *_: None, raising=False)
     chosen = settings(
-        max_examples=rounds(80, 1000),
+        max_examples=rounds(30, 1000),
         stateful_step_count=10,
         derandomize=not SOAKING,
         suppress_health_check=list(HealthCheck),

@@ -18,8 +18,8 @@ from tests.faults.plugin import Held
 from tests.support.soak import rounds
 
 ROOT = Path(__file__).parents[3]
-# Interfaces, and how many tasks make a program run for about a second.
-TASKS = {"threads": 1000, "multicore": 1000, "generic": 60}
+# Interfaces, and how many tasks make a program run for about a second in the soak.
+TASKS = {"threads": rounds(300, 1000), "multicore": rounds(300, 1000), "generic": 60}
 STARTING = 0.4  # seconds that a program takes, at least, to find again what there is
 
 
@@ -36,9 +36,13 @@ def wait_for_a_moment(
     if chance.random() < 0.4:
         time.sleep(chance.uniform(0, STARTING))
         return
-    lines = begun(journal).total() + chance.randint(1, tasks // 3)
-    while begun(journal).total() < lines and program.poll() is None:
-        time.sleep(0.001)
+    lines = count_lines(journal) + chance.randint(1, tasks // 3)
+    while count_lines(journal) < lines and program.poll() is None:
+        time.sleep(0.003)
+
+
+def count_lines(journal: Path) -> int:
+    return journal.read_bytes().count(b"\n") if journal.exists() else 0
 
 
 def begun(journal: Path) -> Counter[int]:

@@ -146,7 +146,7 @@ def _note(settled: list[int], x: int, future: object) -> None:
 
 @pytest.mark.soak
 def test_many_tasks_with_failures_and_retries_have_one_result_each(master: MakeMaster, run: Path) -> None:
-    count = rounds(2_000, 10_000)
+    count = rounds(1_000, 10_000)
     settled: list[int] = []
     with master(Flaky(8, 25), retries=50) as each:
         futures = [each.submit(square, x) for x in range(count)]

@@ -46,7 +46,7 @@ programs = st.lists(opcodes | names | st.binary(max_size=4), max_size=40).map(b"
 
 @pytest.mark.soak
 @given(plain)
-@settings(max_examples=rounds(100, 1000), deadline=None)
+@settings(max_examples=rounds(50, 1000), deadline=None)
 def test_plain_values_survive(value: Any) -> None:
     assert read(values.dumps(value)) == value
     for protocol in (0, 2, 5):

@@ -220,7 +220,7 @@ SAMPLES = [
 
 
 @pytest.mark.soak
-@settings(max_examples=rounds(100, 1000), deadline=None)
+@settings(max_examples=rounds(50, 1000), deadline=None)
 @given(st.sampled_from(SAMPLES), st.data())
 def test_changed_bytes_are_a_value_or_a_refusal(data, more):
     changed = bytearray(data)

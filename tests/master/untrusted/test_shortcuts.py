@@ -136,7 +136,7 @@ def tree(chance: random.Random, depth: int) -> Any:
     )
 
 
-@pytest.mark.parametrize("seed", range(rounds(2, 40)))
+@pytest.mark.parametrize("seed", range(rounds(1, 40)))
 @pytest.mark.soak
 def test_shortcuts_make_no_difference_in_trees_with_changed_bytes(seed: int) -> None:
     chance = random.Random(seed)

@@ -73,7 +73,7 @@ def run(command: list[str | Path], folder: Path = ROOT) -> None:
 def test_each_rule_holds(python: Path, tmp_path: Path) -> None:
     """Without pytest there, whose first start in a new environment takes longer than many programs."""
     # The master reads a program in one way for both interfaces, and `generic` takes twice as long.
-    programs = {"multicore": RULE_PROGRAMS, "generic": RULE_PROGRAMS[: rounds(2, len(RULE_PROGRAMS))]}
+    programs = {"multicore": RULE_PROGRAMS, "generic": RULE_PROGRAMS[: rounds(1, len(RULE_PROGRAMS))]}
     for interface, names in programs.items():
         for name in names:
             folder = tmp_path / f"{name}_on_{interface}"

@@ -19,6 +19,7 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 from tests.master.inline import Inline
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 # A task is one call, whether or not the number of workers is known; or it may be several.
@@ -165,6 +166,7 @@ def test_shutdown_without_waiting_submits_all_calls():
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("interface", ["generic", "multicore", *more("boinc")], indirect=True)
 def test_cancelling_a_master_stops_its_maps(interface):
     interface._hold = True
     with pymw.Master(interface) as master:

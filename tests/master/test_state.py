@@ -17,6 +17,7 @@ from numpy.random import normal
 from pymw.programs.graph.traversal import take_snapshot
 
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +36,7 @@ def master():
         yield master
 
 
-@pytest.mark.parametrize("interface", ["multicore", "generic"])
+@pytest.mark.parametrize("interface", ["multicore", *more("generic")])
 def test_objects_of_the_main_program_start_anew_with_each_call(interface):
     command = [sys.executable, "-m", "tests.master.interfaces.apart", interface, "3"]
     assert subprocess.run(command, check=True, cwd=ROOT, capture_output=True, text=True).stdout == "[]\n"

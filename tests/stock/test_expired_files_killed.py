@@ -51,7 +51,7 @@ STEPS = [("unlink", 1), ("unlink", 2), ("unlink", 3), ("unlink", 4), ("DELETE", 
 
 
 @pytest.mark.parametrize("asked", [False, True])
-@pytest.mark.parametrize(("call", "count"), [*STEPS[1::2], *more(*STEPS[::2])])
+@pytest.mark.parametrize(("call", "count"), [STEPS[1], STEPS[-1], *more(STEPS[0], *STEPS[2:-1])])
 def test_killed_at_a_step(
     stock_project: StockProject, files: JobFiles, call: str, count: int, asked: bool
 ) -> None:

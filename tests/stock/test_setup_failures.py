@@ -189,7 +189,7 @@ def test_versions_without_signatures_are_seen_and_replaced(
     assert "version 1.01" in fresh_project.setup(*arguments)
 
 
-@pytest.mark.parametrize("tool", ["xadd", "update_versions"])
+@pytest.mark.parametrize("tool", ["xadd", *more("update_versions")])
 def test_killed_in_the_middle_the_same_call_continues(
     tool: str,
     fresh_project: FreshProject,

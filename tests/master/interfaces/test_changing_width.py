@@ -17,6 +17,7 @@ from pymw.interfaces import executor as executor_module
 
 from tests.master.inline import Inline
 from tests.master.interfaces.tasks import SOON
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -300,7 +301,7 @@ if __name__ == "__main__":
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("threads", "growth"), [(8, "scale(1)"), (4, "adapt(maximum=2)")])
+@pytest.mark.parametrize(("threads", "growth"), [(4, "adapt(maximum=2)"), *more((8, "scale(1)"))])
 def test_a_map_that_begins_before_dask_has_workers_uses_all_their_threads(tmp_path, threads, growth):
     (tmp_path / "program.py").write_text(ON_DASK % (threads, growth))
     command = [sys.executable, "program.py"]

@@ -45,7 +45,7 @@ def check(kind, number, future):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("workers", [1, 3])
+@pytest.mark.parametrize("workers", [3, *more(1)])
 @pytest.mark.parametrize("seed", range(rounds(1, 20)))
 def test_each_task_ends_with_its_expected_outcome(workers, seed):
     chance = random.Random(seed)

@@ -17,6 +17,7 @@ from pymw.interfaces.generic import GenericInterface
 from tests.master.interfaces import ends
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, announce_and_sleep
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -48,7 +49,7 @@ def test_a_task_that_is_cancelled_as_it_starts_leaves_the_worker_free() -> None:
             assert master.submit(abs, -number).result(SOON) == number
 
 
-@pytest.mark.parametrize("version", ["2.7", "3.6", "3.13"])
+@pytest.mark.parametrize("version", ["2.7", "3.13", *more("3.6")])
 def test_portable_functions_run_under_another_python(
     find_python: Callable[[str], Path], version: str
 ) -> None:

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from tests.support.soak import more
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
@@ -58,7 +60,7 @@ def test_the_example_compares_policies_and_prints_the_same_table_every_time() ->
     assert run_example("-n", "20", "-t", "60").stdout == first.stdout
 
 
-@pytest.mark.parametrize("arguments", [["-i", "generic"], ["-n", "0"], ["-t", "0"], ["--fast"]])
+@pytest.mark.parametrize("arguments", [["-i", "generic"], ["-n", "0"], *more(["-t", "0"], ["--fast"])])
 def test_the_example_refuses_invalid_options_in_one_sentence(arguments: list[str]) -> None:
     done = run_example(*arguments)
     assert done.returncode == 2

@@ -127,7 +127,7 @@ m.shutdown(wait=False)
     assert len(list(tmp_path.glob("made*"))) == 50
 
 
-@pytest.mark.parametrize("end", ["sys.exit(0)", "raise ValueError('in the fork')", "os._exit(0)"])
+@pytest.mark.parametrize("end", ["sys.exit(0)", *more("raise ValueError('in the fork')", "os._exit(0)")])
 def test_a_fork_of_the_program_leaves_its_master_running(tmp_path, end):
     source = f"""
 with pymw.Master() as m:

@@ -17,6 +17,7 @@ from pymw import Master, pymw
 from tests.master.interfaces.tasks import SOON
 from tests.master.original.conftest import Make
 from tests.master.original.late import exceed_limit
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -214,7 +215,7 @@ def test_cleanup_is_called_and_the_files_are_removed_at_the_end(make_master: Mak
     assert not (tmp_path / "tasks").exists()
 
 
-@pytest.mark.parametrize("kind", [Master, pymw.PyMW_Master])
+@pytest.mark.parametrize("kind", [Master, *more(pymw.PyMW_Master)])
 def test_a_master_removes_the_files_of_its_futures_and_no_others(
     make_master: Make, tmp_path: Path, kind: Any
 ) -> None:

@@ -12,6 +12,7 @@ from pymw.runs import store
 
 from tests.master.runs.board import do
 from tests.master.runs.jobs import jobs
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -84,7 +85,7 @@ def test_work_that_was_noted_but_not_started_is_started(run: Path, board: Path) 
     assert attempts == (TASKS + 3,)
 
 
-@pytest.mark.parametrize("number", [1, 7])
+@pytest.mark.parametrize("number", [7, *more(1)])
 def test_a_program_killed_while_it_starts_work_finds_all_of_it(run: Path, board: Path, number: int) -> None:
     first = kill_when(run, board, number)
     with start(run, board) as program:

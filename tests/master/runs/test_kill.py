@@ -65,7 +65,7 @@ def finished(run: Path) -> list[int]:
 
 
 ROUNDS = [
-    *[("threads", seed) for seed in range(rounds(1, 15))],
+    *[("threads", seed) for seed in range(rounds(0, 15))],
     *[("multicore", seed) for seed in range(rounds(1, 5))],
     *[("generic", seed) for seed in range(rounds(0, 5))],
 ]

@@ -8,6 +8,8 @@ import pymw
 import pytest
 from pymw_server.embedded.project import Project
 
+from tests.support.soak import more
+
 pytestmark = [pytest.mark.slow, pytest.mark.only_if(sys.platform == "linux", reason="it needs LD_PRELOAD")]
 
 WITHOUT_LOCKS = """
@@ -36,7 +38,9 @@ for command in ("status ./copied", "project create other", "project status lab",
 """
 
 
-@pytest.mark.parametrize("refusal", ["ENOLCK", "ENOSYS", "524"], ids=["NFS", "Lustre", "Linux's ENOTSUPP"])
+@pytest.mark.parametrize(
+    "refusal", ["ENOLCK", *more("ENOSYS", "524")], ids=["NFS", "Lustre", "Linux's ENOTSUPP"]
+)
 def test_each_way_to_a_run_or_a_project_names_the_cause(tmp_path, refusal):
     library = tmp_path / "without_locks.so"
     compiler = [sys.executable, "-m", "ziglang", "cc", "-mcpu=baseline", "-shared", "-fPIC"]

@@ -30,6 +30,8 @@ COMMAND = re.compile(
     rf"`({PROGRAM} [^`]+)`|: (pymw [a-z]+ [^`]+)$"
     rf"|\b(?:run|with|and:) ({PROGRAM} -.*?)(?=$|[,;:]| on | first| again)"
 )
+# Only files that name a program are parsed.
+MENTION = re.compile(rf"(?<!^from ){PROGRAM}(?![\w.])", re.MULTILINE)
 # What stands for a value that the message computes: the first entry whose pattern is in its expression.
 VALUES = (
     (r"^typed\(|^_typed_folder", "'my folder/x'"),
@@ -96,6 +98,7 @@ def test_the_real_parsers_accept_every_command_in_a_message():
     commands = {
         (path.name, "".join(groups))
         for path in sources
+        if MENTION.search(path.read_text(encoding="utf-8"))
         for message in messages(path)
         for groups in COMMAND.findall(message)
     }

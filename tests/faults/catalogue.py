@@ -44,6 +44,9 @@ def load() -> Catalogue:
 def marked() -> Iterator[tuple[Path, str]]:
     """Each test file with each fault in one of its marks, whether or not the test is run."""
     for path in sorted(TESTS.rglob("*.py")):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        text = path.read_text(encoding="utf-8")
+        if "mark.fault" not in text:  # parsing all files takes seconds
+            continue
+        for node in ast.walk(ast.parse(text)):
             if isinstance(node, ast.Call) and ast.unparse(node.func) == "pytest.mark.fault":
                 yield from ((path, ast.literal_eval(argument)) for argument in node.args)

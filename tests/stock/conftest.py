@@ -9,6 +9,7 @@ from pymw.tasks import task_keys
 from pymw_server.stock.backend import ServerBackend
 
 from tests.layers.index import as_only_index
+from tests.stock import certificates
 from tests.stock.fake_job_file import JobFiles
 from tests.stock.fresh_project import FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
@@ -20,6 +21,7 @@ def stock_project(
     mariadb: MariaDB, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[StockProject]:
     """A new project with an empty database, which this process and those that it starts reach."""
+    certificates.leave_out(monkeypatch)
     for name, value in mariadb.environment.items():
         monkeypatch.setenv(name, value)
     project = StockProject(tmp_path, mariadb.create_database())
@@ -40,6 +42,7 @@ def fresh_project(
     mariadb: MariaDB, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[FreshProject]:
     """A new project, on which nothing was installed yet; its tools behave as the real ones do."""
+    certificates.leave_out(monkeypatch)
     for name, value in mariadb.environment.items():
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))  # the user's own task key is not ours
@@ -73,6 +76,7 @@ def backend(project: StockProject) -> Iterator[ServerBackend]:
 @pytest.fixture
 def fitter(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The option `packages` for the tasks of fitter.py."""
+    certificates.restore(monkeypatch)
     index = as_only_index(tmp_path, monkeypatch)
     for bits, machine in ((64, "x86_64"), (32, "i686")):
         files = {"fitter/__init__.py": f"BITS = {bits}"}

@@ -75,6 +75,7 @@ def main(arguments: list[str]) -> None:
     try:
         database = pymysql.connect(
             unix_socket=os.environ["MYSQL_UNIX_PORT"],
+            ssl_disabled=True,  # or it would load the system's certificates
             user=config.entries["db_user"],
             password=config.entries["db_passwd"],
             database=config.entries["db_name"],

@@ -159,7 +159,8 @@ class FreshProject:
 
     def close(self) -> None:
         """Stop the daemons, and let go of the database."""
-        subprocess.run([self.folder / "bin" / "stop"], cwd=self.folder, timeout=60, check=False)
+        if any(self.folder.glob("pid_*")):
+            subprocess.run([self.folder / "bin" / "stop"], cwd=self.folder, timeout=60, check=False)
         self.database.close()
 
 

@@ -7,7 +7,6 @@ They import nothing from PyMW, because each setup starts several of them.
 from __future__ import annotations
 
 import functools
-import hashlib
 import os
 import shlex
 import shutil
@@ -35,9 +34,10 @@ printf '%s\\n' "$start"{"ff" * 93}00 "$digest" .
 _NO_DATABASE = "PHP Fatal error:  Uncaught Error: Call to undefined function error_page() in boinc_db.inc:126"
 # What a daemon is here: it waits in its folder until it is told to end, at most as long as a test may take.
 _DAEMON = """
-import ctypes, signal, sys, time
-signal.signal(signal.SIGHUP, lambda *_: exit())
+import sys, time, _signal as signal  # `signal` would double the time of its start
+signal.signal(signal.SIGHUP, lambda *_: sys.exit())
 if sys.argv[1] == "feeder":  # it makes its shared memory a moment after its start
+    import ctypes
     time.sleep(0.3)
     libc = ctypes.CDLL(None)
     segment = libc.shmget(0, 4096, 0o600)
@@ -45,6 +45,7 @@ if sys.argv[1] == "feeder":  # it makes its shared memory a moment after its sta
     libc.shmctl(segment, 0, None)  # IPC_RMID: it ends with this process
 time.sleep(600)
 """
+_signatures: dict[bytes, str] = {}
 
 
 def _die(words: str) -> NoReturn:
@@ -167,18 +168,26 @@ def _signature(folder: Path, name: str) -> str:
     if beside.exists():
         signature = beside.read_text(encoding="ascii")
     elif key.exists():
-        command = ["bin/sign_executable", str(folder / name), str(key)]
-        signature = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout
+        signature = _sign(folder / name, key)
     else:
         _die(f"   Error: no .sig file for {name}, and no code signing private key")
     return f"<file_signature>\n{signature}</file_signature>\n"
+
+
+def _sign(path: Path, key: Path) -> str:
+    """Sign equal files only once: app versions have most of theirs in common."""
+    content = path.read_bytes()
+    if content not in _signatures:
+        command = ["bin/sign_executable", str(path), str(key)]
+        _signatures[content] = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False).stdout
+    return _signatures[content]
 
 
 def _stage(path: Path) -> None:
     there = Path(_setting("download_dir")) / path.name
     if not there.exists():
         shutil.copy(path, there)
-    elif hashlib.md5(there.read_bytes()).digest() != hashlib.md5(path.read_bytes()).digest():
+    elif there.read_bytes() != path.read_bytes():
         _die(f"Error: files {path} and {there} differ.\nBOINC files are immutable.\nGive it a new name.")
 
 
@@ -193,7 +202,7 @@ def start(_arguments: list[str]) -> None:
     for daemon in root.findall("daemons/daemon"):
         words = shlex.split(daemon.findtext("cmd", ""))
         process = subprocess.Popen(
-            [sys.executable, "-c", _DAEMON, *words],
+            [sys.executable, "-S", "-c", _DAEMON, *words],
             cwd=f"tmp_{name}",
             start_new_session=True,
             stdin=subprocess.DEVNULL,

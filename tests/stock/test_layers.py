@@ -42,6 +42,7 @@ from pymw_server.stock.layers.binding import Binding
 from pymw_server.stock.setup import platform_apps
 
 from tests.layers.index import as_only_index
+from tests.stock import certificates
 from tests.stock.fake_server import FakeServer
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.stock_project import StockProject, install_create_work
@@ -76,6 +77,7 @@ def test_a_task_gets_the_packages_for_its_computer(
     fresh_project.database.change(
         "INSERT INTO host (rpc_time, os_name, p_vendor) VALUES (UNIX_TIMESTAMP(), 'Linux', 'AuthenticAMD')"
     )
+    certificates.restore(monkeypatch)
     index = as_only_index(tmp_path, monkeypatch)
     for system in ("manylinux2014_x86_64", "win_amd64"):
         index.add("fitter", files={"fitter/__init__.py": f"VERSION = {system!r}"}, tag=f"py3-none-{system}")

@@ -21,6 +21,7 @@ from pymw_server.stock import scheduler
 from pymw_server.stock.setup import check, uploads
 from pymw_server.stock.setup.installation import read_installation
 
+from tests.stock import certificates
 from tests.stock.fresh_project import QUICK, FreshProject
 from tests.stock.web import DOWN, NO_UPLOADS, Web
 from tests.support.mariadb import MariaDB
@@ -35,7 +36,8 @@ PHP_NOTE = "<b>Deprecated</b>:  trim(): Passing null to parameter #1 ($string) i
 
 
 @pytest.fixture
-def web() -> Iterator[Web]:
+def web(monkeypatch: pytest.MonkeyPatch) -> Iterator[Web]:
+    certificates.leave_out(monkeypatch)
     server = Web()
     yield server
     server.close()

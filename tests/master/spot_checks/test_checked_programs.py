@@ -9,6 +9,7 @@ import psutil
 import pymw
 import pytest
 
+from tests.support import warm_python
 from tests.support.soak import more
 from tests.support.waiting import wait_for
 
@@ -39,7 +40,7 @@ AGREED = "Spot checks: 1 value agreed (1 from generic), 0 differed"
 
 def python(folder, *words, status=0):
     command = [sys.executable, *words]
-    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=280, check=False)
+    done = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=280, check=False)
     assert done.returncode == status, done.stderr
     return done.stdout + done.stderr
 

@@ -284,6 +284,7 @@ def test_the_lines_are_those_of_a_real_terminal():
         assert printed_lines.of(text, 90) == emulator.lines(), repr(text)
 
 
+@pytest.mark.slow
 def test_a_task_that_redraws_the_screen_leaves_its_last_picture_below_its_earlier_lines():
     chance = random.Random(3)
     codes = ["H", "3H", "2;5H", ";4f", "H\x1b[2J", "2J\x1b[H", "H\x1b[J", "2A", "K"]

@@ -8,7 +8,7 @@ import pytest
 
 from tests.master.sent_modules import call
 
-pytestmark = pytest.mark.moderate
+pytestmark = pytest.mark.slow
 
 PROGRAM = '''
 from __future__ import annotations

@@ -197,6 +197,7 @@ class Transport(HardEnds, LongTasks, Files, EachOption):
         began = sorted(future.result(SOON) for future in low)
         assert sorted(future.result(SOON) for future in high)[10] < began[10]
 
+    @pytest.mark.slow
     def test_a_long_task_does_not_hold_up_short_ones(self, master: pymw.Master, tmp_path: Path) -> None:
         for future in [master.submit(wait_if, tmp_path / "go", False) for _ in range(self.many)]:
             future.result(SOON)

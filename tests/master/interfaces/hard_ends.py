@@ -52,6 +52,7 @@ class HardEnds:
 
     # Death.
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         ("way", "word"),
         [("exit", "exit status 3"), ("SIGKILL", "SIGKILL"), ("SIGSEGV", "SIGSEGV"), ("SIGABRT", "SIGABRT")],
@@ -68,6 +69,7 @@ class HardEnds:
         assert word in str(error)
         assert [future.result(SOON) for future in before + after] == [*range(self.many // 3)] * 2
 
+    @pytest.mark.slow
     @pytest.mark.needs("survives_death")
     def test_many_deaths_are_survived(self, master: pymw.Master) -> None:
         count = min(60, self.many)

@@ -153,6 +153,7 @@ class EachOption:
             hold.unlink()
         assert isinstance(error, errors.TimeLimitExceeded)
 
+    @pytest.mark.slow
     @shows("fresh")
     @pytest.mark.needs("stops_tasks")
     def test_each_fresh_call_has_a_new_process(self, master: pymw.Master) -> None:

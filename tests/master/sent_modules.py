@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import pickle
-import sys
 from pathlib import Path
 from typing import Any
 
 from pymw.programs import code_bundle
 from pymw_worker.formats import bundle, container
 
-from tests.master.programs import run_files, write
-from tests.support import warm_python
+from tests.master.programs import run_files, run_program, write
 
 END = """
 import pickle
@@ -24,12 +21,8 @@ with open("result", "wb") as stream:
 
 def make(folder: Path, source: str, files: dict[str, str] | None = None, args: str = "()") -> Any:
     """Run a program that bundles its function `task`; returns the bundle and an arguments file."""
-    write(folder, {**(files or {}), "program.py": source + END.replace("ARGS", args)})
-    done = warm_python.run(
-        [sys.executable, "program.py"], cwd=folder, timeout=60, capture_output=True, text=True
-    )
-    assert done.returncode == 0, done.stderr
-    return pickle.loads((folder / "result").read_bytes())
+    write(folder, files or {})
+    return run_program(folder, source + END.replace("ARGS", args))
 
 
 def call(folder: Path, source: str, files: dict[str, str] | None = None, args: str = "()") -> Any:

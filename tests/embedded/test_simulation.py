@@ -156,7 +156,7 @@ def batch_jobs(count, seed):
     return models
 
 
-@pytest.mark.parametrize(("quorum", "seed"), [(1, 0), *more((2, 0), (1, 1), (2, 1))])
+@pytest.mark.parametrize(("quorum", "seed"), more((1, 0), (2, 0), (1, 1), (2, 1)))
 def test_200_computers_come_and_go_at_once(tmp_path, quorum, seed):
     """No task may have a second attempt, and the three waves are more computers than may be new in a day."""
     models = batch_jobs(600, seed)

@@ -107,6 +107,8 @@ def broken(tmp_path, monkeypatch):
 
 
 @pytest.mark.only_if(KERNEL >= (6, 7), reason="earlier kernels let only root register an emulator")
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="builds and emulates another platform")
 def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(broken, package, programs):
     package(f"--platform {ARM_32} --package {broken}")
     (emulators,) = choice.for_client("amd64", print).fetch(["qemu-user"])

@@ -113,7 +113,7 @@ class MariaDB:
             cursor.execute(statement)
 
     def _root(self) -> "pymysql.Connection[pymysql.cursors.Cursor]":
-        return pymysql.connect(unix_socket=str(self.socket), user="root", autocommit=True)
+        return pymysql.connect(ssl_disabled=True, unix_socket=str(self.socket), user="root", autocommit=True)
 
     def _listens(self) -> bool:
         with socket.socket(socket.AF_UNIX) as probe:

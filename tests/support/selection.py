@@ -52,7 +52,6 @@ _FILE_MARKS = re.compile(r"^pytestmark = (\[\n(?s:.*?)^\]|.*)", re.MULTILINE)
 MARKERS = (
     "slow: only in make test-all; for tests that take a second or more, and files with hardly any others",
     "moderate: not in make quick, but in make test; for files whose tests take tenths of a second each",
-    "small_build: in make quick despite the fixture `packages`, of which it needs no embedded Python",
     "needs(flag, ...): only for test classes in which these attributes are true",
     "sampled: of this class's inherited tests, make test-all runs only those marked `sample`",
     "real_parts: needs a Windows client or a Python 2.5, which environment variables name",
@@ -125,8 +124,6 @@ def is_slow(item: pytest.Item) -> bool:
     """Return whether a test takes a second or more, or needs something that does."""
     marked = any(item.get_closest_marker(name) for name in ("slow", "soak", "boinc_server", "real_parts"))
     slow_fixtures = SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ()))
-    if item.get_closest_marker("small_build"):
-        slow_fixtures.discard("packages")
     return marked or bool(slow_fixtures)
 
 

@@ -22,6 +22,7 @@ from tests.packager.conda_mirror import mirror
 from tests.remote.volunteers import volunteers
 from tests.support.chroot import Chroot
 from tests.support.packages import LEVEL
+from tests.support.soak import SOAKING
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
 from tests.windows.waiting import wait_for
@@ -80,6 +81,8 @@ def quick_compression(computer: Scientist) -> Iterator[None]:
 
 @pytest.mark.timeout(1600)
 @pytest.mark.usefixtures("quick_compression")
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="builds an app version under Wine; CI has these steps on Linux")
 def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     computer: Scientist, tmp_path: Path
 ) -> None:

@@ -46,7 +46,7 @@ OTHERS = ("x86_64-pc-linux-gnu", "windows_x86_64", "aarch64-unknown-linux-gnu", 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
-    ["windows_intelx86", *(pytest.param(name, marks=only_soaking("one is enough")) for name in OTHERS)],
+    [pytest.param(name, marks=only_soaking("compiles libc")) for name in ("windows_intelx86", *OTHERS)],
 )
 def test_two_folders_and_caches_give_the_same_bytes(name: str, new_cache: Path, tmp_path: Path) -> None:
     platform = load(name)

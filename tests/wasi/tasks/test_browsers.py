@@ -421,6 +421,8 @@ def test_all_tasks_end_though_people_close_their_pages(lab: Lab) -> None:
         assert all(future.exception() is None for future in futures)
 
 
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="starts another project and another browser")
 def test_the_demo_runs_its_tasks_in_a_browser(wasi_runtime: Path) -> None:
     require(shutil.which("chromium"), "chromium (scripts/apt-packages)")
     demo = Path(__file__).parents[3] / "examples" / "demo.py"

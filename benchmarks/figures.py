@@ -36,8 +36,9 @@ COMMANDS = {
     "programs": "real_programs --rounds 4 --without-dask cross_val_score emcee_astropy new_weights",
     "submits": "cliffs --medians *submit* apply_async*",
     "maps": "cliffs --medians map* Pool* joblib*",
-    "wasi-numpy": "wasi_numpy",  # quick only when the cache has its runtime
+    "wasi-numpy": "wasi_numpy",
 }
+ONLY_BY_NAME = "wasi-numpy"  # building its runtime would take `make figures` beyond its 45 minutes
 
 
 class Headline(NamedTuple):
@@ -143,8 +144,9 @@ def renew(names: Iterable[str], root: Path) -> None:
 def main() -> None:
     """Renew the chosen tables."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("tables", nargs="*", metavar="TABLE", help=f"of {', '.join(COMMANDS)}; default: all")
-    names = parser.parse_args().tables or list(COMMANDS)
+    meaning = f"of {', '.join(COMMANDS)}; default: all except {ONLY_BY_NAME}"
+    parser.add_argument("tables", nargs="*", metavar="TABLE", help=meaning)
+    names = parser.parse_args().tables or [name for name in COMMANDS if name != ONLY_BY_NAME]
     if not set(names) <= set(COMMANDS):
         parser.error(f"the tables are {', '.join(COMMANDS)}")
     renew(names, ROOT)

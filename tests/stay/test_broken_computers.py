@@ -162,7 +162,7 @@ def test_a_scanner_that_removes_the_file_every_time_sends_the_job_elsewhere(carr
 # Disks.
 
 WRITING = """
-import os, sqlite3, subprocess, tempfile, time
+import gc, os, sqlite3, subprocess, tempfile, time
 from pymw_worker.wrappers.calls import Calls
 def save(how, megabytes):
     with tempfile.TemporaryDirectory() as folder:
@@ -171,6 +171,7 @@ def save(how, megabytes):
             import numpy
             numpy.save(path, numpy.ones(megabytes << 17))
         elif how == "sqlite":
+            gc.disable()  # only the collector closes this connection, and it may come too late
             sqlite3.connect(path).execute("CREATE TABLE t AS SELECT zeroblob(?)", (megabytes << 20,))
         elif how == "program":
             subprocess.check_call(["dd", "if=/dev/zero", "of=" + path, "bs=1M", "count=%d" % megabytes])

@@ -6,6 +6,7 @@ the task has written and removed as many bytes as are free now, or if it has got
 on a disk with less room than it has asked for.
 """
 
+import gc
 import os
 
 from pymw_worker import names
@@ -54,6 +55,9 @@ class DiskUse(object):
         free = disk_space.free(self._slot)
         if free is None:
             return False
+        if free < ALMOST_NOTHING:  # garbage may keep a removed file open, and leave no room for the outcome
+            gc.collect()
+            free = disk_space.free(self._slot) or 0
         is_refused = bool([error for error in errors if disk_space.is_refusal(error)])
         is_unexplained = bool([error for error in errors if type(error) is IOError and error.errno is None])
         written = _written_by_process() - self._written_before

@@ -27,6 +27,9 @@ LONGEST = (
     "tests/wasi/tasks/test_browsers.py",
     "tests/windows/test_master.py",
     "tests/docs/test_blocks.py",
+    "tests/embedded/test_promised_calls.py",
+    "tests/worker/test_interpreters.py",  # by their names, these two would run alone at the end
+    "tests/worker/test_supervise.py",
 )
 _WAITING = frozenset({"boinc_client", "browser", "join_script", "labs"})  # fixtures whose tests mostly wait
 

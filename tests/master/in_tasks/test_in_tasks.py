@@ -130,6 +130,7 @@ def test_a_filter_of_warnings_waits_for_a_library_that_only_the_function_imports
     assert done.stdout == "Careless\nUnrelated\n", done.stderr
 
 
+@pytest.mark.slow
 def test_a_task_sees_every_change_of_a_variable_function_or_class(tmp_path: Path) -> None:
     run(tmp_path, "changes.py", "multicore")
 

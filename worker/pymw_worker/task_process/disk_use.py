@@ -52,12 +52,9 @@ class DiskUse(object):
         Args:
             errors: the exception, and its causes.
         """
-        free = disk_space.free(self._slot)
+        free = self._free()
         if free is None:
             return False
-        if free < ALMOST_NOTHING:  # garbage may keep a removed file open, and leave no room for the outcome
-            gc.collect()
-            free = disk_space.free(self._slot) or 0
         is_refused = bool([error for error in errors if disk_space.is_refusal(error)])
         is_unexplained = bool([error for error in errors if type(error) is IOError and error.errno is None])
         written = _written_by_process() - self._written_before
@@ -75,6 +72,14 @@ class DiskUse(object):
         elif is_refused:
             self._note(taken)
         return has_filled or is_refused
+
+    def _free(self):
+        """Return the free bytes of the disk; None if they are unknown."""
+        free = disk_space.free(self._slot)
+        if free is None or free >= ALMOST_NOTHING:
+            return free
+        gc.collect()  # garbage may keep a removed file open, and leave no room for the outcome
+        return disk_space.free(self._slot)
 
     def _note(self, peak):
         try:

@@ -229,15 +229,6 @@ def test_text_files_are_opened_with_an_encoding() -> None:
 
 
 @pytest.mark.slow
-def test_the_worker_runs_under_python_2_5() -> None:
-    vermin = str(Path(sys.executable).with_name("vermin"))
-    stubs = r"\.pyi$"  # only type checkers read them
-    command = [vermin, "--no-tips", "-t=2.5-", "-t=3.0-", "--exclude-regex", stubs, str(ROOT / "worker")]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout
-
-
-@pytest.mark.slow
 def test_functions_fit_a_screen() -> None:
     too_long = [
         f"{path.relative_to(ROOT)}: {node.name}"

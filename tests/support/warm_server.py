@@ -6,6 +6,7 @@ The environment variable WARM_MODULES can name further modules of PyMW to import
 """
 
 import builtins
+import gc
 import json
 import os
 import runpy
@@ -95,6 +96,7 @@ if __name__ == "__main__":
     for module in os.environ.get("WARM_MODULES", "").split():
         __import__(module)
     HiddenPyMW()
+    gc.freeze()  # or the collector of each fork would touch all modules, and so copy their memory
     request = serve(int(sys.argv[1]))
     take_surroundings(request)
     run(*request["words"])

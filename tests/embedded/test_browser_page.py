@@ -15,6 +15,7 @@ from pymw_server.embedded.web import display
 from tests.embedded.command import run
 from tests.embedded.conftest import served
 from tests.embedded.site import Site
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -92,7 +93,7 @@ def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("by_url", [False, True])
+@pytest.mark.parametrize("by_url", [True, *more(False)])
 def test_progress_counts_the_calls_of_a_map(
     project: Project, site: Site, by_url: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -19,6 +19,7 @@ from pymw_server.embedded.web import timeline
 from pymw_worker.formats import outcome
 
 from tests.embedded.site import OWNER, read
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -45,7 +46,7 @@ def counts(project):
     return {each.function: (each.waiting, each.running, each.done, each.failed) for each in functions}
 
 
-@pytest.mark.parametrize("by_url", [False, True])
+@pytest.mark.parametrize("by_url", [False, *more(True)])
 def test_futures_commands_and_pages_give_one_account(
     project, http, new_client, site, results, by_url, monkeypatch, capsys
 ):

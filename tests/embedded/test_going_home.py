@@ -328,7 +328,7 @@ def test_a_pool_whose_last_wait_ends_by_ctrl_c_leaves_its_calls(way, waits_again
 
 @pytest.mark.parametrize(
     ("ending", "is_left"),
-    [("break", False), ("raise NameError", False), ("raise KeyboardInterrupt", True)],
+    [("break", False), ("raise KeyboardInterrupt", True), *more(("raise NameError", False))],
 )
 def test_the_rule_holds_without_a_with_block(
     ending: str, is_left: bool, project: Project, run: Path, new_client: NewClient, tmp_path: Path

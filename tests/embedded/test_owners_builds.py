@@ -52,11 +52,11 @@ def test_the_other_platforms_are_still_built(options, ordered, caplog):
 @pytest.mark.parametrize(
     ("options", "reason"),
     [
-        ("--interpreter auto --package iniconfig", "(--package)"),
         ("--network", "(--network)"),
         ("--module lzma", "(--module)"),
         ("--key other.pub", "(--key)"),
         ("", "another release"),
+        *more(("--interpreter auto --package iniconfig", "(--package)")),
     ],
 )
 def test_no_platform_is_added_on_which_the_owners_tasks_may_fail(options, reason, ordered, caplog):

@@ -28,6 +28,7 @@ from tests.embedded.command import run_in_fork as run
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
 from tests.support.packages import Packages
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -183,7 +184,7 @@ def test_a_log_file_begins_anew_each_day(project: Project, tmp_path: Path) -> No
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="other systems give rights in other ways")
-@pytest.mark.parametrize("path", ["", "keys/owner_key", "project.sqlite", "upload/3f"])
+@pytest.mark.parametrize("path", ["", "upload/3f", *more("keys/owner_key", "project.sqlite")])
 def test_a_folder_of_another_user_is_not_served(project: Project, path: str) -> None:
     (project.folder / path).chmod(0)
     without_rights = ["setpriv", "--inh-caps=-all", "--bounding-set=-all"] if os.geteuid() == 0 else []

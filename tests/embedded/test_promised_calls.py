@@ -248,7 +248,7 @@ def test_the_calls_of_an_earlier_start_get_new_jobs_after_a_restore(night):
     assert len(left) > 30
 
 
-@pytest.mark.parametrize("change", ["memory", "package", *more("platform")])
+@pytest.mark.parametrize("change", ["memory", *more("package", "platform")])
 def test_new_options_packages_and_platforms_replace_only_unstarted_jobs(night, change):
     night.require("shared")
     left = go_home(night, **{"memory": 4e9} if change == "memory" else {"environment": "requirements.txt"})

@@ -32,7 +32,7 @@ def test_quorums_are_completed_on_unreliable_computers(tmp_path):
 
 
 @pytest.mark.parametrize("seed", [0, *more(*range(1, 10))])
-@pytest.mark.parametrize("spread", [0, 1.5])
+@pytest.mark.parametrize("spread", [1.5, *more(0)])
 def test_equal_and_reliable_computers_make_no_copies(tmp_path, seed, spread):
     chance = random.Random(seed)
     sizes = [min(600, 30 * chance.lognormvariate(0, spread)) for _ in range(60)]
@@ -46,7 +46,7 @@ def test_equal_and_reliable_computers_make_no_copies(tmp_path, seed, spread):
     [
         Model(processors=4, changes=[(75, Mode.SUSPENDED)]),
         *more(Model(processors=4, changes=[(-30, Mode.SUSPENDED)])),
-        Model(processors=4, changes=[(75, Mode.OFF)]),
+        *more(Model(processors=4, changes=[(75, Mode.OFF)])),
         Model(processors=4, speed=0.1),
     ],
     ids=["suspended", "suspended-before", "killed", "slow"],
@@ -58,7 +58,7 @@ def test_one_computer_of_four_does_not_hold_up_the_end(tmp_path, odd_one):
 
 
 @pytest.mark.parametrize(
-    ("computing", "paused", "period", "copies"), [(60, 300, 30, 1), (20, 100, 75, 1), (100, 20, 75, 0)]
+    ("computing", "paused", "period", "copies"), [(20, 100, 75, 1), (100, 20, 75, 0), *more((60, 300, 30, 1))]
 )
 def test_many_short_pauses_count_like_a_long_one(tmp_path, computing, paused, period, copies):
     changes = []

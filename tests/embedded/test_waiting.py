@@ -27,6 +27,7 @@ from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.site import OWNER, Site, read
 from tests.embedded.situations import change, why
 from tests.embedded.trickles import message
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -237,7 +238,7 @@ def test_no_computer_is_said_to_have_had_a_task_that_was_never_sent(
     assert why(project) == "every active computer is banned or cannot run it; it waits for another one"
 
 
-@pytest.mark.parametrize("by_url", [False, True])
+@pytest.mark.parametrize("by_url", [True, *more(False)])
 def test_a_program_the_log_the_command_and_the_page_use_the_same_words(
     project: Project,
     by_url: bool,

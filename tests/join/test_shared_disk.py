@@ -10,6 +10,7 @@ from tests.join import login_node
 from tests.join.computers import SOON, Computer
 from tests.join.login_node import start, value_of
 from tests.support.packages import Packages
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 from tests.worker.restricted import WITHOUT_LANDLOCK
 
@@ -153,7 +154,7 @@ def without_jobs(node: Computer) -> Iterator[None]:
     wait_for(lambda: not node.run("squeue --noheader"), "the jobs' end", SOON, node.processes)
 
 
-@pytest.mark.parametrize("kernel", ["new", "old"])
+@pytest.mark.parametrize("kernel", ["new", *more("old")])
 def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> None:
     node.run("rm -f /scratch/study/*.out")
     script = "join.sh" if kernel == "new" else "old_kernel.py"

@@ -13,6 +13,7 @@ from tests.launcher.embedded import VERSION
 from tests.launcher.embedded_job import EmbeddedJob
 from tests.launcher.mounts import mounted
 from tests.support.chroot import Chroot
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -51,7 +52,7 @@ def newer(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "newer.so"
 
 
-@pytest.mark.parametrize("name", ["LD_PRELOAD", "LD_AUDIT"])
+@pytest.mark.parametrize("name", ["LD_PRELOAD", *more("LD_AUDIT")])
 def test_a_library_preloaded_by_a_variable_does_not_reach_it(
     native: Application, linux_python: Path, newer: Path, name: str
 ) -> None:

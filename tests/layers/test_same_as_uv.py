@@ -69,7 +69,7 @@ def random_settings(chance, lab):
     return [chance.choice(indexes), *chance.sample(others, chance.randint(0, 2))]
 
 
-@pytest.mark.parametrize("seed", [*range(4), *more(*range(4, 40))])
+@pytest.mark.parametrize("seed", [*range(3), *more(*range(3, 40))])
 def test_tasks_get_what_uv_installs(index, lab, tmp_path, seed):
     chance = random.Random(seed)
     publish(chance, index, "main")

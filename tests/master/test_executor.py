@@ -22,6 +22,7 @@ from loky.backend import get_context
 from pymw.system import interrupts
 
 from tests.master.interfaces.tasks import SOON, is_alive, touch_and_wait_for
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -38,7 +39,7 @@ def run(tmp_path, source, **options):
 
 
 @pytest.mark.parametrize("executor", ["ProcessPoolExecutor(1)", "pymw.Executor(1)"])
-@pytest.mark.parametrize("end", ["", "raise ValueError", "del ex"])
+@pytest.mark.parametrize("end", ["", "del ex", *more("raise ValueError")])
 def test_the_end_of_the_program_waits_for_tasks(tmp_path, executor, end):
     done = run(
         tmp_path,
@@ -525,7 +526,7 @@ def test_a_single_worker_s_variables_are_overridden_by_the_program_s(tmp_path):
     assert run(tmp_path, source).stdout.split() == ["1", "10"]
 
 
-@pytest.mark.parametrize("pool", ["Executor(1)", "Master(1)", "Master('generic')"])
+@pytest.mark.parametrize("pool", ["Executor(1)", "Master('generic')", *more("Master(1)")])
 def test_a_library_may_have_its_own_class_of_logger(tmp_path, pool):
     (tmp_path / "stars.py").write_text("""if True:
         import logging

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.pseudo_terminal import Terminal
+from tests.support.soak import more
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs a pseudo-terminal")]
 
@@ -52,10 +53,9 @@ def play(folder, scene, first_sign=None):
         ("printing", BAR),
         ("with_rich", PLAIN_LINE),
         ("with_tqdm", BAR),
-        ("with_logging", BAR),
         ("with_input", BAR),
-        ("with_replaced_write", BAR),
         ("into_pipe", PLAIN_LINE),
+        *more(("with_logging", BAR), ("with_replaced_write", BAR)),
     ],
 )
 def test_the_values_and_the_programs_own_lines_are_the_same(tmp_path, scene, first_sign):
@@ -70,7 +70,7 @@ def test_the_values_and_the_programs_own_lines_are_the_same(tmp_path, scene, fir
 
 
 @pytest.mark.parametrize(
-    ("display", "interface"), [("off", "multicore"), ("on", "multicore"), ("on", "generic")]
+    ("display", "interface"), [("on", "generic"), *more(("off", "multicore"), ("on", "multicore"))]
 )
 def test_a_paused_terminal_does_not_stop_a_silent_program(tmp_path, display, interface):
     with Terminal() as terminal:

@@ -19,7 +19,7 @@ from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
 from tests.master.inline import Inline
-from tests.support.soak import more
+from tests.support.soak import more, rounds
 from tests.support.waiting import wait_for
 
 # A task is one call, whether or not the number of workers is known; or it may be several.
@@ -234,7 +234,8 @@ def test_ten_times_the_chunks_cost_ten_times_as_much():
             assert sum(1 for _ in master.map(abs, range(calls), chunksize=2)) == calls
             return time.process_time() - started
 
-    assert seconds(100_000) < 40 * seconds(10_000)
+    few = rounds(3_000, 10_000)
+    assert seconds(10 * few) < 40 * seconds(few)
 
 
 def test_progress_counts_the_tasks_that_a_map_has_not_submitted_yet(monkeypatch):

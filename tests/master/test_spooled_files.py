@@ -131,7 +131,7 @@ def test_each_task_gets_its_own_copy_of_the_files_as_they_were_at_submit(interfa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("naming", ["listed", "files in the call", *more("directory in the call")])
+@pytest.mark.parametrize("naming", ["listed", *more("files in the call", "directory in the call")])
 def test_many_files_are_never_in_the_programs_memory_together(naming, caplog):
     def argument():
         return sorted(map(str, Path("photos").iterdir())) if naming == "files in the call" else "photos/"

@@ -19,6 +19,7 @@ from tests.embedded.books import guests_done
 from tests.embedded.conftest import opened
 from tests.support.archives import extract
 from tests.support.packages import Packages
+from tests.support.soak import more
 
 HERE = Path(__file__).parent
 # Its maps need an initializer, large data, a file that changes, and output files. The last one has
@@ -53,7 +54,9 @@ with pymw.Pool(2, prepare, (100,), interface="boinc", project=sys.argv[1], files
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the stored app version is for x86_64")
-@pytest.mark.parametrize(("release", "number"), [("1.4.0", "1.40"), ("1.5.0", "1.50"), ("1.6.0", "1.60")])
+@pytest.mark.parametrize(
+    ("release", "number"), [("1.4.0", "1.40"), ("1.6.0", "1.60"), *more(("1.5.0", "1.50"))]
+)
 def test_a_released_app_version_runs_several_maps_as_guests(
     release: str, number: str, boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:

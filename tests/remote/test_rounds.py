@@ -53,7 +53,7 @@ def megabytes_of_inputs(site):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("by_url", [False, True])
+@pytest.mark.parametrize("by_url", [True, *more(False)])
 def test_rounds_with_new_weights_have_one_bundle_and_fill_no_disk(site, by_url, monkeypatch):
     monkeypatch.setattr("pymw.interfaces.boinc.blobs._TIMES_ITS_SIZE", 1)  # for fewer rounds
     monkeypatch.setattr("pymw.interfaces.packing.calls_per_job.Sizes.next", lambda *_: 2)

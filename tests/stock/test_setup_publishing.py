@@ -12,6 +12,7 @@ from pymw_server.stock.setup import project_files
 
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.stock.stock_project import StockProject
+from tests.support.soak import more
 
 
 def test_unfinished_versions_of_other_applications_are_not_published(
@@ -47,7 +48,7 @@ def test_unfinished_versions_of_other_applications_are_not_published(
     assert (fresh_project.folder / "reread_db").exists(), "the feeder must hear of the versions"
 
 
-@pytest.mark.parametrize("suffix", [".zip", ".zip.gz"])
+@pytest.mark.parametrize("suffix", [".zip.gz", *more(".zip")])
 def test_half_a_file_in_download_is_found_and_repaired(
     fresh_project: FreshProject, key: Path, tmp_path: Path, suffix: str
 ) -> None:

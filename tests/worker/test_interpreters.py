@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import os
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
@@ -13,14 +12,13 @@ import cloudpickle
 import pytest
 
 from tests.support import oldest_python
-from tests.support.soak import only_soaking
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 RUNNER = Path(__file__).parent / "suite" / "run.py"
-RUNNING = "{}.{}".format(*sys.version_info)
-VERSIONS = ("2.6", "3.13")
+VERSIONS = ("2.6", "3.13")  # tests/windows has the version of this Python
 OTHERS = ("2.7", "3.6", "3.7", "3.8", "3.9", "3.10", "3.11", "3.12")
 TIME_LIMIT = 550.0
 NEWER_THAN_2_5 = (ast.With, ast.SetComp, ast.DictComp, ast.Set, ast.JoinedStr)
@@ -59,14 +57,7 @@ def _is_newer_syntax(node: ast.AST) -> bool:
     "leaves grandchildren that outlive it",
     "the slot's lock is held",
 )
-@pytest.mark.parametrize(
-    "version",
-    [
-        RUNNING,
-        *(version for version in VERSIONS if version != RUNNING),
-        *(pytest.param(other, marks=only_soaking("more versions")) for other in OTHERS if other != RUNNING),
-    ],
-)
+@pytest.mark.parametrize("version", [*VERSIONS, *more(*OTHERS)])
 def test_the_suite_passes_under_python(
     version: str, find_python: Callable[[str], Path], tmp_path: Path
 ) -> None:

@@ -27,6 +27,7 @@ from tests.master.interfaces.tasks import (
     touch,
     touch_and_wait_for,
 )
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 
 
@@ -55,7 +56,12 @@ class HardEnds:
     @pytest.mark.slow
     @pytest.mark.parametrize(
         ("way", "word"),
-        [("exit", "exit status 3"), ("SIGKILL", "SIGKILL"), ("SIGSEGV", "SIGSEGV"), ("SIGABRT", "SIGABRT")],
+        [
+            ("exit", "exit status 3"),
+            ("SIGKILL", "SIGKILL"),
+            ("SIGSEGV", "SIGSEGV"),
+            *more(("SIGABRT", "SIGABRT")),
+        ],
     )
     @pytest.mark.needs("survives_death")
     def test_a_task_that_kills_its_process_fails_no_other(

@@ -107,7 +107,7 @@ def test_a_death_that_is_noticed_late(monkeypatch):
         assert isinstance(guilty.exception(SOON), errors.WorkerDied)
 
 
-@pytest.mark.parametrize("pause", [0, 0.01, *more(0.001, 0.1, 0.3)])
+@pytest.mark.parametrize("pause", [0.01, *more(0, 0.001, 0.1, 0.3)])
 def test_cancelling_everything_at_any_moment(pause):
     with pymw.Master(MulticoreInterface(2)) as master:
         futures = [master.submit(act, "quick", number) for number in range(rounds(600, 2000))]

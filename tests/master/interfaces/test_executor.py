@@ -81,6 +81,7 @@ class TestThreads(OnExecutor):
         assert master.submit(same, lock).result(SOON) is lock
 
 
+@pytest.mark.sampled
 class TestProcesses(OnExecutor):
     def executor(self, workers: int) -> Executor:
         import multiprocessing

@@ -90,6 +90,7 @@ class OnOriginal(Shared, Conformance):
         super().test_a_program_with_options_for_other_computers_runs_unchanged(narrow)
 
 
+@pytest.mark.sampled
 class TestSubclass(OnOriginal):
     def make(self, workers):
         return registry.interface(Subclass(workers))

@@ -12,6 +12,7 @@ from pymw.runs import run_status
 
 from tests.master.runs.threads import Threads
 from tests.master.runs.work import Fickle, calls, fickle
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -56,7 +57,7 @@ def test_a_refused_value_is_read_again_when_its_class_is_allowed(tmp_path, monke
     assert states == [1, 1, 0, 0, 0]
 
 
-@pytest.mark.parametrize("interface", ["'multicore'", "concurrent.futures.ThreadPoolExecutor(2)"])
+@pytest.mark.parametrize("interface", ["'multicore'", *more("concurrent.futures.ThreadPoolExecutor(2)")])
 def test_a_kept_value_is_of_the_program_s_own_class(tmp_path, interface):
     program = tmp_path / "program.py"
     program.write_text(

@@ -208,7 +208,7 @@ def test_a_check_has_a_time_limit(run, timeout):
     )
 
 
-@pytest.mark.parametrize("signal", [2, 9])
+@pytest.mark.parametrize("signal", [2, *more(9)])
 def test_closing_says_that_it_waits_and_a_signal_ends_the_check(tmp_path, signal):
     text = (
         "import signal; signal.signal(2, signal.default_int_handler)\nwith checked() as m: m.submit(endless)"

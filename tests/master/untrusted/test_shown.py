@@ -15,6 +15,8 @@ from pymw import errors
 from pymw.results import read_untrusted
 from pymw_worker.pickling import values as worker_values
 
+from tests.support.soak import more
+
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[3]
@@ -23,7 +25,7 @@ MEMORY = 2_000_000_000  # bytes of address space
 ESCAPED = "\x1b[2Jtext"
 
 
-def pythons() -> list[str]:
+def pythons() -> list[object]:
     """This Python, and others that the master runs under, as far as they are installed."""
     found = {sys.version_info[:2]: sys.executable}
     kept = Path.home() / ".pyenv" / "versions"
@@ -36,7 +38,8 @@ def pythons() -> list[str]:
         ]
         if works:
             found.setdefault((3, minor), str(works[0]))
-    return [*found.values()]
+    this, *others = found.values()
+    return [this, *others[-1:], *more(*others[:-1])]
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs resource limits")

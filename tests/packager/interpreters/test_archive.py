@@ -15,6 +15,7 @@ from pymw_packager import interpreters
 from pymw_packager.errors import FormatError, InterpreterError, PackagerError, UsageError
 from pymw_packager.interpreters import Runtime
 
+from tests.support.soak import more
 from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
@@ -64,7 +65,7 @@ def without_filters(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tarfile.TarFile, "extraction_filter", lambda _, member, path: member, raising=False)
 
 
-@pytest.mark.parametrize("form", ["folder", "python.tar.gz", "python.tar.zst"])
+@pytest.mark.parametrize("form", ["python.tar.gz", "python.tar.zst", *more("folder")])
 def test_a_standalone_python_becomes_a_runtime(
     form: str, standalone: Path, x86_64_runtime: Runtime, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -12,6 +12,7 @@ import pytest
 from pymw_packager.errors import FetchError, NoWheelError
 
 from tests.packager.interpreters.small_wheels import installed
+from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -44,7 +45,7 @@ def index(monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
 
 
 @pytest.mark.parametrize(
-    ("status", "reason"), [(503, "503"), (401, "401 Client Error"), (404, "from versions: none")]
+    ("status", "reason"), [(401, "401 Client Error"), *more((503, "503"), (404, "from versions: none"))]
 )
 def test_the_cause_is_named_without_the_password(
     status: int, reason: str, index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

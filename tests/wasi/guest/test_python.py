@@ -161,7 +161,7 @@ DEEP = """
 """
 
 
-@pytest.mark.parametrize("limit", [1000, 10**6, *more(30000)])
+@pytest.mark.parametrize("limit", [10**6, *more(1000, 30000)])
 def test_recursion_ends_with_an_exception(start: Start, limit: int) -> None:
     status, lines, complaints = start("-c", textwrap.dedent(DEEP).format(limit=limit)).end()
     assert (status, complaints) == (0, "")

@@ -8,6 +8,7 @@ import pymw
 import pytest
 from pymw import errors
 
+from tests.support.soak import more
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 
@@ -75,11 +76,10 @@ def test_no_link_leads_out(master: pymw.Master, tmp_path: Path) -> None:
     ("function", "lacks"),
     [
         (programs.connected, "socket"),
-        (programs.downloaded, "socket"),
         (programs.wrapped, "the module mmap:"),
-        (programs.forked, "os.fork"),
         (programs.started, "subprocess"),
         (programs.threaded, "threading"),
+        *more((programs.downloaded, "socket"), (programs.forked, "os.fork")),
     ],
 )
 def test_what_the_runtime_cannot_do_is_missing(

@@ -120,7 +120,7 @@ def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Co
     assert_clean(computer)
 
 
-@pytest.mark.parametrize(("suite", "major"), [("bookworm", "7."), *more(("sid", "8."))])
+@pytest.mark.parametrize(("suite", "major"), more(("bookworm", "7."), ("sid", "8.")))
 def test_a_server_without_a_mirror_packs_apt_s_client_and_that_joins(
     suite: str, major: str, lab: Lab, computer: Computer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

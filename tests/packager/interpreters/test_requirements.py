@@ -63,6 +63,8 @@ def test_numpy_works_on_32_bit_linux_for_which_it_has_no_wheels(empty_chroot: Ch
     assert not [path for path in folder.rglob("*") if path.is_symlink()]
 
 
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="builds a Python before it fails")
 def test_a_package_without_wheels_for_the_platform_is_one_sentence(tmp_path: Path) -> None:
     with pytest.raises(
         FetchError, match=r"^pip has no numpy==0\.1 for Python 3\.\d+ on windows_intelx86: .*\.$"

@@ -52,14 +52,13 @@ class Absent:
     settled: list[object] = field(default_factory=list)
 
 
-@pytest.fixture(scope="module", autouse=True)
-def absent(
-    boinc_client: None, packages: Packages, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Absent]:
-    """It is made before the first test: so the deadline passes while others run."""
-    with opened(tmp_path_factory.mktemp("absent"), packages, deadline_grace=2) as lab:
+@pytest.fixture
+def absent(boinc_client: None, packages: Packages, tmp_path: Path) -> Iterator[Absent]:
+    """The deadline has passed while the server was down, so the task was neither moved nor copied."""
+    delay_bound, grace = 25, 2
+    with opened(tmp_path, packages, deadline_grace=grace) as lab:
         interface = BOINCInterface(lab.project.folder)
-        interface.set_boinc_args(target_nresults=1, delay_bound=25)
+        interface.set_boinc_args(target_nresults=1, delay_bound=delay_bound)
         with pymw.Master(interface, portable=True) as master:
             computer = Absent(lab, master.submit(square_when_released, 12, 2))
             computer.future.add_done_callback(computer.settled.append)
@@ -69,6 +68,8 @@ def absent(
                     wait_for(lambda: executing(away), "the task to run", SECONDS, lab.tell)
                     disconnect(away)
                     lab.server.kill()  # it would give up a retry that no client takes in time
+                overdue = time.time() + delay_bound + grace
+                wait_for(lambda: time.time() > overdue, "the deadline", SECONDS)
                 yield computer
             finally:
                 computer.future.cancel()  # the master would wait for it

@@ -101,7 +101,7 @@ def troubled_computer(chance):
 
 @pytest.mark.soak
 @pytest.mark.only_if(SOAKING, reason="only many seeds show more than chance")
-@pytest.mark.parametrize("saves_every", [20, *more(math.inf)])
+@pytest.mark.parametrize("saves_every", [20, math.inf])
 def test_stays_waste_no_more_and_end_no_later_than_ordinary_jobs(tmp_path_factory, saves_every):
     def run(seed, **settings):
         chance = random.Random(seed)

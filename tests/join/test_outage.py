@@ -14,10 +14,10 @@ import pytest
 from tests.embedded.conftest import Lab
 from tests.join.computers import SOON, Command, Computer, with_busybox
 from tests.join.watching import folder_in, number_in, record_of, wait_on
-from tests.support.soak import more
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, *only_soaking("waits for minutes; test_script.py has a server that is down")]
 
 JOB = "PBS_JOBID=1 NCPUS=1 exec sh join.sh"
 
@@ -41,7 +41,7 @@ def release(node: Computer) -> None:
         hold.unlink(missing_ok=True)
 
 
-@pytest.mark.parametrize("is_hurried", [True, *more(False)])
+@pytest.mark.parametrize("is_hurried", [True, False])
 def test_an_outage_only_postpones(lab: Lab, join_script: bytes, tmp_path: Path, is_hurried: bool) -> None:
     if is_hurried:  # the client then reaches its longest back-off in half a minute, instead of three
         sooner = b"--no_info_fetch --master_fetch_period 1 --master_fetch_retry_cap 1"
@@ -83,7 +83,7 @@ def test_an_outage_only_postpones(lab: Lab, join_script: bytes, tmp_path: Path, 
         assert folder_in(ending.said(), node).name not in lost.result(SOON)
 
 
-@pytest.mark.parametrize("has_guest", more(True, False))
+@pytest.mark.parametrize("has_guest", [True, False])
 def test_after_a_stay_a_job_waits_only_for_its_last_guest(
     lab: Lab, join_script: bytes, tmp_path: Path, has_guest: bool
 ) -> None:

@@ -18,6 +18,6 @@ def only_soaking(reason: str) -> list[pytest.MarkDecorator]:
 
 
 def more(*cases: object) -> list[object]:
-    """Return further cases of a parametrized test, for `make soak`: CI tries each promise once."""
+    """Return further cases of a parametrized test, for `make soak`."""
     marks = only_soaking("make test-all has another case of its kind")
     return [pytest.param(*(case if isinstance(case, tuple) else (case,)), marks=marks) for case in cases]

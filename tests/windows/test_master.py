@@ -53,6 +53,8 @@ def test_windows_own_checks_of_paths_find_the_files_of_a_task(computer: Scientis
     assert computer.run("python", "programs.py", "files").strip() == "[True, True]"
 
 
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="test_executor.py has the promises on Linux")
 def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
     assert computer.run("python", "programs.py", "executor").splitlines() == [
         "shared: 4950 begun",

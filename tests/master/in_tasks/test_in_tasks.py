@@ -13,7 +13,6 @@ import pytest
 
 from tests.master.programs import write
 from tests.support import soak, warm_python
-from tests.support.soak import more
 
 pytestmark = [
     pytest.mark.only_if(os.name == "posix", reason="tests/windows has its own"),
@@ -90,7 +89,7 @@ def test_each_process_opens_the_program_s_databases_and_has_its_own_locks(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("pool", ["multicore", "generic", "joblib", *more("Executor")])
+@pytest.mark.parametrize("pool", ["multicore", "generic", "joblib", *soak.more("Executor")])
 def test_a_call_starts_from_the_program_s_variables_but_keeps_caches(tmp_path: Path, pool: str) -> None:
     run(tmp_path, "earlier_tasks.py", pool)
 

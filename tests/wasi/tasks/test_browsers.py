@@ -216,6 +216,8 @@ def test_a_task_has_the_stack_and_the_memory_that_it_has_elsewhere(lab: Lab, bro
         assert large.result(SECONDS) == 540_000_000
 
 
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="other tests have pages that cannot run their tasks")
 def test_a_full_storage_stays_visible_and_fewer_processors_stop_tasks(lab: Lab, browser: Browser) -> None:
     tell, origin = telling(lab, browser), by_plain_http(lab, "full.test")
     browser.devtools("Storage.overrideQuotaForOrigin", origin=origin.partition("/pymw")[0], quotaSize=100_000)

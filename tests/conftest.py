@@ -34,8 +34,6 @@ pytest_plugins = [
 # Containers often set it: each of the many processes would compile every module anew.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
-# OpenBLAS's idle threads would spin for a tenth of a second in each process that imports numpy.
-os.environ.setdefault("OPENBLAS_THREAD_TIMEOUT", "4")
 
 # An example takes as long as the machine lets it; limits.py ends a test that hangs.
 hypothesis.settings.register_profile("pymw", deadline=None)

@@ -192,6 +192,8 @@ def test_each_call_continues_from_its_own_checkpoint_after_a_failure(node: Compu
     assert not list(checkpoints.iterdir())
 
 
+@pytest.mark.soak
+@pytest.mark.only_if(SOAKING, reason="starts a further node")
 def test_a_node_without_the_directory_leaves_the_call_to_another(node: Computer) -> None:
     node.put("elsewhere.py", ELSEWHERE.encode())
     program = start(node, "mkdir local && cd local && python ../elsewhere.py")

@@ -48,6 +48,7 @@ class OnRemoteProject(Shared, OnProject):
         return BOINCInterface(site.url)
 
 
+@pytest.mark.sampled
 class TestGuests(OnRemoteProject):
     can_stay = True
 

@@ -228,6 +228,19 @@ def test_text_files_are_opened_with_an_encoding() -> None:
     assert done.returncode == 0, done.stdout
 
 
+def test_the_master_loops_over_modules_and_namespaces_only_as_copies() -> None:
+    """Another thread may import or define something meanwhile: see pymw/system/shared_tables.py."""
+    table = r"(sys\.modules|[\w.]+\.loggerDict|vars\([\w.]+\)|[\w.]+\.__dict__|namespace)"
+    loop = re.compile(rf"\bfor \w+(, \w+)* in (list\(|\[\*)?{table}(?!\.copy\(|\.get\(|\[|\w)")
+    wrong = [
+        f"{module}: {found[0]}"
+        for module, path in MODULES.items()
+        if module.startswith(("pymw.", "pymw_packager."))
+        for found in loop.finditer(path.read_text(encoding="utf-8"))
+    ]
+    assert wrong == []
+
+
 @pytest.mark.slow
 def test_functions_fit_a_screen() -> None:
     too_long = [

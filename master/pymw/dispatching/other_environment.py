@@ -16,7 +16,7 @@ from pymw_worker.formats import missing_list, program_environment
 
 from pymw.interfaces.base import Task
 from pymw.programs.settings import whole_process
-from pymw.system import doubts, files
+from pymw.system import doubts, files, shared_tables
 from pymw.tasks.ending import Ending
 from pymw.terminal import visible
 
@@ -38,7 +38,8 @@ _REMEDY = "submit the jobs from the program's environment, and use one project f
 def describe(directory: Path) -> None:
     """Write the program's environment into the private directory of its checkpoints. Raises OSError."""
     salt = secrets.token_hex(16)
-    compared = {name: value for name, value in os.environ.copy().items() if not _NOT_COMPARED.fullmatch(name)}
+    variables = shared_tables.environment()
+    compared = {name: value for name, value in variables.items() if not _NOT_COMPARED.fullmatch(name)}
     description = program_environment.Description(
         path=os.pathsep.join(map(os.path.abspath, os.get_exec_path())),
         salt=salt,

@@ -30,7 +30,7 @@ from pymw.programs.graph.program import without_partials
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import UserFunction, shown_name
 from pymw.spot_checks.process import BATCH, CHUNK, SINGLE
-from pymw.system import current_folder
+from pymw.system import current_folder, shared_tables
 from pymw.tasks import log_facts, shared_disk
 from pymw.tasks.ending import Ending
 
@@ -187,7 +187,8 @@ class Sampler:
         directory = current_folder.read()
         if directory is not None and (directory, sys.path, variables) != self._last_seen:
             self._last_seen = directory, list(sys.path), dict(variables)
-            self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), dict(os.environ)))
+            environment = shared_tables.environment()
+            self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), environment))
 
     def _identity(self, work: UserFunction) -> tuple[Function, str]:
         return self._functions.get(work) or self._functions.setdefault(work, _identified(work))

@@ -120,7 +120,7 @@ def _may_be_error() -> bool:
 
 def relay_loggers() -> None:
     """Do the same for the records of PyMW's loggers from now on. May be called twice."""
-    for name, logger in list(logging.root.manager.loggerDict.items()):
+    for name, logger in logging.root.manager.loggerDict.copy().items():
         if name.partition(".")[0] == "pymw" and isinstance(logger, logging.Logger):
             logger.addFilter(_is_for_this_thread)
 

@@ -6,7 +6,7 @@ import shutil
 import sys
 import time
 from collections.abc import Sequence, Set
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from typing import TYPE_CHECKING
 
 from pymw_worker.formats import missing_list
@@ -69,7 +69,7 @@ class ThisComputer:
             else:
                 self._add_module(causes, name, any(other.startswith(f"{name}.") for other in modules))
         causes.packages = [name for name in causes.packages if name not in present]
-        return Causes(*(list(dict.fromkeys(names)) for names in vars(causes).values()))
+        return Causes(*(list(dict.fromkeys(names)) for names in astuple(causes)))
 
     def _add_module(self, causes: Causes, name: str, is_part_reported: bool) -> None:
         if module_origin.top_of(name) in sys.stdlib_module_names:

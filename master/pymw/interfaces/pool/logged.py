@@ -12,7 +12,7 @@ def levels() -> dict[str, int]:
     """Return the levels of the program's loggers by name, "" for the root; {} if none are configured."""
     known = [
         logger
-        for logger in list(logging.root.manager.loggerDict.values())
+        for logger in logging.root.manager.loggerDict.copy().values()
         if isinstance(logger, logging.Logger)
     ]
     loggers = [logging.root, *known]

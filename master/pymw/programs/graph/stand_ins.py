@@ -85,7 +85,7 @@ def stand_in(obj: Any, variable_name: str, reason: str) -> PickledCall:
 def _special_methods(kind: type) -> list[str]:
     names = set()
     for base in kind.__mro__[:-1]:  # without `object`
-        for name, attribute in vars(base).items():
+        for name, attribute in vars(base).copy().items():
             if name.startswith("__") and name.endswith("__") and callable(attribute):
                 names.add(name)
     return sorted(names - _NOT_A_USE)

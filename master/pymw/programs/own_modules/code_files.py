@@ -35,7 +35,7 @@ def with_lines(traceback: str) -> str:
 
 def _source_line(file: str, number: int) -> str:
     """Return a line of one of the program's files; "" for other files."""
-    for module in list(sys.modules.values()):
+    for module in sys.modules.copy().values():
         if isinstance(module, ModuleType) and vars(module).get("__file__") == file:
             return linecache.getline(file, number, vars(module))  # its globals tell how to read a zip file
     if file in linecache.cache:  # a notebook puts its cells there

@@ -37,7 +37,8 @@ def _reduce_library(library: Any, ctypes: Any) -> Any:
     use_errno = bool(library._FuncPtr._flags_ & _FLAG_USE_ERRNO)
     library_type: Any = type(library)
     load = functools.partial(library_type, use_errno=use_errno)
-    functions = {name: value for name, value in vars(library).items() if isinstance(value, ctypes._CFuncPtr)}
+    attributes = vars(library).copy()
+    functions = {name: value for name, value in attributes.items() if isinstance(value, ctypes._CFuncPtr)}
     return with_state_setter(load, (library._name,), functions, sent_helpers.set_attributes)
 
 
@@ -78,6 +79,6 @@ def reduce_structure(cls: type) -> Any:
         fields["_fields_"] = vars(cls)["_fields_"]
     field_names = {name for name, *_ in fields.get("_fields_", ())}
     left_out = {"_fields_", "__dict__", "__weakref__", *field_names}
-    body = {name: value for name, value in vars(cls).items() if name not in left_out}
+    body = {name: value for name, value in vars(cls).copy().items() if name not in left_out}
     arguments = cls.__module__, cls.__qualname__, sent_helpers.make_class, (cls.__name__, cls.__bases__, body)
     return with_state_setter(sent_helpers.find_or_make, arguments, fields, sent_helpers.set_attributes)

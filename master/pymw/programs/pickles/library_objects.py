@@ -19,6 +19,7 @@ from types import FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
+from pymw.system import shared_tables
 
 _RANDOM_GENERATORS = {
     ("random", "Random"),
@@ -94,7 +95,7 @@ def _defining_module(obj: Any) -> Any:
 
 def _global_name_of_sentinel(sentinel: object) -> GlobalName | None:
     """Search all libraries: a plain `object()` does not say where it comes from."""
-    place = _sentinels(len(sys.modules), next(reversed(sys.modules))).get(id(sentinel))
+    place = _sentinels(shared_tables.import_mark()).get(id(sentinel))
     if place is not None and vars(place.module).get(place.name) is sentinel:
         return place
     return None
@@ -107,10 +108,10 @@ def _names_by_id(module: ModuleType, number_of_globals: int) -> dict[int, str]:
 
 
 @lru_cache(maxsize=1)
-def _sentinels(number_of_modules: int, newest_module: str) -> dict[int, GlobalName]:
-    """Return libraries' globals that are an `object()`, by id. The arguments only renew the cache."""
+def _sentinels(imports: shared_tables.ImportMark) -> dict[int, GlobalName]:
+    """Return libraries' globals that are an `object()`, by id. The argument only renews the cache."""
     sentinels = {}
-    for module in list(sys.modules.values()):
+    for module in sys.modules.copy().values():
         if not isinstance(module, ModuleType):
             continue
         for name, value in vars(module).copy().items():

@@ -27,7 +27,7 @@ def module_with(obj: Any, qualified_name: str) -> str:
     if isinstance(own_module, str):
         return own_module
     global_name = qualified_name.partition(".")[0]
-    for module_name, module in list(sys.modules.items()):
+    for module_name, module in sys.modules.copy().items():
         if hasattr(module, global_name) and is_found_as(module_name, qualified_name, obj):
             return module_name
     return "builtins"

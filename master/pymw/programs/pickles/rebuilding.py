@@ -71,7 +71,7 @@ def reduce_object(obj: Any) -> Any:
     """Return how to pickle an object that needs more than cloudpickle does; None for others."""
     kind = type(obj)
     if kind is functools.cached_property:
-        state = {name: value for name, value in vars(obj).items() if name != "lock"}
+        state = {name: value for name, value in vars(obj).copy().items() if name != "lock"}
         return functools.cached_property, (obj.func,), state
     if kind is functools.singledispatchmethod:  # since Python 3.13, it stores classes as weak references
         return functools.singledispatchmethod, (obj.func,), {"dispatcher": obj.dispatcher}

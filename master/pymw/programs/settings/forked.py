@@ -79,7 +79,7 @@ def _functions_in(obj: Any) -> list[FunctionType]:
     """Return a function, or the methods of a class."""
     members = [obj]
     if issubclass(type(obj), type):
-        members = [member for base in obj.__mro__ for member in vars(base).values()]
+        members = [member for base in obj.__mro__ for member in vars(base).copy().values()]
     unwrapped = (
         member.__func__ if type(member) in (staticmethod, classmethod) else member for member in members
     )

@@ -120,7 +120,7 @@ def _handles_made_with(namespace: dict[str, Any], name: str) -> list[_Handle]:
         namespace = vars(sys.modules[module])  # all globals, not the few that another handle's opener has
     names = [name]
     if _is_model(namespace[name], module):  # models refer to each other by their names
-        names = [other for other, value in namespace.items() if _is_model(value, module)]
+        names = [other for other, value in namespace.copy().items() if _is_model(value, module)]
     text = _opener_text(module, names)
     if text is None:
         return []

@@ -35,7 +35,7 @@ from pymw.programs.settings.evidence import Verdict
 from pymw.programs.settings.program_text import Dotted, Text
 from pymw.programs.settings.registrations import Registration, Unrepeated
 from pymw.programs.settings.statements import ANY_LIBRARY, Repeated
-from pymw.system import doubts
+from pymw.system import doubts, shared_tables
 
 _WITH_ACCESSORS = ("DataFrame", "Index", "Series")
 
@@ -43,8 +43,7 @@ _WITH_ACCESSORS = ("DataFrame", "Index", "Series")
 class Progress(NamedTuple):
     """Changes whenever the program may have made settings in new places."""
 
-    module_count: int
-    last_module: str
+    imports: shared_tables.ImportMark
     cell_count: int
     has_passed_registration: bool
 
@@ -80,7 +79,7 @@ class TextSearch:
             self._next_registration is not None and program_text.current_line() > self._next_registration
         )
         cells = program_text.notebook_cells()
-        return Progress(len(sys.modules), next(reversed(sys.modules)), len(cells), has_passed)
+        return Progress(shared_tables.import_mark(), len(cells), has_passed)
 
     def places(self) -> tuple[Place, ...]:
         """Return the places where the program makes settings, with registrations in the order they ran."""

@@ -10,7 +10,6 @@ Each setting that is left out gets a warning, because tasks may then differ from
 
 from __future__ import annotations
 
-import os
 import re
 import sys
 from typing import Any
@@ -30,6 +29,7 @@ from pymw.programs.pickles import pickling
 from pymw.programs.settings import forked, in_libraries, statements, values, whole_process
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
+from pymw.system import shared_tables
 
 _READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
 _SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
@@ -232,7 +232,8 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
     names = snapshot.code.names
     if names.isdisjoint(("environ", "getenv")):
         return
-    for name in sorted(names.intersection(os.environ)):
+    variables = shared_tables.environment()
+    for name in sorted(names.intersection(variables)):
         if _SET_BY_WORKER.fullmatch(name):
             continue
         if not workers.shares_disk:
@@ -240,7 +241,7 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
                 f"the function may read the environment variable {name}, which volunteers do not get: read "
                 "it in the program, and pass on its value"
             )
-        elif whole_process.is_set_by_program(name) and name not in workers.changed_variables(os.environ):
+        elif whole_process.is_set_by_program(name) and name not in workers.changed_variables(variables):
             workers.warn_of_volunteers(
                 f"the program has set the environment variable {name}, but calls with shared_disk=True have "
                 "the batch job's: export it before sbatch, or set it after creating the master"

@@ -9,7 +9,6 @@ Reading all settings takes too long for each `submit`. So they are read again on
 
 from __future__ import annotations
 
-import os
 import sys
 from collections.abc import Callable
 from types import BuiltinFunctionType, FunctionType
@@ -26,7 +25,7 @@ from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
 from pymw.programs.settings.in_text import Progress, TextSearch
 from pymw.programs.settings.statements import Repeated
-from pymw.system import thread_state
+from pymw.system import shared_tables, thread_state
 
 # Pairs of a place and its value. The places are plain tuples, because the keys of runs are made of these.
 Settings = tuple[tuple[tuple[str, ...], Any], ...]
@@ -131,7 +130,7 @@ def read(place: Place) -> Any:
     if place.kind == statements.KIND:
         return Repeated.at(place).function()
     if place == table.ENVIRONMENT:
-        return dict(os.environ)
+        return shared_tables.environment()
     try:
         value = table.read(place)
     except Exception as error:

@@ -26,7 +26,9 @@ from pymw.terminal import guarded, visible
 # By module and name. Those that end a loop or a program are missing: raised from future.result(), they would
 # cut the scientist's own loop short.
 STANDARD: dict[Key, type[Exception]] = {
-    ("builtins", name): cls for name, cls in vars(builtins).items() if isinstance(cls, type) and is_error(cls)
+    ("builtins", name): cls
+    for name, cls in vars(builtins).copy().items()
+    if isinstance(cls, type) and is_error(cls)
 } | {("builtins", "StandardError"): Exception, ("pymw.errors", "CommandFailed"): CommandFailed}
 
 # These look into their arguments, where a class of the user's could have methods.

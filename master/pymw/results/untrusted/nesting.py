@@ -95,7 +95,7 @@ def _slots_of(cls: type) -> dict[str, MemberDescriptorType]:
         name: attribute
         for base in reversed(cls.__mro__)
         if "__slots__" in base.__dict__
-        for name, attribute in base.__dict__.items()
+        for name, attribute in base.__dict__.copy().items()
         if isinstance(attribute, MemberDescriptorType)
     }
 

@@ -20,6 +20,7 @@ from types import (
     BuiltinFunctionType,
     FunctionType,
     GetSetDescriptorType,
+    MappingProxyType,
     MemberDescriptorType,
     MethodDescriptorType,
     ModuleType,
@@ -49,7 +50,7 @@ _OF_DATA = ("collections", "ipaddress", "statistics")
 _RECORDS = (("argparse", "Namespace"), ("subprocess", "CompletedProcess"))
 _SIGNALS = (StopIteration, StopAsyncIteration)
 _names_of: Callable[[Any], Mapping[str, Any]] = vars(ModuleType)["__dict__"].__get__
-members_of: Callable[[type], Mapping[str, Any]] = type.__dict__["__dict__"].__get__
+members_of: Callable[[type], MappingProxyType[str, Any]] = type.__dict__["__dict__"].__get__
 _qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
 # Where classes say to be that a program makes by a call: the second one before Python 3.12.
 _NAMELESS = ("__main__", "types")
@@ -194,7 +195,7 @@ def has_plain_metaclass(cls: type) -> bool:
 
 def _only_makes_classes(metaclass: type) -> bool:
     """Return whether Python calls none of its methods when a class is looked at, hashed or compared."""
-    return _MAKE_CLASSES.issuperset(name for name in members_of(metaclass) if name.startswith("__"))
+    return _MAKE_CLASSES.issuperset(name for name in members_of(metaclass).copy() if name.startswith("__"))
 
 
 def is_passive(cls: type) -> bool:
@@ -223,7 +224,7 @@ def is_compiled(cls: type) -> bool:
 
 
 def _is_written_in_c(base: type) -> bool:
-    members = members_of(base)
+    members = members_of(base).copy()
     for name, member in members.items():
         kind = type(member)
         if kind is BuiltinFunctionType and name == "__new__" and member.__self__ is base:

@@ -75,7 +75,7 @@ def _changed_loggers(logging):
     """Return the states of the loggers that differ from those of a new process, by name."""
     plain_classes = logging.Logger, logging.getLoggerClass()
     states = {}
-    for name, logger in list(logging.Logger.manager.loggerDict.items()) + [(_ROOT, logging.root)]:
+    for name, logger in list(logging.Logger.manager.loggerDict.copy().items()) + [(_ROOT, logging.root)]:
         if name != _ROOT and logger.__class__ not in plain_classes:
             continue  # its library, such as astropy, cannot be imported if a plain logger has the name
         if logger.handlers or logger.level or logger.disabled:

@@ -67,19 +67,19 @@ _KINDS = (
 _CLASSES = [
     cls
     for module in (coordinates, cosmology, units)
-    for cls in vars(module).values()
+    for cls in vars(module).copy().values()
     if isinstance(cls, type) and issubclass(cls, _KINDS)
 ]
 _PRIVATE = [  # whose packages differ between versions
     module
-    for name, module in [*sys.modules.items()]
+    for name, module in sys.modules.copy().items()
     if re.fullmatch(r"astropy\.cosmology\..*(scalar_inv_efuncs|parameter\._?converter)", name)
 ]
 # A cosmology keeps the formulas that fit its parameters as attributes, and checks of their units.
 _FORMULAS = [
     formula
     for home in (cosmology.LambdaCDM, *_PRIVATE)
-    for name, formula in vars(home).items()
+    for name, formula in vars(home).copy().items()
     if re.fullmatch(r"validate_\w+|\w+_inv_efunc\w*|_\w+_(age|lookback_time|comoving_distance_z1z2)", name)
 ]
 VALUES = {

@@ -6,7 +6,7 @@ import cftime
 
 _CLASSES = {
     (cls.__module__, cls.__name__): cls
-    for cls in vars(cftime).values()
+    for cls in vars(cftime).copy().values()
     if isinstance(cls, type) and issubclass(cls, cftime.datetime)
 }
 

@@ -82,6 +82,6 @@ DATA = {"lmfit.parameter.Parameters"}
 CALLS = {"lmfit.parameter.Parameters": lambda: dict.__new__(Parameters)}
 COSTS = {"lmfit.parameter.Parameters": 24_000}
 STATES = {"lmfit.parameter.Parameter": _parameter, "lmfit.parameter.Parameters": _parameters}
-_FITTED = [function for function in vars(lineshapes).values() if isinstance(function, FunctionType)]
+_FITTED = [function for function in vars(lineshapes).copy().values() if isinstance(function, FunctionType)]
 _USED = (Model._residual, MinimizerResult.show_candidates, reduce_chisquare)
 VALUES = {f"{function.__module__}.{function.__qualname__}": function for function in (*_FITTED, *_USED)}

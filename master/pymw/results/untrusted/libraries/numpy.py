@@ -112,7 +112,7 @@ VALUES = {
     **{f"numpy.{name}": getattr(numpy, name) for name in ("max", "mean", "median", "min", "sum")},
     **{
         f"numpy.{name}": function
-        for name, function in vars(numpy).items()
+        for name, function in vars(numpy).copy().items()
         if isinstance(function, numpy.ufunc)
     },
 }

@@ -46,7 +46,7 @@ CALLS = {
     "quantities.quantity._reconstruct_quantity": _empty,
     **{
         f"{cls.__module__}.{cls.__name__}": _unit
-        for cls in vars(quantities.unitquantity).values()
+        for cls in vars(quantities.unitquantity).copy().values()
         if isinstance(cls, type) and issubclass(cls, UnitQuantity)
     },
 }

@@ -125,7 +125,7 @@ def _fitted(made: Any, state: Any) -> None:
 
 DATA = {"scipy._lib._util._RichResult", "scipy.optimize._optimize.OptimizeResult"}
 _FITTED = "scipy.interpolate._fitpack2"
-_STEPS = [name for name in vars(interpolate.interp1d) if name.startswith("_call_")]
+_STEPS = [name for name in vars(interpolate.interp1d).copy() if name.startswith("_call_")]
 _SPECIAL = ("scipy.special._special_ufuncs", "scipy.special._ufuncs")
 VALUES = {
     "numpy": numpy,
@@ -134,7 +134,7 @@ VALUES = {
     **{
         f"{module}.{name}": function
         for module in _SPECIAL
-        for name, function in vars(special).items()
+        for name, function in vars(special).copy().items()
         if isinstance(function, numpy.ufunc)
     },
     f"{_FITTED}.UnivariateSpline": interpolate.UnivariateSpline,

@@ -16,7 +16,7 @@ from pymw.results.untrusted.libraries import rebuilds
 from pymw.results.untrusted.placeholders import Name, refusal
 
 _MOST_FEATURES = 1 << 24
-_LOSSES = [name for name in vars(_loss) if name.startswith("Cy")]
+_LOSSES = [name for name in vars(_loss).copy() if name.startswith("Cy")]
 
 
 def _tree(_cls: Any, features: Any, classes: Any, outputs: Any, *categories: Any) -> Any:
@@ -56,7 +56,7 @@ def _loss_function(cls: Any, *numbers: Any) -> Any:
 @rebuilds(1, 2)
 def _loss_again(cls: Any, _checksum: Any, state: Any) -> Any:
     """Build a loss function without numbers."""
-    if state not in (None, ()) or cls not in vars(_loss).values():
+    if state not in (None, ()) or cls not in vars(_loss).copy().values():
         raise TypeError("invalid loss function")
     return cls()
 
@@ -104,7 +104,7 @@ _CHOSEN = (feature_selection, metrics, metrics.pairwise)  # whose functions esti
 VALUES = {
     f"{member.__module__}.{member.__qualname__}": member
     for module in _CHOSEN
-    for member in vars(module).values()
+    for member in vars(module).copy().values()
     if isinstance(member, FunctionType) and member.__module__.startswith("sklearn.")
 }
 DATA = {"sklearn.base.BaseEstimator", "sklearn.utils._bunch.Bunch"}

@@ -36,7 +36,8 @@ _MADE_AGAIN = {
     "_initializations",
 }
 _FORMULA = ("restore_model_spec", "restore_design_info")  # asks to evaluate it; the second before 0.15
-_CHOICES = [name for name in vars(tools) if name.startswith("prefix_")]  # compiled classes by precision
+# Compiled classes by precision.
+_CHOICES = [name for name in vars(tools).copy() if name.startswith("prefix_")]
 
 
 class _LeftOut:

@@ -1,0 +1,35 @@
+"""Reads the tables of this process that other threads may change at any moment.
+
+The program's threads import modules and define globals, and so do PyMW's own, for example to read a value.
+A loop over such a table would raise RuntimeError, so it gets the table's `copy()`, which no thread can
+interrupt. `list(table.items())` is not safe: each new tuple may start the garbage collector, and with it
+another thread. This module is for the two cases in which `copy()` does not serve.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+from typing import NamedTuple
+
+
+class ImportMark(NamedTuple):
+    """Changes whenever a module is imported."""
+
+    module_count: int
+    last_module: str
+
+
+def import_mark() -> ImportMark:
+    """Return how far the imports have come. This runs for each `submit`, for which a copy takes too long."""
+    try:
+        return ImportMark(len(sys.modules), next(reversed(sys.modules)))
+    except RuntimeError:  # another thread has run between `reversed` and `next`
+        modules = sys.modules.copy()
+        return ImportMark(len(modules), next(reversed(modules)))
+
+
+def environment() -> dict[str, str]:
+    """Return the environment variables. Their own `copy` raises KeyError if one is removed meanwhile."""
+    variables = {name: os.environ.get(name) for name in os.environ}
+    return {name: value for name, value in variables.items() if value is not None}

@@ -1,0 +1,50 @@
+"""Calls are right, whatever another thread imports or defines while PyMW reads the program."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.soak import more
+
+pytestmark = pytest.mark.slow
+
+PROGRAM = """
+import dataclasses, decimal, logging, sys
+import pymw
+
+sys.path.append(sys.argv[1])
+import busy_thread
+
+NOTHING = object()
+
+@dataclasses.dataclass
+class Point:
+    __slots__ = ("x",)
+    x: int
+
+def state(point, default):
+    level = logging.getLogger("model").level
+    return point, default is NOTHING, decimal.getcontext().prec, level
+
+tables = [*busy_thread.modules(), *busy_thread.registries(), *busy_thread.environment()]
+tables += busy_thread.attributes(sys.modules[__name__], decimal, logging.Logger)
+with busy_thread.changing(tables), pymw.Master(sys.argv[2], max_workers=1) as master:
+    for number in (10, 20):
+        decimal.getcontext().prec = number
+        logging.getLogger("model").setLevel(number)
+        expected = Point(number), True, number, number
+        value = master.submit(state, Point(number), NOTHING).result()
+        assert value == expected, value
+        values = list(master.map(state, [Point(number)], [NOTHING]))
+        assert values == [expected], values
+"""
+
+
+@pytest.mark.parametrize("interface", ["generic", *more("multicore")])
+def test_a_call_is_right_while_another_thread_changes_the_process(interface, tmp_path):
+    (tmp_path / "program.py").write_text(PROGRAM)
+    command = [sys.executable, "program.py", Path(__file__).parent, interface]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
+    assert (done.returncode, done.stderr) == (0, "")

@@ -33,7 +33,7 @@ import pytest
 from pymw.programs import code_bundle
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import Workers
-from pymw.programs.settings import program_text, values
+from pymw.programs.settings import program_text, seeds, values
 from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.packing import PackedSettings
 from pymw_worker.formats import bundle
@@ -280,6 +280,27 @@ def test_modules_may_be_imported_while_settings_are_looked_for(monkeypatch: pyte
         gc.set_threshold(*before)
         gc.callbacks.remove(import_one)
     assert next(numbers)
+
+
+@pytest.mark.parametrize(("owner", "step"), [(seeds, "is_random_seeded"), (values, "_read_all")])
+def test_a_library_that_another_thread_imports_during_a_reading_is_watched(package, monkeypatch, owner, step):
+    """The import comes after the last step of the text's search, or of reading the values."""
+    original = getattr(owner, step)
+
+    def with_import(*arguments):
+        found = original(*arguments)
+        sys.modules["painter"] = package
+        return found
+
+    values.SettingsReader().current()  # the first reading imports modules itself
+    del sys.modules["painter"]
+    text = program_text.Text(b"import painter\npainter.volume = 11", "", "__main__")
+    monkeypatch.setattr(program_text, "texts", lambda: [text] if "painter" in sys.modules else [])
+    monkeypatch.setattr(owner, step, with_import)
+    reader = values.SettingsReader()
+    reader.current()
+    package.volume = 11
+    assert dict(reader.current())["painter", "volume", "attribute"] == 11
 
 
 def test_secrets_in_settings_stay_here_and_are_named() -> None:

@@ -40,12 +40,27 @@ from pymw.system import doubts, shared_tables
 _WITH_ACCESSORS = ("DataFrame", "Index", "Series")
 
 
-class Progress(NamedTuple):
-    """Changes whenever the program may have made settings in new places."""
+class SearchResult(NamedTuple):
+    """The places that a search has found, and how far the program had come when it began.
 
+    Attributes:
+        places: The places, with registrations in the order they ran.
+        imports: The state of the imports.
+        cell_count: The number of a notebook's cells.
+        next_registration: The first line of the main program with a registration to come, if there is one.
+    """
+
+    places: tuple[Place, ...]
     imports: shared_tables.ImportMark
     cell_count: int
-    has_passed_registration: bool
+    next_registration: int | None
+
+    def is_current(self) -> bool:
+        """Return whether the program cannot have made settings in new places. This runs for each `submit`."""
+        if self.next_registration is not None and program_text.current_line() > self.next_registration:
+            return False
+        is_same_cell = self.cell_count == len(program_text.notebook_cells())
+        return is_same_cell and self.imports == shared_tables.import_mark()
 
 
 class _Source(NamedTuple):
@@ -68,41 +83,47 @@ class TextSearch:
         self.unrepeated: list[tuple[str, Unrepeated]] = []
         self.made_by_workers: set[Dotted] = set()
         self.seeds_random = False
-        self._places: tuple[Place, ...] = ()
         self._verdicts: dict[ast.Call, Verdict] = {}
-        self._searched_at: Progress | None = None
-        self._next_registration: int | None = None  # the first line of the main program with one to come
+        self._last: SearchResult | None = None  # several threads may submit, so it is replaced as a whole
 
-    def progress(self) -> Progress:
-        """Return how far the program has come. This runs for each `submit`."""
-        has_passed = (
-            self._next_registration is not None and program_text.current_line() > self._next_registration
-        )
-        cells = program_text.notebook_cells()
-        return Progress(shared_tables.import_mark(), len(cells), has_passed)
+    def result(self) -> SearchResult:
+        """Return the result of a search that is up to date."""
+        result = self._last
+        if result is None or not result.is_current():
+            result = self._search()
+            self._last = result
+        return result
 
     def places(self) -> tuple[Place, ...]:
         """Return the places where the program makes settings, with registrations in the order they ran."""
-        if self._searched_at != self.progress():
-            texts = list(program_text.texts())
-            self._places = self._search(texts)
-            self.seeds_random = seeds.is_random_seeded(texts)
-            self._searched_at = self.progress()  # now: the search itself may import modules
-        places = self._places
+        places = self.result().places
         repeated = [Repeated.at(place).text for place in places if place.kind == statements.KIND]
         return *places, *_other_accessors(repeated)
 
-    def _search(self, texts: list[Text]) -> tuple[Place, ...]:
+    def _search(self) -> SearchResult:
+        # These are read first: if another thread goes on meanwhile, the next check notices it.
+        imports = shared_tables.import_mark()
+        cell_count = len(program_text.notebook_cells())
+        line = program_text.current_line()
+
+        texts = list(program_text.texts())
         module_sources, main_sources = _read_sources(texts)
+        places = self._places_in(module_sources, main_sources, line)
+        self.seeds_random = seeds.is_random_seeded(texts)
+        next_registration = _next_registration(line, main_sources[-1]) if main_sources else None
+        return SearchResult(places, imports, cell_count, next_registration)
+
+    def _places_in(
+        self, module_sources: list[_Source], main_sources: list[_Source], current_line: float
+    ) -> tuple[Place, ...]:
         sources = [*module_sources, *main_sources]  # the main program has imported the others
-        self._next_registration = None
         unrepeated = [
             (source.module, registration) for source in sources for registration in source.effects.unrepeated
         ]
         places: dict[Place, None] = {}  # an ordered set
         for source in sources:
             is_running = bool(main_sources) and source is main_sources[-1]
-            line = program_text.current_line() if is_running else math.inf
+            line = current_line if is_running else math.inf
             for place in self._repeated_before(line, source, unrepeated):
                 places.pop(place, None)  # of equal statements, the last one counts
                 places[place] = None
@@ -118,7 +139,9 @@ class TextSearch:
         self, line: float, source: _Source, unrepeated: list[tuple[str, Unrepeated]]
     ) -> Iterator[Place]:
         """Yield the registrations that tasks repeat of a text; add the unclear ones to `unrepeated`."""
-        for registration in self._candidates_before(line, source):
+        for registration in _candidates(source):
+            if _is_to_come(line, registration):
+                continue
             verdict = self._verdict_on(registration, source.module)
             if verdict is Verdict.UNCLEAR:
                 unclear = Unrepeated(registration.called, runs_at_import=True, is_top_level=True)
@@ -144,22 +167,27 @@ class TextSearch:
             self._verdicts[call] = evidence.verdict_on(registration.called, call, namespace)
         return self._verdicts[call]
 
-    def _candidates_before(self, line: float, source: _Source) -> Iterator[Registration]:
-        """Yield the possible registrations that a text has made when it has reached this line."""
-        for registration in source.effects.registrations:
-            library = registration.called[0]
-            if registration.called != registrations.MODULE_ALIAS and not in_libraries.is_library(library):
-                continue
-            if line <= registration.last_line and not _is_in_loop(line, registration):
-                self._expect(registration)
-            else:
-                yield registration
 
-    def _expect(self, registration: Registration) -> None:
-        """Search again when the main program has passed a registration, or has entered its loop."""
-        line = registration.loop.start if registration.loop else registration.last_line
-        if self._next_registration is None or line < self._next_registration:
-            self._next_registration = line
+def _candidates(source: _Source) -> Iterator[Registration]:
+    """Yield the possible registrations of a text."""
+    for registration in source.effects.registrations:
+        library = registration.called[0]
+        if registration.called == registrations.MODULE_ALIAS or in_libraries.is_library(library):
+            yield registration
+
+
+def _is_to_come(line: float, registration: Registration) -> bool:
+    return line <= registration.last_line and not _is_in_loop(line, registration)
+
+
+def _next_registration(line: float, source: _Source) -> int | None:
+    """Return the line after which a text will have passed a further registration, or entered its loop."""
+    lines = [
+        registration.loop.start if registration.loop else registration.last_line
+        for registration in _candidates(source)
+        if _is_to_come(line, registration)
+    ]
+    return min(lines, default=None)
 
 
 def _read_sources(texts: list[Text]) -> tuple[list[_Source], list[_Source]]:

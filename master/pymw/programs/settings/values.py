@@ -23,7 +23,7 @@ from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
-from pymw.programs.settings.in_text import Progress, TextSearch
+from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.statements import Repeated
 from pymw.system import shared_tables, thread_state
 
@@ -41,10 +41,10 @@ class _Reading:
 
     Attributes:
         settings: Their values.
-        progress: How far the program had come.
     """
 
     def __init__(self, search: TextSearch) -> None:
+        self._searched = search.result()  # first, so that an import in another thread outdates this reading
         places_in_text = [place for place in search.places() if not table.has(place)]
         places_in_table = [place for place in table.PLACES if place.module in sys.modules]
         places = [*places_in_text, *places_in_table, REDUCERS, table.ENVIRONMENT]
@@ -57,7 +57,6 @@ class _Reading:
                 self._watch(place, is_simple=place not in places_in_text)
         self.settings = _read_all(places)
         self._watch_objects({*places_in_text, REDUCERS})
-        self.progress: Progress = search.progress()
 
     def _watch(self, place: Place, is_simple: bool) -> None:
         watch = SettingWatch(place)
@@ -78,6 +77,8 @@ class _Reading:
 
     def is_unchanged(self) -> bool:
         """Return whether it is certain that no setting has changed since."""
+        if not self._searched.is_current():
+            return False
         try:
             peeked = [peek() for peek in self._peeks]
             return peeked == self._peeked and all(check() for check in self._checks)
@@ -99,7 +100,7 @@ class SettingsReader:
     def current(self) -> Settings:
         """Return the program's settings; the same object as before if none has changed."""
         reading = self._last
-        if reading is None or reading.progress != self.search.progress() or not reading.is_unchanged():
+        if reading is None or not reading.is_unchanged():
             reading = _Reading(self.search)
             self._last = reading
         return reading.settings

@@ -10,7 +10,7 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.version import Version
 
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -43,8 +43,7 @@ def run(*command, seconds):
     return done.stdout
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="installs everything anew")
+@only_soaking("installs everything anew")
 @pytest.mark.parametrize(("resolution", "choose"), [("lowest-direct", min), ("highest", max)])
 def test_the_main_programs_run(resolution, choose, pythons, tmp_path):
     chosen = choose((one for one in pythons if one.version >= (3, 10)), key=lambda one: one.version)

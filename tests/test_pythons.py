@@ -17,7 +17,7 @@ from pymw_packager.interpreters.conda import parts
 from scripts import pin_pythons
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program
 from tests.support.require import require
-from tests.support.soak import SOAKING, only_soaking, rounds
+from tests.support.soak import only_soaking, rounds
 
 pytestmark = pytest.mark.soak
 
@@ -93,8 +93,7 @@ class TestEverything:
         run([python, "-m", "pytest", "-q", "--tb=short", ignored, *folders, *QUICK])
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="installs another Python")
+@only_soaking("installs another Python")
 def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
     require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
     runtime = parts.python(LINUX, "3.15", print)

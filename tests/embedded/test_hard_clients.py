@@ -23,7 +23,7 @@ from tests.embedded.control import connect, disconnect, executing
 from tests.embedded.survivor import square_after
 from tests.embedded.tasks import square_when_released
 from tests.support.packages import Packages
-from tests.support.soak import SOAKING, rounds
+from tests.support.soak import only_soaking, rounds
 from tests.support.waiting import wait_for
 
 ROOT = Path(__file__).parents[2]
@@ -80,8 +80,7 @@ def wait_until(settled: list[object], number: int, lab: Lab) -> None:
     wait_for(lambda: len(settled) >= number, f"{number} tasks", SECONDS, lab.tell)
 
 
-@pytest.mark.only_if(SOAKING, reason="test_real_clients.py kills the server once")
-@pytest.mark.soak
+@only_soaking("test_real_clients.py kills the server once")
 def test_a_server_killed_again_and_again_loses_and_doubles_nothing(hard_lab: Lab) -> None:
     project, chance = hard_lab.project, random.Random(20)
     before = books.made(project)
@@ -161,8 +160,7 @@ class Program:
         return out
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_night.py continues a run with a real client, too")
+@only_soaking("test_night.py continues a run with a real client, too")
 def test_a_killed_program_finds_its_running_workunits_again(hard_lab: Lab, tmp_path: Path) -> None:
     project, run, tasks = hard_lab.project, tmp_path / "run", 6
     program = Program(hard_lab, run, tasks, 10)

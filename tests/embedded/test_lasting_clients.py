@@ -18,7 +18,7 @@ from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, *only_soaking("each waits for a minute or more")]
+pytestmark = [pytest.mark.slow, only_soaking("each waits for a minute or more")]
 
 SECONDS = 400.0  # for a step, on a busy machine
 

@@ -22,7 +22,7 @@ from tests.embedded.conftest import Lab, served
 from tests.embedded.control import executing
 from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.server import Server
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -42,8 +42,7 @@ def redirected(old: str, new: str) -> Iterator[None]:
         process.wait()
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="serves a project twice, for real clients")
+@only_soaking("serves a project twice, for real clients")
 def test_clients_follow_a_project_with_their_tasks(lab: Lab, tmp_path: Path) -> None:
     """It is backed up while a client computes, and moves to another folder and port."""
     project, archive, moved, port = lab.project, tmp_path / "lab.tar.gz", tmp_path / "lab2", free_port()

@@ -14,7 +14,7 @@ from pymw.cli.main import main
 from tests.embedded.night import LARGE, LINUX, PROMISE, SOON, WINDOWS, Night
 from tests.embedded.volunteering import work_on_all
 from tests.layers.index import as_only_index
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -371,8 +371,7 @@ def test_calls_that_run_again_for_deleted_files_stay_with_the_project(night, tmp
         shutil.rmtree(night.run / "files")
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="other tests here have Ctrl-C at other moments")
+@only_soaking("other tests here have Ctrl-C at other moments")
 def test_ctrl_c_while_the_morning_s_values_download_loses_none(night):
     go_home(night)
     night.finish_all()

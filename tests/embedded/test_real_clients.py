@@ -18,7 +18,7 @@ from tests.embedded.control import task_processes
 from tests.embedded.proxy import Proxy
 from tests.embedded.server import Server
 from tests.support.packages import Packages, log_facts, value_in
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 SECONDS = 240.0  # for a step, on a busy machine
@@ -192,8 +192,7 @@ def test_a_volunteer_makes_an_account_and_attaches_with_tls(
             server.kill()
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="a real client downloads its app version twice")
+@only_soaking("a real client downloads its app version twice")
 def test_after_a_proxy_s_error_page_has_spoiled_a_compressed_download_the_client_gets_the_plain_file(
     make_lab: Callable[[int], AbstractContextManager[Lab]],
 ) -> None:

@@ -20,7 +20,7 @@ from pymw_server.embedded.settings import Settings
 
 from tests.embedded.fake_volunteer import Reply
 from tests.embedded.server_core import empty_project
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -142,8 +142,7 @@ def test_clients_get_work_by_their_speed(site: Site) -> None:
     assert seconds <= 1.2 * 600 * 6 / 6
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_simulation.py has a slow computer")
+@only_soaking("test_simulation.py has a slow computer")
 def test_a_client_that_is_slower_than_it_says_gets_less_in_the_end(site: Site) -> None:
     clients = [Client(1, slowness=4), Client(1)]
     seconds = site.run(clients, 500, 2)

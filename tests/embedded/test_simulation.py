@@ -11,7 +11,7 @@ import pytest
 from pymw_server.embedded import private_client
 
 from tests.embedded.simulation import HOUR, Mode, Model, Simulation, optimum, volunteers
-from tests.support.soak import SOAKING, more, rounds
+from tests.support.soak import SOAKING, more, only_soaking, rounds
 
 pytestmark = pytest.mark.slow
 
@@ -99,8 +99,7 @@ def troubled_computer(chance):
     return Model(processors=2, changes=changes)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="only many seeds show more than chance")
+@only_soaking("only many seeds show more than chance")
 @pytest.mark.parametrize("saves_every", [20, math.inf])
 def test_stays_waste_no_more_and_end_no_later_than_ordinary_jobs(tmp_path_factory, saves_every):
     def run(seed, **settings):

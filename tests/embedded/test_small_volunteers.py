@@ -18,7 +18,7 @@ from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 from tests.worker.job import processes_in
 
-pytestmark = [pytest.mark.slow, *only_soaking("each waits for a real client for about a minute")]
+pytestmark = [pytest.mark.slow, only_soaking("each waits for a real client for about a minute")]
 
 MB = 1_000_000
 SECONDS = 240.0  # for a step, on a busy machine

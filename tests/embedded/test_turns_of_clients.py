@@ -10,7 +10,7 @@ from tests.embedded.conftest import opened
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, *only_soaking("real clients take minutes")]
+pytestmark = [pytest.mark.slow, only_soaking("real clients take minutes")]
 
 SECONDS = 180
 # Seconds of tasks that go through the client. Guests are never queued, and download no arguments.

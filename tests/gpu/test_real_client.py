@@ -14,7 +14,7 @@ from pymw_server.embedded.volunteer import Volunteer
 from tests.embedded.conftest import Lab, opened
 from tests.gpu.devices import NAMES, opencl_squares, webgpu_squares
 from tests.support.packages import Packages
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 from tests.worker.job import alive
 
@@ -41,8 +41,7 @@ def holders(client: Volunteer) -> dict[int, str]:
     return {int(pid): name for pid, name in lines}
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="packs two libraries; the other files have scheduler and worker")
+@only_soaking("packs two libraries; the other files have scheduler and worker")
 def test_tasks_run_on_the_cards_that_the_client_assigns_and_free_them(lab: Lab) -> None:
     """One story, because each computer would spend most of the time on unpacking the packages."""
     plain = lab.add_client()

@@ -14,7 +14,7 @@ from pymw.errors import FunctionError, InterfaceError
 from pymw_worker import gpu
 
 from tests.support import examples
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -76,8 +76,7 @@ def test_wrong_uses_are_explained() -> None:
         master.submit(abs, 1)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="the other tests compile kernels, too")
+@only_soaking("the other tests compile kernels, too")
 def test_a_mistake_in_a_kernel_shows_the_compiler_s_message(cards: Path) -> None:
     def build() -> None:
         context = gpu.opencl_context()

@@ -20,7 +20,7 @@ from pymw_server.embedded.project import Project
 
 from tests.embedded.conftest import Lab, served
 from tests.support.require import require
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -38,8 +38,7 @@ def without_apt(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
         yield Layout(project.folder)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="downloads and packs the client again")
+@only_soaking("downloads and packs the client again")
 def test_a_server_without_apt_packs_the_same_client_from_a_mirror(
     lab: Lab, join_script: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

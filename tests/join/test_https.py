@@ -14,7 +14,7 @@ from tests.join.watching import has_left, number_in, wait_on
 from tests.support.packages import Packages
 from tests.support.soak import only_soaking
 
-pytestmark = [pytest.mark.slow, *only_soaking("make test-all has scripts for HTTP, and clients for HTTPS")]
+pytestmark = [pytest.mark.slow, only_soaking("make test-all has scripts for HTTP, and clients for HTTPS")]
 
 
 def test_the_client_trusts_what_its_computer_trusts(packages: Packages, tmp_path: Path) -> None:

@@ -17,7 +17,7 @@ from tests.join.watching import folder_in, number_in, record_of, wait_on
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [pytest.mark.slow, *only_soaking("waits for minutes; test_script.py has a server that is down")]
+pytestmark = [pytest.mark.slow, only_soaking("waits for minutes; test_script.py has a server that is down")]
 
 JOB = "PBS_JOBID=1 NCPUS=1 exec sh join.sh"
 

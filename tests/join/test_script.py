@@ -21,7 +21,7 @@ from tests.embedded.conftest import Lab
 from tests.embedded.server import reserved_port
 from tests.join.computers import SOON, Computer, children_of, with_busybox, with_debian
 from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -120,8 +120,7 @@ def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Co
     assert_clean(computer)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="packs another client; the other tests have one from a mirror")
+@only_soaking("packs another client; the other tests have one from a mirror")
 @pytest.mark.parametrize(("suite", "major"), [("bookworm", "7."), ("sid", "8.")])
 def test_a_server_without_a_mirror_packs_apt_s_client_and_that_joins(
     suite: str, major: str, lab: Lab, computer: Computer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

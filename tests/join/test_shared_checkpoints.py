@@ -10,7 +10,7 @@ from tests.join import login_node
 from tests.join.computers import SOON
 from tests.join.login_node import start, value_of
 from tests.support.packages import Packages
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON]
@@ -45,8 +45,7 @@ def join_script(lab: Lab) -> bytes:
     return login_node.shared_script(lab)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_shared_disk.py continues from checkpoints, too")
+@only_soaking("test_shared_disk.py continues from checkpoints, too")
 def test_a_long_call_ends_through_short_jobs_while_its_program_is_away(lab: Lab, join_script: bytes) -> None:
     with login_node.cluster_of(lab, join_script) as node:
         node.put("long.py", PROGRAM.encode())

@@ -10,7 +10,7 @@ from tests.join import login_node
 from tests.join.computers import SOON, Computer
 from tests.join.login_node import start, value_of
 from tests.support.packages import Packages
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 from tests.worker.restricted import WITHOUT_LANDLOCK
 
@@ -192,8 +192,7 @@ def test_each_call_continues_from_its_own_checkpoint_after_a_failure(node: Compu
     assert not list(checkpoints.iterdir())
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="starts a further node")
+@only_soaking("starts a further node")
 def test_a_node_without_the_directory_leaves_the_call_to_another(node: Computer) -> None:
     node.put("elsewhere.py", ELSEWHERE.encode())
     program = start(node, "mkdir local && cd local && python ../elsewhere.py")
@@ -254,8 +253,7 @@ print("value", json.dumps([each if isinstance(each, str) else None for each in v
 """
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="tests/roads has a crash on a shared disk")
+@only_soaking("tests/roads has a crash on a shared disk")
 def test_the_calls_beside_a_crash_run_once_and_agree_with_their_files(node: Computer) -> None:
     node.put("crashing.py", CRASHING.encode())
     values = value_of(start(node, "sbatch join.sh && mkdir draws && cd draws && python ../crashing.py"))

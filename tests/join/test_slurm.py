@@ -16,7 +16,7 @@ from tests.embedded.conftest import Lab
 from tests.join.computers import SOON, Computer, with_debian
 from tests.join.daemons import slurm
 from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.slow
@@ -76,8 +76,7 @@ def kill_all_of(job: Job, cluster: Computer) -> None:
     cluster.run(f"kill -KILL {script}")
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_shared_disk.py has Slurm, and test_script.py has signals")
+@only_soaking("test_shared_disk.py has Slurm, and test_script.py has signals")
 def test_a_run_survives_scancel_time_limit_and_signal_9(lab: Lab, cluster: Computer, tmp_path: Path) -> None:
     with (
         ThreadPoolExecutor(1) as thread,

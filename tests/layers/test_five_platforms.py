@@ -23,7 +23,7 @@ from tests.support.soak import only_soaking
 from tests.windows.scientist import scientist
 
 SECONDS = 3000
-pytestmark = [*only_soaking("downloads and packs ten Pythons"), pytest.mark.timeout(2 * SECONDS)]
+pytestmark = [only_soaking("downloads and packs ten Pythons"), pytest.mark.timeout(2 * SECONDS)]
 
 PYTHON = rf"python\.exe|bin/python{HERE}"
 # How each platform names an extension module.

@@ -20,7 +20,7 @@ from tests.docs.blocks import ROOT, blocks_of, shape
 from tests.embedded.server import reserved_port
 from tests.reach import roots
 from tests.support.packages import QUICK_PACKAGE, VERSION
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 from tests.support.wine import as_installed
 
@@ -106,8 +106,7 @@ def test_from_a_bare_build_to_a_trial_in_wine(chroot, chroot_folder):
     assert [*home.iterdir(), *Path(installed["TMPDIR"]).iterdir()] == []
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="unpacks another Wine")
+@only_soaking("unpacks another Wine")
 @pytest.mark.parametrize(
     ("suite", "with_32_bits"),
     [

@@ -17,7 +17,7 @@ from pymw_platforms import BROWSER
 
 from tests.packager.interpreters import small_wheels
 from tests.support.require import require
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 from tests.support.wine import as_installed
 
 pytestmark = pytest.mark.slow
@@ -107,8 +107,7 @@ def broken(tmp_path, monkeypatch):
 
 
 @pytest.mark.only_if(KERNEL >= (6, 7), reason="earlier kernels let only root register an emulator")
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="builds and emulates another platform")
+@only_soaking("builds and emulates another platform")
 def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(broken, package, programs):
     package(f"--platform {ARM_32} --package {broken}")
     (emulators,) = choice.for_client("amd64", print).fetch(["qemu-user"])
@@ -120,8 +119,7 @@ def test_debian_13_s_qemu_runs_32_bit_arm_and_imports_its_packages(broken, packa
     assert re.search(f"system's Python: {RAN}", printed.out)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="builds numpy in, and sets up another Windows")
+@only_soaking("builds numpy in, and sets up another Windows")
 def test_wine_s_gaps_and_a_package_that_only_came_along_are_named(
     broken, package, chroot, chroot_folder, monkeypatch
 ):

@@ -17,7 +17,7 @@ from pymw_platforms import all_platforms, load
 from tests.packager.conda_mirror import mirror
 from tests.support.chroot import ENVIRONMENT, Chroot
 from tests.support.packages import QUICK_PACKAGE
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -93,8 +93,7 @@ def test_it_packages_for_windows(installed: Path, environment: dict[str, str], t
     assert not Path(environment["XDG_CACHE_HOME"], "pymw", "programs").exists()
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="builds without a cache; test_debian.py hides apt instead")
+@only_soaking("builds without a cache; test_debian.py hides apt instead")
 def test_it_packages_for_linux_in_a_root_without_apt(wheel: Path, empty_chroot: Chroot) -> None:
     linux = load("x86_64-pc-linux-gnu")
     interpreters.build(linux, "auto", None, [str(wheel)], empty_chroot.path / "python", lambda step: None)

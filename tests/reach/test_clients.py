@@ -13,7 +13,7 @@ from tests.embedded.conftest import opened
 from tests.reach import roots, tasks
 from tests.reach.plugin import Reached
 from tests.support.packages import Packages, value_in
-from tests.support.soak import SOAKING
+from tests.support.soak import SOAKING, only_soaking
 
 # Debian's releases, and the platform that a client asks for there.
 SYSTEMS = [
@@ -27,8 +27,7 @@ SECONDS = 500  # QEMU takes ten times as long as a processor
 pytestmark = pytest.mark.usefixtures("boinc_client")
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="unpacks whole systems")
+@only_soaking("unpacks whole systems")
 @pytest.mark.parametrize("python", ["found", "embedded"])
 @pytest.mark.parametrize(("suite", "platform"), SYSTEMS)
 def test_a_client_alone(

@@ -16,7 +16,7 @@ from tests.support.chroot import Chroot, leash
 from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 
-pytestmark = [*only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
+pytestmark = [only_soaking("installs and packages everything from nothing"), pytest.mark.timeout(1800)]
 
 SYSTEM = ("bash", "coreutils", "sed", "grep", "findutils", "tar")
 PACKAGES = (*SYSTEM, "git", "python3-venv", "boinc-client")

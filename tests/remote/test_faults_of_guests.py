@@ -113,9 +113,9 @@ def kill_task(client, counter):
     "interrupt",
     [
         pytest.param(quit_running, marks=fault("quit, and resumed from a checkpoint", "ignores SIGTERM")),
-        pytest.param(quit_suspended, marks=[fault("quit while the task is suspended"), *VARIATION]),
+        pytest.param(quit_suspended, marks=[fault("quit while the task is suspended"), VARIATION]),
         pytest.param(kill_worker, marks=fault("kill -9 of the worker")),
-        pytest.param(terminate_worker, marks=[fault("SIGTERM to the worker"), *VARIATION]),
+        pytest.param(terminate_worker, marks=[fault("SIGTERM to the worker"), VARIATION]),
         pytest.param(kill_task, marks=fault("kill -9 of the task")),
     ],
 )
@@ -199,11 +199,11 @@ def check_next_guest(master):
 @pytest.mark.parametrize(
     "task",
     [
-        pytest.param(replace_streams, marks=[fault("replaces sys.stdout"), *VARIATION]),
-        pytest.param(change_folder, marks=[fault("changes its folder"), *VARIATION]),
+        pytest.param(replace_streams, marks=[fault("replaces sys.stdout"), VARIATION]),
+        pytest.param(change_folder, marks=[fault("changes its folder"), VARIATION]),
         pytest.param(delete_folder, marks=fault("deletes its own folder")),
         pytest.param(close_files, marks=fault("closes all file descriptors")),
-        pytest.param(print_much, marks=[fault("prints 100 MB"), *VARIATION]),
+        pytest.param(print_much, marks=[fault("prints 100 MB"), VARIATION]),
         pytest.param(leave_grandchild, marks=fault("leaves grandchildren that outlive it")),
     ],
 )
@@ -221,17 +221,15 @@ def test_an_unruly_guest_returns_and_leaves_nothing(as_guest, task):
             (os._exit, 3),
             errors.WorkerDied,
             "status 3",
-            marks=[fault("exits with another status"), *VARIATION],
+            marks=[fault("exits with another status"), VARIATION],
         ),
-        pytest.param(
-            (os.abort,), errors.WorkerDied, "SIGABRT", marks=[fault("dies of a signal"), *VARIATION]
-        ),
+        pytest.param((os.abort,), errors.WorkerDied, "SIGABRT", marks=[fault("dies of a signal"), VARIATION]),
         pytest.param((take_all_memory,), errors.OutOfMemory, "memory", marks=fault("is killed for memory")),
         pytest.param(
             (eval, "(n for n in [1])"),
             errors.ValueLost,
             "generator",
-            marks=[fault("returns what cannot be pickled"), *VARIATION],
+            marks=[fault("returns what cannot be pickled"), VARIATION],
         ),
         pytest.param(
             (os.urandom, 200_000), errors.ValueLost, "max_result", marks=fault("returns more than is allowed")

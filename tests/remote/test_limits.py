@@ -15,7 +15,7 @@ from pymw.boinc.remote.backend import RemoteBackend
 from tests.master.interfaces.tasks import SOON
 from tests.remote.batches import BATCH, jobs
 from tests.remote.stock_limits import MB, Limits, as_stock_server
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -88,8 +88,7 @@ def test_a_map_with_large_arguments_passes_the_factory_limits(site):
         assert list(master.map(len, arguments)) == [100_000] * 300
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="the map with large arguments meets the same limits")
+@only_soaking("the map with large arguments meets the same limits")
 def test_a_map_with_many_files_passes_the_factory_limits(site, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     sizes = {f"{number}.bin": 900_000 if number % 30 == 0 else 60_000 + number for number in range(300)}

@@ -115,8 +115,7 @@ def test_advice_fits_the_program(tmp_path, packages, monkeypatch, caplog, way, k
         assert advice.endswith(ending) and "with map" not in advice
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="starts a whole run twice")
+@only_soaking("starts a whole run twice")
 def test_the_calls_of_a_killed_program_are_counted_once(
     tmp_path: Path, packages: Packages, monkeypatch
 ) -> None:

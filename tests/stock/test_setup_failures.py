@@ -16,7 +16,7 @@ from pymw_server.stock.setup.plan import DEFAULT_PLATFORMS
 from tests.master.interfaces.tasks import is_alive
 from tests.stock.fresh_project import PLATFORMS, QUICK, FreshProject
 from tests.support.mariadb import MariaDB
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
 
 Spoil = Callable[[FreshProject], None]
@@ -225,8 +225,7 @@ def test_an_interrupted_setup_reports_its_progress_and_leaves_no_process(
     wait_for(lambda: not is_alive(int(begun.read_text())))
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="another test kills a first set-up")
+@only_soaking("another test kills a first set-up")
 def test_an_upgrade_killed_in_the_middle_continues(
     fresh_project: FreshProject, key: Path, tmp_path: Path
 ) -> None:

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.require import IN_CI
-from tests.support.soak import only_soaking
+from tests.support.soak import is_left_to_soak, only_soaking
 
 # Tests with one of these fixtures wait for clients' own clocks, for Wine, or for a build.
 SLOW_FIXTURES = {
@@ -100,8 +100,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 @pytest.hookimpl(tryfirst=True)  # before `-m soak` looks at the marks
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     for item in filter(_is_beyond_sample, items):
-        for mark in only_soaking("make test-all runs it in another class"):
-            item.add_marker(mark)
+        item.add_marker(only_soaking("make test-all runs it in another class"))
     quick = config.getoption("--quick")
     left_out = {item for item in items if not _applies(item) or (quick and not _is_quick_here(item))}
     config.hook.pytest_deselected(items=list(left_out))
@@ -150,7 +149,8 @@ def is_promised(item: pytest.Item) -> bool:
 
 
 def _applies(item: pytest.Item) -> bool:
-    return is_promised(item) and all(mark.args[0] for mark in item.iter_markers("only_if"))
+    meets_conditions = all(mark.args[0] for mark in item.iter_markers("only_if"))
+    return meets_conditions and is_promised(item) and not is_left_to_soak(item)
 
 
 def _without_skip(report):

@@ -12,9 +12,14 @@ def rounds(usually: int, soaking: int) -> int:
     return soaking if SOAKING else usually
 
 
-def only_soaking(reason: str) -> list[pytest.MarkDecorator]:
-    """Return the marks of tests that are always too slow for `make test`. reason: why they take so long."""
-    return [pytest.mark.soak, pytest.mark.only_if(SOAKING, reason=reason)]
+def only_soaking(reason: str) -> pytest.MarkDecorator:
+    """Return the mark of tests that only `make soak` runs. reason: why `make test-all` leaves them out."""
+    return pytest.mark.soak(only_because=reason)
+
+
+def is_left_to_soak(item: pytest.Item) -> bool:
+    """Return whether a test is marked by `only_soaking`, and this run is no soak."""
+    return not SOAKING and any("only_because" in mark.kwargs for mark in item.iter_markers("soak"))
 
 
 def more(*cases: object) -> list[object]:

@@ -18,7 +18,7 @@ from tests.embedded.conftest import opened
 from tests.layers import two_programs
 from tests.layers.index import as_only_index, layers_of
 from tests.support.packages import Packages, value_in
-from tests.support.soak import SOAKING, only_soaking
+from tests.support.soak import only_soaking
 from tests.support.wine import Wine
 from tests.windows.debian_client import prefix_with_wine
 from tests.windows.layer_jobs import PLATFORM, job_with
@@ -38,8 +38,7 @@ def norm():  # type: ignore[no-untyped-def]
     return float(numpy.linalg.norm([3, 4])), numpy.__version__, ".layer" in sys.executable
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="tests/layers has the same story on Linux")
+@only_soaking("tests/layers has the same story on Linux")
 def test_two_programs_share_a_client_that_is_killed_and_gets_an_altered_layer(
     boinc_client: None, wine: Wine, packages: Packages, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

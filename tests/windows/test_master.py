@@ -22,7 +22,7 @@ from tests.packager.conda_mirror import mirror
 from tests.remote.volunteers import volunteers
 from tests.support.chroot import Chroot
 from tests.support.packages import LEVEL
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.windows import programs
 from tests.windows.scientist import Scientist, scientist
 from tests.windows.waiting import wait_for
@@ -53,8 +53,7 @@ def test_windows_own_checks_of_paths_find_the_files_of_a_task(computer: Scientis
     assert computer.run("python", "programs.py", "files").strip() == "[True, True]"
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_executor.py has the promises on Linux")
+@only_soaking("test_executor.py has the promises on Linux")
 def test_an_executor_keeps_its_promises(computer: Scientist) -> None:
     assert computer.run("python", "programs.py", "executor").splitlines() == [
         "shared: 4950 begun",
@@ -83,8 +82,7 @@ def quick_compression(computer: Scientist) -> Iterator[None]:
 
 @pytest.mark.timeout(1600)
 @pytest.mark.usefixtures("quick_compression")
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="builds an app version under Wine; CI has these steps on Linux")
+@only_soaking("builds an app version under Wine; CI has these steps on Linux")
 def test_the_readmes_two_commands_give_volunteers_a_python_and_tasks(
     computer: Scientist, tmp_path: Path
 ) -> None:

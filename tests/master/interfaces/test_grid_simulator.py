@@ -13,7 +13,7 @@ from pymw.interfaces.grid_simulator import GridSimulatorInterface, SimWorker
 from pymw.interfaces.simulation.worker import Execution
 
 from tests.master.simulation.grids import grid_of, placed, run
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -93,8 +93,7 @@ def test_fta_traces_make_workers(tmp_path: Path) -> None:
     assert placed(run(other, [30])) == [("n1", 0, 10)]
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="the other tests have smaller grids")
+@only_soaking("the other tests have smaller grids")
 def test_a_hundred_thousand_tasks_take_seconds() -> None:
     grid = GridSimulatorInterface()
     grid.generate_workers(1000, lambda number: 1 + number % 3, lambda number: ([50, 50], [1, 0.25]))

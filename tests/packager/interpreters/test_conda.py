@@ -20,7 +20,7 @@ from pymw_packager.progress import Progress
 from pymw_packager.recipes import Recipe
 
 from scripts import pin_pythons
-from tests.support.soak import SOAKING
+from tests.support.soak import SOAKING, only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -60,8 +60,7 @@ def test_a_python_has_all_libraries_that_its_system_lacks(name: str, minor: str)
     assert (list(search.missing()), search.damaged) == ([], [])
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="compiles a library for each")
+@only_soaking("compiles a library for each")
 @pytest.mark.parametrize("minor", pin_pythons.MINORS)
 def test_any_version_is_built_without_a_python_of_that_version(
     minor: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

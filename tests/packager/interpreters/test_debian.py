@@ -24,7 +24,7 @@ from tests.packager.interpreters import probing
 from tests.packager.programs import linked
 from tests.support.chroot import Chroot
 from tests.support.require import require
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -268,8 +268,7 @@ def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:
     assert set(usual) < set(debian._without_data(source.closure(usual), usual))
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="fetches the indexes of another release")
+@only_soaking("fetches the indexes of another release")
 def test_it_is_built_from_the_sources_of_debian_13(
     empty_chroot: Chroot, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

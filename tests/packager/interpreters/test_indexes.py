@@ -12,7 +12,7 @@ import pytest
 from pymw_packager.errors import FetchError, NoWheelError
 
 from tests.packager.interpreters.small_wheels import installed
-from tests.support.soak import SOAKING, more
+from tests.support.soak import more, only_soaking
 
 pytestmark = pytest.mark.slow
 
@@ -78,8 +78,7 @@ def test_a_project_whose_build_tools_cannot_be_fetched_gets_the_cause(
         installed(tmp_path, PLATFORM, str(tmp_path / "project"))
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="installs a newer pip; other tests have a password")
+@only_soaking("installs a newer pip; other tests have a password")
 def test_the_keyring_knows_the_password(index: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # An older pip, such as Debian 12's, asks the keyring only where it may also ask the user.
     newer_pip = ["install", "--quiet", "--no-compile", "--target", tmp_path / "pip", "pip==24.0"]

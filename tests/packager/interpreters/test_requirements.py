@@ -10,7 +10,7 @@ from pymw_packager.errors import FetchError
 from pymw_packager.interpreters import Runtime, wheel_tags
 
 from tests.support.chroot import Chroot
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.wine import Wine
 
 pytestmark = pytest.mark.slow
@@ -40,8 +40,7 @@ def test_numpy_works_under_32_bit_windows(wine: Wine) -> None:
     assert done.stdout.strip() == PRINTED, done.stderr
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="the 32-bit one below is harder")
+@only_soaking("the 32-bit one below is harder")
 def test_numpy_works_on_linux_without_a_c_library(empty_chroot: Chroot) -> None:
     runtime = build("x86_64-pc-linux-gnu", empty_chroot.path / "runtime")
     done = empty_chroot.run(["/runtime/python", "-E", "-c", PROGRAM])
@@ -63,8 +62,7 @@ def test_numpy_works_on_32_bit_linux_for_which_it_has_no_wheels(empty_chroot: Ch
     assert not [path for path in folder.rglob("*") if path.is_symlink()]
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="builds a Python before it fails")
+@only_soaking("builds a Python before it fails")
 def test_a_package_without_wheels_for_the_platform_is_one_sentence(tmp_path: Path) -> None:
     with pytest.raises(
         FetchError, match=r"^pip has no numpy==0\.1 for Python 3\.\d+ on windows_intelx86: .*\.$"

@@ -16,7 +16,7 @@ from pymw_packager.interpreters import library, pip
 
 from tests.packager.debian.small_mirror import SmallMirror
 from tests.packager.interpreters import small_wheels
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 pytestmark = pytest.mark.moderate
 
@@ -111,8 +111,7 @@ assert all(map(tools.is_for_spare_python, tools.FOR_EACH_PYTHON))
 
 @pytest.mark.slow
 @pytest.mark.only_if(library.RUNNING != tools.SPARE_PYTHON, reason="the wheels must be for another Python")
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="installs all tools again")
+@only_soaking("installs all tools again")
 def test_tools_work_in_a_python_that_they_have_no_wheels_for(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,7 +8,7 @@ from tests.support import soak
 from tests.wasi.guest.constructs import Constructs
 from tests.wasi.guest.starting import EMULATED, HERE
 
-pytestmark = [*soak.only_soaking("three more programs are built"), pytest.mark.timeout(3600)]
+pytestmark = [soak.only_soaking("three more programs are built"), pytest.mark.timeout(3600)]
 
 ROUNDS = 50  # of the program
 CHAINS = 10  # over all platforms

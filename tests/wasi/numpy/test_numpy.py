@@ -9,7 +9,7 @@ import pytest
 from tests.support import soak
 from tests.wasi.numpy.conftest import EMULATED, Start
 
-pytestmark = [*soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
+pytestmark = [soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
 
 STOPPED = 75
 STOPS = 40

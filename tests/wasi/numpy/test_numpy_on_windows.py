@@ -7,7 +7,7 @@ from tests.support import soak
 from tests.wasi.guest import on_windows
 from tests.wasi.numpy.conftest import PROGRAMS, Start
 
-pytestmark = [*soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
+pytestmark = [soak.only_soaking("building numpy takes many minutes"), pytest.mark.timeout(3600)]
 
 
 @pytest.mark.parametrize("platform", roots.WINDOWS)

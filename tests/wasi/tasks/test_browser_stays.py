@@ -24,7 +24,7 @@ from tests.embedded.browser import Browser
 from tests.embedded.conftest import Lab, opened
 from tests.stay.example_messages import SECRET, an_answer
 from tests.support.packages import Packages
-from tests.support.soak import SOAKING, rounds
+from tests.support.soak import only_soaking, rounds
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere
 from tests.wasi.tasks.lending import SECONDS, TEXT, add_versions, choose, join, master_of, telling
@@ -149,8 +149,7 @@ def test_rounds_and_cancellation_need_no_scheduler_and_use_the_lent_processors(
         assert second.cancel()
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_browsers.py compares values and closes a page, too")
+@only_soaking("test_browsers.py compares values and closes a page, too")
 def test_a_guest_agrees_with_a_page_that_cannot_stay_and_survives_a_closed_page(
     lab: Lab, browser: Browser
 ) -> None:

@@ -32,7 +32,7 @@ from tests.embedded.firefox import firefox
 from tests.embedded.server import Server
 from tests.support.packages import Packages
 from tests.support.require import require
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import everywhere, programs
 from tests.wasi.tasks.lending import JOIN, SECONDS, TEXT, add_versions, choose, join, master_of, telling
@@ -216,8 +216,7 @@ def test_a_task_has_the_stack_and_the_memory_that_it_has_elsewhere(lab: Lab, bro
         assert large.result(SECONDS) == 540_000_000
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="other tests have pages that cannot run their tasks")
+@only_soaking("other tests have pages that cannot run their tasks")
 def test_a_full_storage_stays_visible_and_fewer_processors_stop_tasks(lab: Lab, browser: Browser) -> None:
     tell, origin = telling(lab, browser), by_plain_http(lab, "full.test")
     browser.devtools("Storage.overrideQuotaForOrigin", origin=origin.partition("/pymw")[0], quotaSize=100_000)
@@ -336,8 +335,7 @@ def test_an_unsigned_task_does_not_run(lab: Lab, browser: Browser) -> None:
     assert status == 206 and "is not signed, and this application runs only signed code" in stderr
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="a third browser takes another minute")
+@only_soaking("a third browser takes another minute")
 def test_the_engine_of_safari_takes_part(lab: Lab) -> None:
     with webkit() as safari, master_of(lab) as master:
         future = master.submit(everywhere.look, 1000)
@@ -378,8 +376,7 @@ def test_one_command_lets_browsers_compute_with_numpy(browser: Browser, tmp_path
     assert f"{code.getvalue()}\nvolunteers open {page}" in server.log.read_text(encoding="utf-8")
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="two more browsers are started")
+@only_soaking("two more browsers are started")
 def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_path: Path) -> None:
     version = packages.get(BROWSER, "none", runtime="wasi", runtime_packages=("numpy",))
     with opened(tmp_path, packages, version=version) as lab, chromium() as one, firefox() as other:
@@ -393,9 +390,8 @@ def test_numpy_computes_the_same_bits_in_all_browsers(packages: Packages, tmp_pa
             assert future.result()[0] == pytest.approx(solve(100)[0])
 
 
-@pytest.mark.soak
+@only_soaking("many browsers take minutes")
 @pytest.mark.memory(10_000_000_000)
-@pytest.mark.only_if(SOAKING, reason="many browsers take minutes")
 def test_all_tasks_end_though_people_close_their_pages(lab: Lab) -> None:
     url = httpx.URL(lab.project.settings.url).join("browser/")
     chance = random.Random(40)
@@ -423,8 +419,7 @@ def test_all_tasks_end_though_people_close_their_pages(lab: Lab) -> None:
         assert all(future.exception() is None for future in futures)
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="starts another project and another browser")
+@only_soaking("starts another project and another browser")
 def test_the_demo_runs_its_tasks_in_a_browser(wasi_runtime: Path) -> None:
     require(shutil.which("chromium"), "chromium (scripts/apt-packages)")
     demo = Path(__file__).parents[3] / "examples" / "demo.py"

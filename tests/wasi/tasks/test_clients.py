@@ -7,12 +7,11 @@ import signal
 from pathlib import Path
 
 import pymw
-import pytest
 from pymw_packager.trial import Trial
 from pymw_worker.formats import log
 
 from tests.support.packages import Packages, job_of, value_in
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 from tests.support.waiting import wait_for
 from tests.wasi.tasks import programs
 from tests.worker.job import alive
@@ -21,8 +20,7 @@ LINUX = "x86_64-pc-linux-gnu"
 STEPS = 600
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="test_going_on.py ends tasks, and test_browsers.py has a client")
+@only_soaking("test_going_on.py ends tasks, and test_browsers.py has a client")
 def test_a_task_continues_after_its_client_quits_and_its_worker_is_killed(
     boinc_client: None, packages: Packages, tmp_path: Path
 ) -> None:

@@ -16,7 +16,7 @@ from pymw_packager.wasi.facts import PYTHON
 from pymw_worker import names
 from pymw_worker.task_api import progress_file
 
-from tests.support.soak import SOAKING
+from tests.support.soak import only_soaking
 
 
 def test_a_program_s_definitions_work_in_the_runtime() -> None:
@@ -67,8 +67,7 @@ def digest(value: object) -> str:
     return str(joblib.hash(value))
 
 
-@pytest.mark.soak
-@pytest.mark.only_if(SOAKING, reason="reads all of Dask")
+@only_soaking("reads all of Dask")
 def test_numpy_is_not_needed_if_a_package_can_do_without() -> None:
     bundle = code_bundle.pickled(digest, python=PYTHON, sends_installed=True)
     assert {"joblib.numpy_pickle", "dask.array"} <= bundle.modules

@@ -9,7 +9,6 @@ import pytest
 from tests.docs.reader import REHEARSED_LIST
 from tests.support.examples import ROOT, run
 from tests.support.require import require
-from tests.support.soak import more
 
 pytestmark = pytest.mark.slow
 
@@ -22,7 +21,7 @@ EXAMPLES = {
 }
 
 
-@pytest.mark.parametrize("interface", ["generic", *more("multicore")])
+@pytest.mark.parametrize("interface", ["generic", "multicore"])
 @pytest.mark.parametrize("name", EXAMPLES)
 def test_an_example_prints_its_result(name: str, interface: str) -> None:
     options, words = EXAMPLES[name]

@@ -10,7 +10,6 @@ from pymw_worker.boinc.exit_codes import true_status
 
 from tests.client import jobs
 from tests.support.packages import Packages, log_facts, value_in
-from tests.support.soak import more
 from tests.support.wine import Wine
 from tests.windows.volunteer import Windows
 
@@ -52,7 +51,7 @@ def test_a_python_in_c_python25_is_found_and_the_payload_left_packed(windows: Wi
     assert list(windows.project.glob("pymw_runtime_*")) == []
 
 
-@pytest.mark.parametrize("hive", ["HKCU", *more("HKLM")])
+@pytest.mark.parametrize("hive", ["HKCU", "HKLM"])
 def test_a_python_in_the_registry_is_preferred_to_c_python25(windows: Windows, hive: str) -> None:
     windows.install_python(windows.wine.c / "Python25")
     python = windows.install_python(windows.wine.c / "somewhere else")

@@ -40,11 +40,37 @@ with busy_thread.changing(tables), pymw.Master(sys.argv[2], max_workers=1) as ma
         values = list(master.map(state, [Point(number)], [NOTHING]))
         assert values == [expected], values
 """
+LOOP = """
+import sys
+from pymw.programs.settings import program_text
+
+def note_line(*_):
+    lines.add(program_text.current_line())
+    return note_line
+
+lines, frame = set(), sys._getframe()
+frame.f_trace, frame.f_trace_opcodes = note_line, True
+sys.settrace(lambda *_: None)
+for number in range(3):
+    if number:
+        if number < 0:
+            print(number)
+sys.settrace(None)
+assert {12, 13, 14} <= lines <= set(range(11, 17)), lines
+"""
 
 
 @pytest.mark.parametrize("interface", ["generic", *more("multicore")])
 def test_a_call_is_right_while_another_thread_changes_the_process(interface, tmp_path):
     (tmp_path / "program.py").write_text(PROGRAM)
     command = [sys.executable, "program.py", Path(__file__).parent, interface]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_the_main_program_has_a_line_at_each_instruction(tmp_path):
+    """Another thread may find it at any of them, and some jumps of a loop belong to no line."""
+    (tmp_path / "program.py").write_text(LOOP)
+    command = [sys.executable, "program.py"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
     assert (done.returncode, done.stderr) == (0, "")

@@ -73,9 +73,16 @@ def current_line() -> float:
     frame: FrameType | None = sys._current_frames().get(threading.main_thread().ident or 0)
     while frame is not None:
         if frame.f_code.co_name == "<module>" and frame.f_globals.get("__name__") == "__main__":
-            return frame.f_lineno
+            return frame.f_lineno or _last_line_of(frame)
         frame = frame.f_back
     return math.inf
+
+
+def _last_line_of(frame: FrameType) -> int:
+    """Return the line of a frame whose thread may have paused at a jump that has none, as in a loop."""
+    position = frame.f_lasti
+    lines = [line for start, _, line in frame.f_code.co_lines() if line and start <= position]
+    return lines[-1] if lines else 0
 
 
 class ImportedNames:

@@ -25,19 +25,26 @@ class _Table:
         steps = [(put, entry) for entry in entries.items()]
         steps += [(remove, (key,)) for key in entries]
         self._steps = cycle(steps)
+        self._remove = remove
+        self._keys = list(entries)
 
     def change(self):
         step, arguments = next(self._steps)
         step(*arguments)
 
+    def restore(self):
+        for key in self._keys:
+            self._remove(key)
 
-def _dictionary(dictionary, entries):
+
+def entries_of(dictionary, entries):
+    """These entries come and go."""
     return _Table(dictionary.__setitem__, lambda key: dictionary.pop(key, None), entries)
 
 
 def modules():
     """An import adds a module, and removes it if it fails."""
-    return [_dictionary(sys.modules, {name: ModuleType(name) for name in _NAMES})]
+    return [entries_of(sys.modules, {name: ModuleType(name) for name in _NAMES})]
 
 
 def registries():
@@ -45,14 +52,14 @@ def registries():
     loggers = {name: logging.Logger(name) for name in _NAMES}
     reducers = {type(name, (), {"__module__": "busy"}): repr for name in _NAMES}
     return [
-        _dictionary(logging.root.manager.loggerDict, loggers),
-        _dictionary(copyreg.dispatch_table, reducers),
+        entries_of(logging.root.manager.loggerDict, loggers),
+        entries_of(copyreg.dispatch_table, reducers),
     ]
 
 
 def environment():
     """Some libraries have a variable only while they are imported."""
-    return [_dictionary(os.environ._data, {os.environ.encodekey(name): b"1" for name in _NAMES})]
+    return [entries_of(os.environ._data, {os.environ.encodekey(name): b"1" for name in _NAMES})]
 
 
 def attributes(*owners):
@@ -109,3 +116,6 @@ def changing(tables):
         for module in (threading, sys):
             module.settrace(None)
             module.setprofile(None)
+        with is_changing:
+            for table in tables:
+                table.restore()

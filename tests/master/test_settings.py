@@ -9,6 +9,7 @@ import gc
 import importlib.util
 import json
 import logging
+import mimetypes
 import pickle
 import pkgutil
 import random
@@ -41,6 +42,7 @@ from pymw_worker.task_process import library_settings as in_tasks
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place
 
+from tests.master import busy_thread
 from tests.support.soak import rounds
 
 PACKAGE = """
@@ -301,6 +303,33 @@ def test_a_library_that_another_thread_imports_during_a_reading_is_watched(packa
     reader.current()
     package.volume = 11
     assert dict(reader.current())["painter", "volume", "attribute"] == 11
+
+
+def test_settings_are_read_while_another_thread_registers_further_ones(monkeypatch):
+    config = sys.modules["pandas._config.config"]
+    option = config._registered_options["display.width"]
+    mimetypes.init()
+    monkeypatch.setitem(mimetypes._db.types_map[True], ".run", "text/x-run")
+    for name in "abc":
+        monkeypatch.setitem(config._global_config, name, option.defval)
+    tables = [
+        busy_thread.entries_of(config._registered_options, dict.fromkeys("abc", option)),
+        busy_thread.entries_of(mimetypes._db.types_map[True], dict.fromkeys("abc", "text/plain")),
+    ]
+    with pd.option_context("display.precision", 3), busy_thread.changing(tables):
+        options = values.read(Place(("pandas", "", "pandas")))
+        types = values.read(Place(("mimetypes", "", "types")))
+    assert (options["display.precision"], types[True, ".run"]) == (3, "text/x-run")
+
+
+def test_a_setting_that_changes_while_its_library_reads_it_is_a_doubt(package):
+    def get_volume():
+        for name in package.colours:
+            package.colours[f"other {name}"] = "blue"
+
+    package.get_volume = get_volume
+    with pytest.warns(UserWarning, match="another thread has changed painter"), pytest.raises(LookupError):
+        values.read(Place(("painter", "set_volume", "setter")))
 
 
 def test_secrets_in_settings_stay_here_and_are_named() -> None:

@@ -25,7 +25,7 @@ from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
 from pymw.programs.settings.in_text import TextSearch
 from pymw.programs.settings.statements import Repeated
-from pymw.system import shared_tables, thread_state
+from pymw.system import doubts, shared_tables, thread_state
 
 # Pairs of a place and its value. The places are plain tuples, because the keys of runs are made of these.
 Settings = tuple[tuple[tuple[str, ...], Any], ...]
@@ -135,7 +135,13 @@ def read(place: Place) -> Any:
     try:
         value = table.read(place)
     except Exception as error:
-        raise LookupError(statements.describe(place)) from error
+        name = statements.describe(place)
+        if isinstance(error, RuntimeError) and "during iteration" in str(error):  # in the library's own code
+            doubts.warn(
+                f"another thread has changed {name} while PyMW read it, so a task may lack that setting: "
+                "change it before you submit"
+            )
+        raise LookupError(name) from error
     if place == REDUCERS:  # libraries add theirs when a task imports them
         return {
             cls: reducer for cls, reducer in value.items() if is_own(getattr(reducer, "__module__", None))

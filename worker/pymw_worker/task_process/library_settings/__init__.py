@@ -5,7 +5,8 @@
         return decimal.Decimal(n).sqrt()
     master.submit(root, 2)         # a new process would compute 28 digits
 
-The master reads settings with this package, and the task's process writes them with it.
+The master reads settings with this package, and the task's process writes them with it. The master has other
+threads, so a kind reads a library's table from a copy.
 
     table.py             the settings of well-known libraries. A NEW LIBRARY'S SETTING GOES THERE.
     place.py             the path that names a setting

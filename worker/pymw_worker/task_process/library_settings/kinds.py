@@ -233,9 +233,10 @@ class Options(Kind):
         raise NotImplementedError
 
     def read(self, owner, name):
+        current = self.current(owner).copy()  # first: another thread's import may add an option meanwhile
         defaults = self.defaults(owner)
         changed = {}
-        for key, value in self.current(owner).items():
+        for key, value in current.items():
             if not same(defaults.get(key), value):
                 changed[key] = value
         return changed

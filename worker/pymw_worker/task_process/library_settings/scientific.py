@@ -77,7 +77,7 @@ class PandasOptions(Options):
     def current(self, pandas):
         config = self._config()
         options = {}
-        for key in config._registered_options:
+        for key in config._registered_options.copy():
             value = config._global_config
             for step in key.split("."):  # get_option warns of old names
                 value = value[step]
@@ -85,7 +85,7 @@ class PandasOptions(Options):
         return options
 
     def defaults(self, pandas):
-        registered = self._config()._registered_options
+        registered = self._config()._registered_options.copy()
         return dict([(key, registered[key].defval) for key in registered])
 
     def change(self, pandas, key, value):

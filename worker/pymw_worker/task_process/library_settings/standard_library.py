@@ -139,7 +139,7 @@ class MimeTypes(Options):
         types = {}
         if mimetypes._db is not None:  # it reads the system's types at its first use
             for is_strict in (False, True):
-                for suffix, mime_type in mimetypes._db.types_map[is_strict].items():
+                for suffix, mime_type in mimetypes._db.types_map[is_strict].copy().items():
                     types[is_strict, suffix] = mime_type
         return types
 
@@ -189,7 +189,7 @@ class WarningFilters(Kind):
 
     def read(self, warnings, name):
         filters = []
-        for action, message, category, module, line in active_filters(warnings):
+        for action, message, category, module, line in list(active_filters(warnings)):
             qualified_name = getattr(category, "__qualname__", category.__name__)
             filters.append((action, message, category.__module__, qualified_name, module, line))
         return filters

@@ -305,6 +305,19 @@ def test_a_library_that_another_thread_imports_during_a_reading_is_watched(packa
     assert dict(reader.current())["painter", "volume", "attribute"] == 11
 
 
+def test_a_library_that_was_half_imported_at_a_reading_is_watched(package, monkeypatch):
+    text = program_text.Text(b"import painter\npainter.set_volume(5)", "", "__main__")
+    monkeypatch.setattr(program_text, "texts", lambda: [text])
+    values.SettingsReader().current()  # the first reading imports modules itself
+    reader = values.SettingsReader()
+    monkeypatch.setattr(logging, "read_settings", reader.current, raising=False)
+    file = Path(package.__file__)
+    file.write_text(f"import logging\nlogging.read_settings()\n{PACKAGE}")
+    del sys.modules["painter"]
+    importlib.import_module("painter").set_volume(5)
+    assert dict(reader.current())["painter", "set_volume", "setter"] == 5
+
+
 def test_settings_are_read_while_another_thread_registers_further_ones(monkeypatch):
     config = sys.modules["pandas._config.config"]
     option = config._registered_options["display.width"]

@@ -14,19 +14,31 @@ from typing import NamedTuple
 
 
 class ImportMark(NamedTuple):
-    """Changes whenever a module is imported."""
+    """Changes whenever the import of a module begins or ends.
+
+    Python puts a module into sys.modules before its code runs, and moves it to the end afterwards.
+    """
 
     module_count: int
     last_module: str
+    is_last_unfinished: bool
 
 
 def import_mark() -> ImportMark:
     """Return how far the imports have come. This runs for each `submit`, for which a copy takes too long."""
     try:
-        return ImportMark(len(sys.modules), next(reversed(sys.modules)))
+        name, module = next(reversed(sys.modules.items()))
     except RuntimeError:  # another thread has run between `reversed` and `next`
-        modules = sys.modules.copy()
-        return ImportMark(len(modules), next(reversed(modules)))
+        name, module = sys.modules.copy().popitem()
+    return ImportMark(len(sys.modules), name, _is_unfinished(module))
+
+
+def _is_unfinished(module: object) -> bool:
+    try:
+        spec = object.__getattribute__(module, "__spec__")  # getattr would make a lazy module load
+    except AttributeError:
+        return False
+    return bool(getattr(spec, "_initializing", False))
 
 
 def environment() -> dict[str, str]:

@@ -40,6 +40,38 @@ with busy_thread.changing(tables), pymw.Master(sys.argv[2], max_workers=1) as ma
         values = list(master.map(state, [Point(number)], [NOTHING]))
         assert values == [expected], values
 """
+IMPORTING = """
+import array, dataclasses, importlib, sys, threading
+import pymw
+
+library, interface = sys.argv[1:]
+has_begun, may_end = threading.Event(), threading.Event()
+
+def pause(event, arguments):  # a finder would hold the lock of all imports
+    if event == "import" and arguments[0].startswith(f"{library}.") and not has_begun.is_set():
+        has_begun.set()
+        may_end.wait(120)
+
+@dataclasses.dataclass
+class Size:
+    length: int
+
+def size(data):
+    return Size(len(data))
+
+sys.addaudithook(pause)
+thread = threading.Thread(target=importlib.import_module, args=[library])
+thread.start()
+assert has_begun.wait(120)
+try:
+    with pymw.Master(interface, max_workers=1) as master:
+        data = array.array("d", range(300_000))
+        futures = [master.submit(size, data) for _ in range(3)]  # later ones are compared with the first
+        assert [future.result() for future in futures] == [Size(300_000)] * 3
+finally:
+    may_end.set()
+    thread.join()
+"""
 LOOP = """
 import sys
 from pymw.programs.settings import program_text
@@ -60,17 +92,24 @@ assert {12, 13, 14} <= lines <= set(range(11, 17)), lines
 """
 
 
+def run(program, folder, *arguments):
+    """Return the exit status of a program, and its stderr."""
+    (folder / "program.py").write_text(program)
+    command = [sys.executable, "program.py", *arguments]
+    done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=300, check=False)
+    return done.returncode, done.stderr
+
+
 @pytest.mark.parametrize("interface", ["generic", *more("multicore")])
 def test_a_call_is_right_while_another_thread_changes_the_process(interface, tmp_path):
-    (tmp_path / "program.py").write_text(PROGRAM)
-    command = [sys.executable, "program.py", Path(__file__).parent, interface]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert run(PROGRAM, tmp_path, Path(__file__).parent, interface) == (0, "")
+
+
+@pytest.mark.parametrize(("library", "interface"), [("numpy", "multicore"), ("pandas", "generic")])
+def test_a_call_is_right_while_another_thread_has_half_imported_a_library(library, interface, tmp_path):
+    assert run(IMPORTING, tmp_path, library, interface) == (0, "")
 
 
 def test_the_main_program_has_a_line_at_each_instruction(tmp_path):
     """Another thread may find it at any of them, and some jumps of a loop belong to no line."""
-    (tmp_path / "program.py").write_text(LOOP)
-    command = [sys.executable, "program.py"]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert run(LOOP, tmp_path) == (0, "")

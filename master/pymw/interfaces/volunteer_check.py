@@ -14,7 +14,7 @@ from pymw_worker.pickling import state_comparison, tables
 
 from pymw import results
 from pymw.errors import UntrustedResult
-from pymw.system import doubts
+from pymw.system import doubts, shared_tables
 
 # What comparisons leave out, by the beginning of a class's full name: attributes, and places in a state. Most
 # are caches, which a library fills when it is first asked.
@@ -57,7 +57,7 @@ class StateComparison(state_comparison.Comparison):
         return super().view(value)
 
     def instance(self, value: Any) -> Any:
-        cls, pandas = type(value), sys.modules.get("pandas")
+        cls, pandas = type(value), shared_tables.imported_module("pandas")
         if pandas is not None and (parts := _of_pandas(value, pandas)) is not None:
             return cls, parts
         names = [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__]

@@ -3,14 +3,14 @@
 The program's threads import modules and define globals, and so do PyMW's own, for example to read a value.
 A loop over such a table would raise RuntimeError, so it gets the table's `copy()`, which no thread can
 interrupt. `list(table.items())` is not safe: each new tuple may start the garbage collector, and with it
-another thread. This module is for the two cases in which `copy()` does not serve.
+another thread. This module is for the cases in which `copy()` does not serve.
 """
 
 from __future__ import annotations
 
 import os
 import sys
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 
 class ImportMark(NamedTuple):
@@ -31,6 +31,12 @@ def import_mark() -> ImportMark:
     except RuntimeError:  # another thread has run between `reversed` and `next`
         name, module = sys.modules.copy().popitem()
     return ImportMark(len(sys.modules), name, _is_unfinished(module))
+
+
+def imported_module(name: str) -> Any:
+    """Return a module whose import has ended; otherwise None. Until then, it may lack any attribute."""
+    module = sys.modules.get(name)
+    return None if module is None or _is_unfinished(module) else module
 
 
 def _is_unfinished(module: object) -> bool:

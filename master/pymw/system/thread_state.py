@@ -9,13 +9,14 @@ which `with_context` passes on. The others can be read only by their own thread,
 
 from __future__ import annotations
 
-import sys
 import threading
 from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar, copy_context
 from functools import partial
 from typing import Any, TypeVar
+
+from pymw.system import shared_tables
 
 T = TypeVar("T")
 
@@ -25,9 +26,8 @@ _origin: ContextVar[Origin | None] = ContextVar("pymw.origin", default=None)
 def with_context(function: Callable[..., T]) -> Callable[..., T]:
     """Return the function with this thread's present context variables, for one call in any thread."""
     context = copy_context()
-    # decimal changes its variable in place, so both threads would share it. The module may be half imported.
-    decimal: Any = sys.modules.get("decimal")
-    if hasattr(decimal, "getcontext"):
+    # decimal changes its variable in place, so both threads would share it.
+    if decimal := shared_tables.imported_module("decimal"):
         context.run(decimal.setcontext, decimal.getcontext().copy())
     return partial(context.run, function)
 

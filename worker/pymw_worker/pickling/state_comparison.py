@@ -83,10 +83,10 @@ class Comparison(object):
             return id(getattr(value, "__code__", value)), {}
         if issubclass(kind, _NAMED):
             return id(value), {}
-        numpy = sys.modules.get("numpy")
-        if numpy is not None and issubclass(kind, numpy.generic):
+        numpy = sys.modules.get("numpy")  # another thread may be importing it
+        if issubclass(kind, getattr(numpy, "generic", ())):
             return self._numpy_scalar(value, numpy)
-        if numpy is not None and issubclass(kind, numpy.ndarray):
+        if issubclass(kind, getattr(numpy, "ndarray", ())):
             return self._array(value, numpy.ndarray.view(value, numpy.ndarray))
         return self.instance(value)
 

@@ -16,7 +16,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from pymw.interfaces.pool import logged
 from pymw.interfaces.pool.process import BOOT
-from pymw.system import forks
+from pymw.system import forks, shared_tables
 
 if TYPE_CHECKING:
     from pymw.interfaces.multicore.inheriting import Inheriting
@@ -89,7 +89,7 @@ def _setup(settings: ProcessOptions) -> dict[str, Any]:
         "is_single": settings.is_single,
         "shown": logged.levels() if settings.shows_output else None,
     }
-    multiprocessing = sys.modules.get("multiprocessing")
+    multiprocessing = shared_tables.imported_module("multiprocessing")
     if multiprocessing is not None:  # its managers and queues may be arguments
         setup["key"] = bytes(multiprocessing.current_process().authkey)
     if settings.initializer is not None:
@@ -153,7 +153,7 @@ else:
         }
         try:
             # A worker's own tracker would remove the program's SharedMemory when that worker ends.
-            if "multiprocessing.shared_memory" in sys.modules:
+            if shared_tables.imported_module("multiprocessing.shared_memory"):
                 setup["tracker"] = sys.modules["multiprocessing.resource_tracker"].getfd()
             with forks.delayed:
                 popen = subprocess.Popen(

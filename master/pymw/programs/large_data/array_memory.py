@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import sys
 from typing import Any
+
+from pymw.system import shared_tables
 
 
 def owner_of(array: Any) -> Any:
@@ -29,7 +30,7 @@ def address_of(array: Any) -> int:
 
 def address_of_buffer(data: memoryview) -> int:
     """Return the address of a buffer. Without numpy, return another number that identifies it."""
-    numpy = sys.modules.get("numpy")
+    numpy = shared_tables.imported_module("numpy")
     if numpy is None:
         return id(data.obj)
     return address_of(numpy.frombuffer(data, "u1"))

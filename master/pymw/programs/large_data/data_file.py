@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import IO
 
 from pymw.programs.large_data.array_memory import address_of_buffer
+from pymw.system import shared_tables
 
 COMPARED_BLOCK = 1 << 18  # bytes that are compared at once, which a processor's cache holds
 _MAX_WRITE = 1 << 30  # bytes at once, as systems take no more than 2 GB
@@ -94,7 +95,7 @@ class _OpenFile:
 
 def _are_equal(first: memoryview, second: memoryview) -> bool:
     """Compare two buffers of the same size. `first == second` would do it byte by byte."""
-    if "numpy" in sys.modules:  # which knows their addresses
+    if shared_tables.imported_module("numpy"):  # which knows their addresses
         return _memcmp()(address_of_buffer(first), address_of_buffer(second), len(first)) == 0
     for start in range(0, len(first), COMPARED_BLOCK):
         block = slice(start, start + COMPARED_BLOCK)

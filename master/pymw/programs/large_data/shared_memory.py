@@ -8,6 +8,8 @@ from typing import Any
 
 from pymw_worker.task_process import absent
 
+from pymw.system import shared_tables
+
 _SHARED = {f"multiprocessing.{name}" for name in ("connection", "queues", "sharedctypes", "synchronize")}
 
 # In a fork of the program: the objects that it shares with the program, by their ids there.
@@ -34,7 +36,7 @@ def is_array_type(cls: type) -> bool:
 
 
 def _is_of_ctypes(cls: type) -> bool:
-    ctypes = sys.modules.get("ctypes")
+    ctypes = shared_tables.imported_module("ctypes")
     return ctypes is not None and issubclass(cls, ctypes.Array.__base__)  # the base of all has no public name
 
 

@@ -13,7 +13,6 @@ Each `submit` compares the array with its last copy, unless Linux says that noth
 from __future__ import annotations
 
 import itertools
-import sys
 import threading
 import weakref
 from collections.abc import Callable
@@ -23,6 +22,7 @@ from typing import Any, NamedTuple
 from pymw.programs.large_data.array_memory import address_of, address_of_buffer, bounds_of, bytes_of, owner_of
 from pymw.programs.large_data.data_file import DataFile
 from pymw.programs.large_data.written_pages import PageWatch
+from pymw.system import shared_tables
 
 LEAST = 1 << 20  # bytes from which data count as large: they are kept once, in a separate file
 _MAX_OPEN_FILES = 100  # each needs two descriptors
@@ -125,7 +125,7 @@ class Store:
 
     def stored(self, data: memoryview, task: Submission) -> Stored | None:
         """Return the copy of a buffer, which is made now if the data are new or have changed."""
-        numpy = sys.modules.get("numpy")
+        numpy = shared_tables.imported_module("numpy")
 
         def equals(copy: Stored) -> bool:
             if numpy is None:

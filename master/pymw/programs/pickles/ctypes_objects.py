@@ -16,6 +16,7 @@ from typing import Any
 
 from pymw.programs.pickles import sent_helpers
 from pymw.programs.pickles.reductions import with_state_setter
+from pymw.system import shared_tables
 
 _FLAG_USE_ERRNO = 8
 _FLAG_PYTHON_API = 4
@@ -23,7 +24,7 @@ _FLAG_PYTHON_API = 4
 
 def reduce_object(obj: Any) -> Any:
     """Return how to pickle a library or a function pointer; None for other objects."""
-    ctypes: Any = sys.modules.get("ctypes")
+    ctypes: Any = shared_tables.imported_module("ctypes")
     if ctypes is None:
         return None
     if isinstance(obj, ctypes.CDLL):

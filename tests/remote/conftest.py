@@ -18,7 +18,7 @@ from pymw_server.embedded.records import stays
 from pymw_worker.stay import lease
 
 from tests.embedded.conftest import certificate, same_app_versions, served
-from tests.master.interfaces.tasks import SOON, wait_for_file
+from tests.master.interfaces.tasks import SOON, touch_and_wait_for
 from tests.remote.volunteers import Client, volunteers
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
@@ -48,10 +48,11 @@ class Site:
         wait_for(lambda: not any(client.tasks for client in self.clients), "earlier stays to end", SOON)
         with tempfile.TemporaryDirectory() as folder, pymw.Master("boinc", self.project.folder) as master:
             go = Path(folder, "go")
-            for _ in self.clients:
-                master.submit(wait_for_file, go)
-            try:
-                wait_for(lambda: all(client.running for client in self.clients), "a job everywhere", SOON)
+            marks = [Path(folder, f"began{number}") for number in range(len(self.clients))]
+            for mark in marks:
+                master.submit(touch_and_wait_for, mark, go)
+            try:  # not `client.running`, which may still name the last stay's job
+                wait_for(lambda: all(mark.exists() for mark in marks), "a task everywhere", SOON)
             finally:
                 go.touch()
         wait_for(lambda: self._waiting_workers() == len(self.clients), "the workers to stay", SOON)

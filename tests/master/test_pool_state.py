@@ -11,7 +11,7 @@ import pymw
 import pytest
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.executor.initargs import FirstValues
-from pymw_worker.task_process import pool_state, task_changes
+from pymw_worker.task_process import findings, pool_state, task_changes
 
 from tests.support.soak import more
 
@@ -119,7 +119,9 @@ def test_an_initializer_that_loads_or_seeds_each_process_differently_stays_quiet
     assert messages(caught) == []
 
 
-def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_sooner(capfd):
+def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_sooner(monkeypatch):
+    reported = []  # not stderr: an earlier pool in this process may have taken over the findings
+    monkeypatch.setattr(findings, "of_process", reported.extend)
     generator = random.Random()
     initializer = {pool_state.PENDING: [None], "initialize_once": lambda: generator.seed(42)}
     state = types.SimpleNamespace(homes={"initializer": initializer}, changes=None, describe=str)
@@ -129,7 +131,7 @@ def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_soon
         process.before_call()
         generator.random()
         process.after_call()
-        assert pool_state.DRAW in capfd.readouterr().err
+        assert pool_state.DRAW in "".join(reported)
     finally:
         task_changes.end_series()
 

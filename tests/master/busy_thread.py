@@ -1,7 +1,7 @@
-"""Acts as another thread that runs at every moment at which Python could switch to it.
+"""Acts as another thread that changes the tables of the process while PyMW reads them.
 
-Real threads meet in such a moment once in thousands of runs. Here each line and each call of a built-in
-function is one, in all threads.
+A real thread rarely runs at the wrong moment. This one runs before each line and each call of a built-in
+function, during the first calls of each of PyMW's functions.
 """
 
 import copyreg
@@ -15,7 +15,7 @@ from itertools import cycle
 from types import ModuleType
 
 _NAMES = [f"busy_{number}" for number in range(5)]
-_MAX_CALLS = 200  # of one function that are interrupted: all of them would take much longer
+_MAX_CALLS = 200  # later calls of the same function are not interrupted, to save time
 
 
 class _Table:

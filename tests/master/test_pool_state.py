@@ -120,7 +120,7 @@ def test_an_initializer_that_loads_or_seeds_each_process_differently_stays_quiet
 
 
 def test_a_draw_is_reported_before_its_job_ends_because_the_value_may_leave_sooner(monkeypatch):
-    reported = []  # not stderr: an earlier pool in this process may have taken over the findings
+    reported = []  # so that the test does not depend on where this process sends its findings
     monkeypatch.setattr(findings, "of_process", reported.extend)
     generator = random.Random()
     initializer = {pool_state.PENDING: [None], "initialize_once": lambda: generator.seed(42)}

@@ -335,14 +335,46 @@ def test_settings_are_read_while_another_thread_registers_further_ones(monkeypat
     assert (options["display.precision"], types[True, ".run"]) == (3, "text/x-run")
 
 
-def test_a_setting_that_changes_while_its_library_reads_it_is_a_doubt(package):
+def read_failing_getter(package, error):
+    """Return the warnings about a setting whose getter raises."""
+
     def get_volume():
-        for name in package.colours:
-            package.colours[f"other {name}"] = "blue"
+        raise error
 
     package.get_volume = get_volume
-    with pytest.warns(UserWarning, match="another thread has changed painter"), pytest.raises(LookupError):
+    with warnings.catch_warnings(record=True) as caught, pytest.raises(LookupError):
+        warnings.simplefilter("always")
         values.read(Place(("painter", "set_volume", "setter")))
+    return [str(warning.message) for warning in caught]
+
+
+@pytest.mark.parametrize(
+    "error",
+    [
+        RuntimeError("dictionary changed size during iteration"),
+        OSError("Too many open files"),
+        ValueError("the volume is no number"),
+    ],
+)
+def test_a_setting_that_its_library_cannot_read_is_a_doubt(package, error):
+    (message,) = read_failing_getter(package, error)
+    assert "painter.set_volume cannot be read" in message
+    assert str(error) in message
+
+
+@pytest.mark.parametrize("kind", [AttributeError, KeyError, NameError, ModuleNotFoundError])
+def test_a_setting_that_its_library_lacks_is_no_doubt(package, kind):
+    assert read_failing_getter(package, kind("volume")) == []
+
+
+def test_a_setting_of_a_half_imported_library_is_no_doubt(package, monkeypatch):
+    def read_volume():
+        return read_failing_getter(sys.modules["painter"], TypeError("the volume is None"))
+
+    monkeypatch.setattr(logging, "read_volume", read_volume, raising=False)
+    Path(package.__file__).write_text("import logging\nmessages = logging.read_volume()\n")
+    del sys.modules["painter"]
+    assert importlib.import_module("painter").messages == []
 
 
 def test_secrets_in_settings_stay_here_and_are_named() -> None:

@@ -20,6 +20,7 @@ from pymw_worker.task_process.library_settings.watch import SettingWatch
 
 from pymw.programs import notices
 from pymw.programs.changes.immutable import ATOMS
+from pymw.programs.graph import call_arguments
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.settings import in_text, statements
@@ -127,7 +128,7 @@ def _read_all(places: list[Place]) -> Settings:
 
 
 def read(place: Place) -> Any:
-    """Return a setting's value. Raises LookupError if its library lacks it, as yet or in this version."""
+    """Return a setting's value. Raises LookupError if that fails, with a doubt unless it is absent."""
     if place.kind == statements.KIND:
         return Repeated.at(place).function()
     if place == table.ENVIRONMENT:
@@ -136,10 +137,10 @@ def read(place: Place) -> Any:
         value = table.read(place)
     except Exception as error:
         name = statements.describe(place)
-        if isinstance(error, RuntimeError) and "during iteration" in str(error):  # in the library's own code
+        if not _is_absent(place, error):
             doubts.warn(
-                f"another thread has changed {name} while PyMW read it, so a task may lack that setting: "
-                "change it before you submit"
+                f"the setting {name} cannot be read ({call_arguments.reason(error)}), so tasks may lack it: "
+                "make it in the function that the task calls"
             )
         raise LookupError(name) from error
     if place == REDUCERS:  # libraries add theirs when a task imports them
@@ -147,6 +148,13 @@ def read(place: Place) -> Any:
             cls: reducer for cls, reducer in value.items() if is_own(getattr(reducer, "__module__", None))
         }
     return value
+
+
+def _is_absent(place: Place, error: Exception) -> bool:
+    """Return whether an error only means that a library lacks a setting, as yet or in this version."""
+    if isinstance(error, AttributeError | LookupError | NameError | ImportError):
+        return True
+    return shared_tables.imported_module(place.module) is None  # its import has not ended
 
 
 def _is_original(place: Place, value: Any) -> bool:

@@ -16,7 +16,7 @@ from pathlib import Path
 from pymw_packager import version_xml
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.files import error_context
-from pymw_packager.names import APP, VERSION_XML, normal_version, version_num
+from pymw_packager.names import APP, VERSION_XML, normal_version, plan_class_of, platform_of, version_num
 
 # Never contacted: the client runs without network. A client names a project's folder after its URL.
 PROJECT_URL = "http://127.0.0.1/pymw_trial/"
@@ -93,7 +93,7 @@ def lay_out(folder: Path, app_version: Path, job: Job, checkpoint_seconds: int =
 def _identity(app_version: Path) -> tuple[str, str, int]:
     """Return platform, plan class and version number of the app version in this folder."""
     folder = app_version.absolute()
-    platform, _, plan_class = folder.name.partition("__")
+    platform, plan_class = platform_of(folder.name), plan_class_of(folder.name)
     try:
         version = normal_version(folder.parent.name)
     except UsageError:

@@ -84,6 +84,11 @@ def platform_of(folder: str) -> str:
     return folder.partition("__")[0]
 
 
+def plan_class_of(folder: str) -> str:
+    """Return the plan class of an app version's folder; "" if it has none."""
+    return folder.partition("__")[2]
+
+
 def runtime_of(folder: str) -> str:
     """Return what tasks of the app version in a folder run in; "" for a Python."""
-    return WASI if folder.partition("__")[2] == WASI else ""
+    return WASI if plan_class_of(folder) == WASI else ""

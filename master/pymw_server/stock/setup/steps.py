@@ -25,6 +25,7 @@ from pymw_packager.names import (
     BROWSER_PAGE,
     folder_name,
     launcher_name,
+    plan_class_of,
     platform_of,
     version_num,
     version_text,
@@ -367,13 +368,13 @@ class Setup:
     def _other_classes(self, state: Installation) -> set[str]:
         """Return the folders of an application's current versions with other plan classes."""
         classes = self._plan.card_classes if state is self._cards else [self._plan.plan_class]
-        return {name for name in state.current() if name.partition("__")[2] not in classes}
+        return {name for name in state.current() if plan_class_of(name) not in classes}
 
     def _end_others(self) -> str:
         # BOINC would choose the version that it considers the fastest.
         for app, state in ((APP, self._state), (CARD_APP, self._cards)):
             others = self._other_classes(state)
-            for plan_class in {name.partition("__")[2] for name in others}:
+            for plan_class in {plan_class_of(name) for name in others}:
                 self._database.change(_END_OTHERS, (app, plan_class))
             if left := others & read_installation(self._home, self._database, app).current().keys():
                 raise ProjectError(f"the database still offers {min(left)}")

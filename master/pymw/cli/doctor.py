@@ -96,7 +96,7 @@ def _this_computer() -> Iterator[Finding]:
         yield fault(f"a task that does nothing fails here: {error}", "")
     yield sandbox_check.of_this_computer()
     yield _boinc_client()
-    for settings in sorted(Path().glob("*/pymw_project.toml")):
+    for settings in sorted(Path().glob(f"*/{project_paths.SETTINGS}")):
         yield ok(f"there is a project here, which `pymw doctor {typed(settings.parent)}` checks")
 
 

@@ -194,7 +194,7 @@ class Copies:
     def _is_due(self, race: _Race, task: Task, most: int) -> bool:
         """Return whether all jobs of a task are overdue on their computers."""
         times = self._times.get(task.work.name)
-        if times is None or task.options.network:  # running it twice may have an effect twice
+        if times is None or task.options.has_effects:
             return False
         patience = 2 * times.run(_calls(task), task.options.seconds or 0.0) + _SLACK
         if not race.copies:

@@ -103,8 +103,8 @@ class Pace:
 
     def _slowness_of(self, sample: Sample) -> float:
         difference = sample.mean - self._typical
-        doubt = _SIGNIFICANT * math.sqrt(max(self._variance, sample.variance) / sample.tasks)
-        return math.exp(math.copysign(max(0.0, abs(difference) - doubt), difference))
+        margin = _SIGNIFICANT * math.sqrt(max(self._variance, sample.variance) / sample.tasks)
+        return math.exp(math.copysign(max(0.0, abs(difference) - margin), difference))
 
 
 def _typical(samples: Sequence[Sample]) -> float:

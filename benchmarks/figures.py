@@ -37,8 +37,9 @@ COMMANDS = {
     "submits": "cliffs --medians *submit* apply_async*",
     "maps": "cliffs --medians map* Pool* joblib*",
     "wasi-numpy": "wasi_numpy",
+    "traffic": "volunteer_bytes",
 }
-ONLY_BY_NAME = "wasi-numpy"  # building its runtime would take `make figures` beyond its 45 minutes
+ONLY_BY_NAME = ("wasi-numpy", "traffic")  # each would take `make figures` beyond its 45 minutes
 
 
 class Headline(NamedTuple):
@@ -144,9 +145,9 @@ def renew(names: Iterable[str], root: Path) -> None:
 def main() -> None:
     """Renew the chosen tables."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    meaning = f"of {', '.join(COMMANDS)}; default: all except {ONLY_BY_NAME}"
+    meaning = f"of {', '.join(COMMANDS)}; default: all except {' and '.join(ONLY_BY_NAME)}"
     parser.add_argument("tables", nargs="*", metavar="TABLE", help=meaning)
-    names = parser.parse_args().tables or [name for name in COMMANDS if name != ONLY_BY_NAME]
+    names = parser.parse_args().tables or [name for name in COMMANDS if name not in ONLY_BY_NAME]
     if not set(names) <= set(COMMANDS):
         parser.error(f"the tables are {', '.join(COMMANDS)}")
     renew(names, ROOT)

@@ -76,7 +76,7 @@ def runtime(*packages: str) -> list[str]:
 def main() -> None:
     """Print a row for each program."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--rounds", type=int, default=5)
     rounds = parser.parse_args().rounds
     platform = pymw_platforms.this_host()
     assert platform is not None, "BOINC has no name for this host"

@@ -3,6 +3,7 @@
 import pickle
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pymw_platforms
@@ -140,6 +141,40 @@ def test_a_repair_by_another_worker_does_not_hide_the_damage(tmp_path):
     (tmp_path / "unpacked/lib/fitter/table.txt").unlink()
     unpacking._prepare_or_refuse([folder], shutil.which("true"))
     assert folder.is_ready() and not folder.is_unchanged(version)
+
+
+KILLED_AT_A_STEP = """
+import itertools, os, sys
+from pymw_worker.layers import unpacking
+last_step, steps = int(sys.argv.pop()), itertools.count()
+def count_step(frame, event, _):
+    if frame.f_code is unpacking._make.__code__:
+        if next(steps) == last_step:
+            os._exit(9)
+        return count_step
+sys.settrace(count_step)
+unpacking.main()
+"""
+
+
+@pytest.mark.parametrize("is_repair", [False, True])
+def test_the_start_after_a_kill_at_any_step_of_unpacking_leaves_only_the_layer(tmp_path, is_repair):
+    layer = archives.of_files(FILES)
+    digest = folders.digests.sha256_of(layer.path.read_bytes())
+    python = shutil.which("true")
+    for step in range(100):
+        folder = folders.Folder(digest, str(layer.path), str(tmp_path / f"unpacked{step}"), False)
+        if is_repair:
+            unpacking._prepare_or_refuse([folder], python)
+            Path(folder.path, "lib/fitter/table.txt").unlink()
+        words = [tmp_path, python, "plain", digest, folder.archive, folder.path, str(step)]
+        status = subprocess.call([sys.executable, "-c", KILLED_AT_A_STEP, *words], timeout=120)
+        if status != 9:
+            break
+        unpacking._prepare_or_refuse([folder], python)
+        assert Path(folder.path, "lib/fitter/table.txt").read_text() == "42"
+        assert list(tmp_path.glob(f"*{folders.TEMPORARY}")) == []
+    assert status == 0 and step > 10
 
 
 def test_a_file_that_vanishes_while_its_layer_is_unpacked_is_missed(tmp_path, monkeypatch):

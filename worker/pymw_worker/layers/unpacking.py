@@ -129,7 +129,10 @@ def _make(folder, python):
     if os.path.lexists(folder.path):
         durable.replace(folder.path, _temporary(folder))
     durable.replace(work, folder.path)  # it waits for virus scanners, which open the new files
-    folder.write_note(description)
+    try:
+        _remove_temporary(folder)  # before the note, after which no start looks for what a kill has left
+    finally:
+        folder.write_note(description)  # also if Windows keeps the old files, because a task has them open
 
 
 def _check_present(files, work):

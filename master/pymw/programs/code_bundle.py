@@ -310,7 +310,10 @@ class CodeBundle:
 
     @property
     def head_size(self) -> int:
-        """Return the number of bytes before the contents of its files, such as their list."""
+        """Return the number of bytes before the contents of its files, such as their list.
+
+        PyMW does not use this, but a release has offered it.
+        """
         members = container.read(self.data, bundle.KIND).members.values()
         return len(self.data) - sum(int(member.stored) for member in members)
 

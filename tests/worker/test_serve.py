@@ -5,6 +5,8 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -40,6 +42,22 @@ def set_and_note(guard, victims, set_victims=Guard.set_victims):
     with open(notes, "a") as file:
         print(*victims, file=file)
 Guard.set_victims = set_and_note
+"""
+# Like a signal that comes just before a system call, this one is pending, and does not interrupt the call.
+PENDING_SIGNAL = """
+import _thread, sys, threading
+from pymw_worker.supervisor import serve
+is_waiting = threading.Event()
+def note_wait(frame, event, function):
+    if event == "c_call" and function.__qualname__ == "poll.poll":
+        is_waiting.set()
+def interrupt():
+    is_waiting.wait()
+    _thread.interrupt_main()
+threading.Thread(target=interrupt, daemon=True).start()
+sys.setswitchinterval(1000)  # so the thread runs only once the wait has begun
+sys.setprofile(note_wait)
+serve.main(None)
 """
 
 
@@ -173,6 +191,11 @@ def test_a_signal_ends_task_and_worker(serve: Serve, number: int, code: int, bus
     service.process.send_signal(number)
     assert service.process.wait(20) == code
     assert not [pid for pid in victims if alive(pid)]
+
+
+def test_a_signal_just_before_the_wait_for_a_task_ends_the_worker() -> None:
+    with subprocess.Popen([sys.executable, "-c", PENDING_SIGNAL], stdin=subprocess.PIPE) as worker:
+        assert worker.wait(PATIENCE) == 130
 
 
 def test_output_beyond_any_pipe_is_kept_while_the_task_runs(serve: Serve) -> None:

@@ -9,6 +9,8 @@ from pymw_worker.formats.line_words import Splitter
 from pymw_worker.posix import descriptors
 
 _PIECE = 1 << 16
+# Milliseconds. If a signal comes just before a wait begins, Python runs its handler only after that wait.
+_TIMEOUT = 1000
 
 
 def take_streams():
@@ -50,7 +52,7 @@ class Lines(object):
         """Return the new lines.
 
         Args:
-            wait: whether to sleep until there is something to read.
+            wait: whether to sleep for a moment if there is nothing to read.
         """
         if not self._ready(wait):
             return []
@@ -68,7 +70,7 @@ class Lines(object):
     def _ready(self, wait):
         timeout = 0
         if wait:
-            timeout = None  # without limit
+            timeout = _TIMEOUT
         poll = select.poll()
         poll.register(self.alarm, select.POLLIN)
         try:

@@ -44,6 +44,7 @@ for command in ("status ./copied", "project create other", "project status lab",
 def test_each_way_to_a_run_or_a_project_names_the_cause(tmp_path, refusal):
     library = tmp_path / "without_locks.so"
     compiler = [sys.executable, "-m", "ziglang", "cc", "-mcpu=baseline", "-shared", "-fPIC"]
+    compiler += ["-O2", "-s"]  # for a debug build, zig takes long to compile its own libraries
     source = tmp_path / "without_locks.c"
     source.write_text(WITHOUT_LOCKS)
     subprocess.run([*compiler, f"-DREFUSAL={refusal}", "-o", library, source], check=True)

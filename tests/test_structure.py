@@ -241,6 +241,18 @@ def test_the_master_loops_over_modules_and_namespaces_only_as_copies() -> None:
     assert wrong == []
 
 
+def test_syntax_trees_are_built_undisturbed() -> None:
+    """Another thread may parse meanwhile: see pymw_packager/parsing.py."""
+    direct_call = re.compile(r"\bast\.(parse|literal_eval)\(")
+    callers = [
+        module
+        for module, path in MODULES.items()
+        if module.startswith(("pymw.", "pymw_packager.", "pymw_server."))
+        if direct_call.search(path.read_text(encoding="utf-8"))
+    ]
+    assert callers == ["pymw_packager.interpreters.compact"]  # a script with one thread
+
+
 @pytest.mark.slow
 def test_functions_fit_a_screen() -> None:
     too_long = [

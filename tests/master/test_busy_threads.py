@@ -1,4 +1,4 @@
-"""Calls are right, whatever another thread imports or defines while PyMW reads the program."""
+"""Calls are right, whatever another thread imports, defines or parses while PyMW reads the program."""
 
 import subprocess
 import sys
@@ -72,6 +72,28 @@ finally:
     may_end.set()
     thread.join()
 """
+PARSING = """
+import ast, gc, sys
+import model, pymw
+
+def parse_too(*_):  # as another thread may, when a collection lets it run
+    ast.parse("1")
+
+class Scale:
+    factor = 2
+
+def scaled(name):
+    with open(model.TABLE) as file:
+        return Scale.factor * int(file.read())
+
+gc.callbacks.append(parse_too)
+gc.set_threshold(50)
+options = {"portable": True, "dep_funcs": [Scale]} if sys.argv[1] == "source" else {}
+with pymw.Master("generic", max_workers=1, files=True, **options) as master:
+    assert master.submit(scaled, "model.TABLE").result() == 42
+    assert list(master.map(scaled, ["model.TABLE"])) == [42]
+assert gc.isenabled()
+"""
 LOOP = """
 import sys
 from pymw.programs.settings import program_text
@@ -108,6 +130,15 @@ def test_a_call_is_right_while_another_thread_changes_the_process(interface, tmp
 @pytest.mark.parametrize(("library", "interface"), [("numpy", "multicore"), ("pandas", "generic")])
 def test_a_call_is_right_while_another_thread_has_half_imported_a_library(library, interface, tmp_path):
     assert run(IMPORTING, tmp_path, library, interface) == (0, "")
+
+
+@pytest.mark.parametrize("form", ["pickle", "source"])
+def test_a_call_is_right_while_other_code_parses(form, tmp_path):
+    (tmp_path / "model.py").write_text("TABLE = 'table.txt'\n" * 100)
+    (tmp_path / "table.txt").write_text("21")
+    status, printed = run(PARSING, tmp_path, form)
+    assert status == 0, printed
+    assert "SystemError" not in printed
 
 
 def test_the_main_program_has_a_line_at_each_instruction(tmp_path):

@@ -26,6 +26,7 @@ from typing import Any
 
 from pymw_worker.formats import bundle
 
+from pymw.programs import syntax
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.graph.names import names_of
 from pymw.programs.own_modules.module_origin import is_own, top_of
@@ -301,7 +302,7 @@ def looks_like_path(string: str) -> bool:
 def _literals(source: bytes, with_functions: bool) -> Iterator[str]:
     """Yield the string literals that importing a module uses; `with_functions`, those in functions too."""
     try:
-        pending: list[ast.AST] = [ast.parse(source)]
+        pending: list[ast.AST] = [syntax.parse(source)]
     except (SyntaxError, ValueError):  # it is for another version of Python
         return
     while pending:

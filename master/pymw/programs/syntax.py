@@ -1,41 +1,15 @@
-"""Parses Python source, one thread at a time.
-
-Some releases of CPython 3.11 and 3.12 count the depth of the tree in a variable that all threads share, and
-raise SystemError if two parse at once (CPython issue 106905). The dispatcher's thread parses, too. The lock
-cannot cover the program's own threads: if they parse while it submits, it needs a newer Python.
-"""
+"""Parses Python source, and walks its trees."""
 
 from __future__ import annotations
 
 import ast
-import os
-import threading
 
-
-class _Parser:
-    """Owns the lock, and replaces it in a fork: the thread that held it does not exist there."""
-
-    def __init__(self) -> None:
-        self.lock = threading.RLock()
-        if hasattr(os, "register_at_fork"):
-            os.register_at_fork(after_in_child=self._replace_lock)
-
-    def _replace_lock(self) -> None:
-        self.lock = threading.RLock()
-
-
-_parser = _Parser()
-
-
-def lock() -> threading.RLock:
-    """Return the lock to hold while a library parses."""
-    return _parser.lock
+from pymw_packager.parsing import undisturbed
 
 
 def parse(source: str | bytes) -> ast.Module:
     """Return the tree of a module's text. Raises as `ast.parse`."""
-    with lock():
-        return ast.parse(source)
+    return undisturbed(ast.parse, source)
 
 
 def parse_or_empty(source: str | bytes) -> ast.Module:

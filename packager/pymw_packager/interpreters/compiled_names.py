@@ -10,6 +10,8 @@ import re
 import warnings
 from collections.abc import Iterable, Iterator, Mapping
 
+from pymw_packager.parsing import undisturbed
+
 FOR_WINDOWS = re.compile(r"^nt|win32|windows")
 
 
@@ -29,7 +31,7 @@ def missing(modules: Mapping[str, bytes], binaries: Iterable[bytes]) -> Iterator
             continue
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # newer Pythons have more to say about old sources
-            tree = ast.parse(source)
+            tree = undisturbed(ast.parse, source)
         # Elsewhere a name such as `parser` is a variable.
         imported = {alias.name for node in tree.body if isinstance(node, ast.Import) for alias in node.names}
         for module, name in _taken(tree, imported):

@@ -16,6 +16,7 @@ from pymw_platforms import Platform
 
 from pymw_packager.files import read_text, sha256_of, straight_quotes
 from pymw_packager.interpreters import wheel_files
+from pymw_packager.parsing import undisturbed
 
 SYSTEMS = {
     "windows": {"os_name": "nt", "sys_platform": "win32", "platform_system": "Windows"},
@@ -113,7 +114,7 @@ class Selection:
     def _applicable(self, text: str, options: str, is_requested: bool) -> str:
         """Return a requirement without its marker; "" if the marker excludes the platform."""
         try:
-            requirement = Requirement(text)
+            requirement = undisturbed(Requirement, text)
         except InvalidRequirement:
             return self._in_place(text, options, is_requested)
         if ARCHIVE.search(text) and Path(text).is_file():  # as in pip
@@ -141,7 +142,7 @@ class Selection:
         """Return a requirement that is a path or URL; pip reports what is wrong with any other text."""
         place, *condition = MARKER.split(text, maxsplit=1)
         try:
-            if condition and not Marker(condition[0]).evaluate(self._environment):
+            if condition and not undisturbed(Marker, condition[0]).evaluate(self._environment):
                 return ""
         except InvalidMarker:
             self.unread.append(text)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pymw_packager.errors import UsageError
 from pymw_packager.interpreters import contents
+from pymw_packager.parsing import undisturbed
 
 TESTS = "tests"
 # Finds every import statement with that word, and little else. Parsing all files with the word takes seconds.
@@ -114,7 +115,7 @@ def _imported(file: Path, folder: Path, nodes: Callable[[ast.Module], Iterable[a
     """Yield the modules that some nodes of a package's file import, and names that may be modules."""
     package = file.relative_to(folder).parent.parts
     with contextlib.suppress(SyntaxError, ValueError):  # for another version of Python: it can't be imported
-        for node in nodes(ast.parse(file.read_bytes())):
+        for node in nodes(undisturbed(ast.parse, file.read_bytes())):
             if isinstance(node, ast.Import):
                 yield from (alias.name for alias in node.names)
             elif isinstance(node, ast.ImportFrom):

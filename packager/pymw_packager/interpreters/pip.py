@@ -22,6 +22,7 @@ from pymw_packager import downloads, subprocesses
 from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
+from pymw_packager.parsing import undisturbed
 from pymw_packager.temporary_folder import work_folder
 
 # Options that we set ourselves, or that make no sense for the folder of another computer.
@@ -184,7 +185,7 @@ def settings() -> dict[str, str]:
     listed = _listed(frozenset(_others().items()))
     options = [(match["section"], match["name"], match["value"]) for match in SETTING.finditer(listed)]
     return {
-        "PIP_" + name.upper().replace("-", "_"): ast.literal_eval(value)
+        "PIP_" + name.upper().replace("-", "_"): undisturbed(ast.literal_eval, value)
         for chosen_section in ("global", "install", ENVIRONMENT)
         for section, name, value in options
         if section == chosen_section and name.lower().replace("_", "-") not in OURS

@@ -21,6 +21,7 @@ from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, FormatError, NoWheelError
 from pymw_packager.interpreters import installation, library, markers, pip, wheel_tags
 from pymw_packager.interpreters.runtime import Prefix, minor_of
+from pymw_packager.parsing import undisturbed
 
 # Each round requests what the packages of the last one need only on the target platform; two are rare.
 # Without resolving, a round adds one level of dependencies.
@@ -229,7 +230,7 @@ class _Order:
         lines = [
             line
             for line in (*selection.lines, *self._dependencies)
-            if canonicalize_name(Requirement(line.partition(" -")[0]).name) == name
+            if canonicalize_name(undisturbed(Requirement, line.partition(" -")[0]).name) == name
         ]
         is_allowed = self._may_build is None or name in self._may_build
         if not lines or name in self._built or not is_allowed:

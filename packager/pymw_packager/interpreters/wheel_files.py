@@ -19,6 +19,7 @@ from packaging.utils import canonicalize_name
 
 from pymw_packager.errors import FormatError
 from pymw_packager.names import PYMW
+from pymw_packager.parsing import undisturbed
 
 # Files outside site-packages have these prefixes in our lists, whatever the package's name is.
 DATA, SCRIPTS = ".data/data/", ".data/scripts/"
@@ -71,7 +72,7 @@ def parsed(dependencies: Iterable[str]) -> list[Requirement]:
     requirements = []
     for text in dependencies:
         try:
-            requirement = Requirement(text)
+            requirement = undisturbed(Requirement, text)
         except InvalidRequirement:  # in old packages
             continue
         if canonicalize_name(requirement.name) != PYMW:

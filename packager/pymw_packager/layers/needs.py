@@ -18,6 +18,7 @@ from pymw_packager.layers.conda import records
 from pymw_packager.layers.distributions import Distribution
 from pymw_packager.layers.wanted import Request, Wanted
 from pymw_packager.names import PYMW
+from pymw_packager.parsing import undisturbed
 
 Installed = Mapping[str, Distribution]
 
@@ -114,7 +115,7 @@ def _parsed(text: str) -> Requirement:
     if text.lower().endswith(_FILE_SUFFIXES) and (Path(text).is_file() or text.lower().endswith(".txt")):
         raise UsageError(f"packages holds the file {text}: write environment={text!r} instead.")
     try:
-        return Requirement(text)
+        return undisturbed(Requirement, text)
     except InvalidRequirement as error:
         raise UsageError(
             f'packages holds {text!r}: write a name such as "netCDF4" or "numba==0.61".'

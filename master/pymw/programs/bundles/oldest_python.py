@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 import vermin
+from pymw_packager.parsing import undisturbed
 
 from pymw.programs import syntax
 
@@ -66,8 +67,7 @@ def _range_from(version: Version) -> str:
 
 
 def _ask_vermin(source: str) -> _Minimum:
-    with syntax.lock():
-        return _Minimum(*vermin.detect(source))
+    return _Minimum(*undisturbed(vermin.detect, source))
 
 
 def _oldest(source: str, is_adapted: bool) -> Version:

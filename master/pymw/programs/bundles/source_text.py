@@ -23,6 +23,8 @@ from functools import lru_cache
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
+from pymw_packager.parsing import undisturbed
+
 from pymw.errors import FunctionError
 from pymw.programs import syntax
 from pymw.programs.graph.names import names_of
@@ -89,7 +91,8 @@ def _text_of(definition: Any) -> str:
         variable = definition.__code__.co_freevars[0]
         raise FunctionError(f"{name} uses {variable} of the function around it: make it an argument")
     try:
-        return textwrap.dedent(inspect.getsource(definition))
+        # To find a class, inspect parses its whole module.
+        return textwrap.dedent(undisturbed(inspect.getsource, definition))
     except (OSError, TypeError) as error:
         raise FunctionError(f"the source of {name} cannot be found: {error}") from error
 

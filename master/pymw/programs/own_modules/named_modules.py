@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterable, Set
 from pathlib import Path
 
-from pymw.programs import config_files
+from pymw.programs import config_files, syntax
 from pymw.programs.own_modules import module_files, module_origin
 from pymw.programs.own_modules.module_origin import Owner
 
@@ -76,7 +76,7 @@ def _module_of(name: str) -> str:
 def _defines(source: bytes, name: str) -> bool:
     """Return whether a module's text may give a value to a name. `import csv` does not count."""
     try:
-        tree = ast.parse(source)
+        tree = syntax.parse(source)
     except (SyntaxError, ValueError):
         return False
     for node in ast.walk(tree):

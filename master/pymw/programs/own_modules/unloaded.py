@@ -78,8 +78,7 @@ def source_of(name: str) -> Source | None:
 def _compiled(text: bytes, path: str, package: str) -> Source | None:
     tree = syntax.parse_or_empty(text)
     try:
-        with syntax.lock():
-            code = compile(tree, path, "exec", dont_inherit=True)
+        code = compile(tree, path, "exec", dont_inherit=True)
     except (SyntaxError, ValueError, RecursionError):
         return None
     bindings = source_imports.bindings(ast.walk(tree), package)

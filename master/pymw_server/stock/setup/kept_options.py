@@ -20,6 +20,7 @@ from pymw.terminal import typed
 from pymw_packager import earlier_builds, launcher_config
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import version_text
+from pymw_packager.parsing import undisturbed
 from pymw_packager.user_path import user_path
 
 from pymw_server.stock.home import ServerHome
@@ -144,7 +145,7 @@ def _name_of(package: str) -> str:
     if package.endswith(".whl") and "@" not in package:
         return canonicalize_name(Path(package).name.partition("-")[0])
     try:
-        return canonicalize_name(Requirement(package).name)
+        return canonicalize_name(undisturbed(Requirement, package).name)
     except InvalidRequirement:
         return package
 

@@ -14,13 +14,14 @@ from packaging.utils import canonicalize_name
 
 from pymw_packager.errors import FormatError
 from pymw_packager.layers import distributions
+from pymw_packager.parsing import undisturbed
 
 
 def require_installed(line: str, index: str, file: Path) -> None:
     """Raise FormatError unless the program has a package that satisfies a requirement from this index."""
     if index.lower() in ("", "pypi"):
         return
-    requirement = Requirement(line)
+    requirement = undisturbed(Requirement, line)
     installed = distributions.installed().get(canonicalize_name(requirement.name))
     if not distributions.is_satisfied(requirement, installed):
         raise FormatError(

@@ -12,6 +12,7 @@ from packaging.version import Version
 
 from pymw_packager.errors import FormatError
 from pymw_packager.layers.stated import graph, known_keys, one_index
+from pymw_packager.parsing import undisturbed
 
 _CONSTRAINT = re.compile(r"(\^|~=|~|[<>!=]=?)?\s*([\w.*+!-]+)")
 _EXTRA = re.compile(r"""extra\s*==\s*["'][^"']*["']""")
@@ -40,7 +41,7 @@ def with_sources(lines: Iterable[str], poetry: Mapping[str, Any], file: Path) ->
     entries = {canonicalize_name(name): entry for name, entry in _main_dependencies(poetry).items()}
     for line in lines:
         try:
-            requirement = Requirement(line)
+            requirement = undisturbed(Requirement, line)
         except InvalidRequirement:  # an option, or an error that pip reports
             yield line
             continue

@@ -16,6 +16,7 @@ from pymw_packager.interpreters import markers
 from pymw_packager.layers import store
 from pymw_packager.layers.conda.request import CondaRequest
 from pymw_packager.layers.resolving import Order
+from pymw_packager.parsing import undisturbed
 
 _LATEST_PATCH = 40
 
@@ -137,7 +138,7 @@ class Asked:
         return Order([*self._arguments, *more], meaning, named)
 
     def _is_stated_wheel(self, text: str) -> bool:
-        requirement = Requirement(text)
+        requirement = undisturbed(Requirement, text)
         return canonicalize_name(requirement.name) in self._fixed and not (
             requirement.url or requirement.specifier
         )

@@ -12,8 +12,7 @@ from lmfit import lineshapes
 from lmfit.minimizer import MinimizerResult, reduce_chisquare
 from lmfit.model import Model
 from lmfit.parameter import SCIPY_FUNCTIONS, Parameter, Parameters
-
-from pymw.programs import syntax
+from pymw_packager.parsing import undisturbed
 
 _LONGEST = 1000  # characters of an expression
 _LARGEST = 1000  # whole number in one: powers of larger ones can take forever
@@ -32,8 +31,7 @@ _NUMBERS = (bool, int, float, complex, numpy.number)
 def _is_arithmetic(text: Any) -> bool:
     if type(text) is not str or len(text) > _LONGEST:
         return False
-    with syntax.lock():
-        tree = ast.parse(text.strip(), mode="eval")
+    tree = undisturbed(ast.parse, text.strip(), mode="eval")
     for node in ast.walk(tree):
         if isinstance(node, ast.Call):
             good = isinstance(node.func, ast.Name) and node.func.id in _FUNCTIONS and not node.keywords
@@ -74,8 +72,8 @@ def _parameters(made: Any, state: Any) -> None:
         parameter._expr_eval = made._asteval
         symbols[parameter.name] = parameter._val
         if parameter._expr_ast is None:
-            with syntax.lock():  # this parses it, and so finds the parameters that must be updated before it
-                parameter.expr = parameter._expr
+            # This parses it, and so finds the parameters that must be updated before it.
+            undisturbed(setattr, parameter, "expr", parameter._expr)
 
 
 DATA = {"lmfit.parameter.Parameters"}

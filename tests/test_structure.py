@@ -154,6 +154,16 @@ def written_imports(module: str) -> list[str]:
     return names
 
 
+def modules_with(pattern: re.Pattern[str]) -> list[str]:
+    """The modules that may run in a user's program, and whose text has a pattern."""
+    return [
+        module
+        for module, path in MODULES.items()
+        if module.startswith(("pymw.", "pymw_packager.", "pymw_server."))
+        if pattern.search(path.read_text(encoding="utf-8"))
+    ]
+
+
 @pytest.mark.parametrize("package", PACKAGES)
 def test_a_package_imports_only_those_below_it(package: str) -> None:
     allowed = PACKAGES[package][1] | {package}
@@ -241,16 +251,19 @@ def test_the_master_loops_over_modules_and_namespaces_only_as_copies() -> None:
     assert wrong == []
 
 
+def test_environment_variables_are_copied_in_the_safe_way() -> None:
+    """Another thread may remove one meanwhile: see pymw_packager/process_environment.py."""
+    plain_copy = re.compile(r"os\.environ\.(copy|items|values)\(|(\*\*|dict\()os\.environ\b")
+    assert sorted(modules_with(plain_copy)) == [
+        "pymw.interfaces.pool.surroundings",  # a pool's child, between calls
+        "pymw_packager.wasi.numpy.prepared",  # for `make programs`
+    ]
+
+
 def test_syntax_trees_are_built_undisturbed() -> None:
     """Another thread may parse meanwhile: see pymw_packager/parsing.py."""
     direct_call = re.compile(r"\bast\.(parse|literal_eval)\(")
-    callers = [
-        module
-        for module, path in MODULES.items()
-        if module.startswith(("pymw.", "pymw_packager.", "pymw_server."))
-        if direct_call.search(path.read_text(encoding="utf-8"))
-    ]
-    assert callers == ["pymw_packager.interpreters.compact"]  # a script with one thread
+    assert modules_with(direct_call) == ["pymw_packager.interpreters.compact"]  # a script with one thread
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from contextlib import closing, suppress
 from functools import cache
 from pathlib import Path
 
-from pymw_packager import subprocesses
+from pymw_packager import process_environment, subprocesses
 from pymw_packager.client_folder import PASSWORD_FILE
 from pymw_packager.errors import MissingToolError, PackagerError
 
@@ -139,7 +139,7 @@ class ClientProcess:
 
     def _without_containers(self) -> dict[str, str]:
         """Return the client's environment, in whose PATH the HIDDEN_PROGRAMS fail. Raises OSError."""
-        environment = dict(os.environ if self._environment is None else self._environment)
+        environment = process_environment.copy() if self._environment is None else dict(self._environment)
         false = shutil.which("false") or shutil.which("false", path=os.defpath)
         if os.name != "posix" or false is None:
             return environment

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from pymw_packager import cache, subprocesses
+from pymw_packager import cache, process_environment, subprocesses
 from pymw_packager.debian import apt, deb_file
 from pymw_packager.errors import FetchError, MissingToolError, PackagerError
 from pymw_packager.files import error_context
@@ -116,7 +116,9 @@ def _variables(programs: Sequence[Path], libraries: Sequence[Path]) -> Environme
 
     Tasks must not get the user's tokens, Pythons and proxies.
     """
-    variables = {name: value for name, value in os.environ.items() if _INHERITED.fullmatch(name)}
+    variables = {
+        name: value for name, value in process_environment.copy().items() if _INHERITED.fullmatch(name)
+    }
     system = [f"{os.environ.get('SYSTEMROOT')}/System32"] if sys.platform == "win32" else _SYSTEM_PATH
     variables["PATH"] = os.pathsep.join(dict.fromkeys([*map(str, programs), *system]))
     if libraries:

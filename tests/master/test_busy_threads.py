@@ -94,6 +94,17 @@ with pymw.Master("generic", max_workers=1, files=True, **options) as master:
     assert list(master.map(scaled, ["model.TABLE"])) == [42]
 assert gc.isenabled()
 """
+PIP_SETTINGS = """
+import sys
+from pymw_packager.interpreters import pip
+
+sys.path.append(sys.argv[1])
+import busy_thread
+
+expected = pip.settings()
+with busy_thread.changing(busy_thread.environment()):
+    assert pip.settings() == expected
+"""
 LOOP = """
 import sys
 from pymw.programs.settings import program_text
@@ -139,6 +150,10 @@ def test_a_call_is_right_while_other_code_parses(form, tmp_path):
     status, printed = run(PARSING, tmp_path, form)
     assert status == 0, printed
     assert "SystemError" not in printed
+
+
+def test_the_settings_of_pip_are_read_while_another_thread_removes_variables(tmp_path):
+    assert run(PIP_SETTINGS, tmp_path, Path(__file__).parent) == (0, "")
 
 
 def test_the_main_program_has_a_line_at_each_instruction(tmp_path):

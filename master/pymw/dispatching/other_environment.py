@@ -12,11 +12,12 @@ import secrets
 import shutil
 from pathlib import Path
 
+from pymw_packager import process_environment
 from pymw_worker.formats import missing_list, program_environment
 
 from pymw.interfaces.base import Task
 from pymw.programs.settings import whole_process
-from pymw.system import doubts, files, shared_tables
+from pymw.system import doubts, files
 from pymw.tasks.ending import Ending
 from pymw.terminal import visible
 
@@ -38,7 +39,7 @@ _REMEDY = "submit the jobs from the program's environment, and use one project f
 def describe(directory: Path) -> None:
     """Write the program's environment into the private directory of its checkpoints. Raises OSError."""
     salt = secrets.token_hex(16)
-    variables = shared_tables.environment()
+    variables = process_environment.copy()
     compared = {name: value for name, value in variables.items() if not _NOT_COMPARED.fullmatch(name)}
     description = program_environment.Description(
         path=os.pathsep.join(map(os.path.abspath, os.get_exec_path())),

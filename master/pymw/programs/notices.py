@@ -20,7 +20,9 @@ from functools import cached_property
 from types import CodeType
 from typing import Any
 
-from pymw.system import current_folder, doubts, shared_tables
+from pymw_packager import process_environment
+
+from pymw.system import current_folder, doubts
 
 _WORD = re.compile(r"[A-Z]+(?![a-z])|[A-Z]?[a-z]+")
 _SECRET_WORD = re.compile(
@@ -35,7 +37,7 @@ class _Environment:
     """The environment variables that a master's local workers have started with."""
 
     def __init__(self) -> None:
-        self._at_start = shared_tables.environment()
+        self._at_start = process_environment.copy()
         self._ever_changed: set[str] = set()  # a worker may still have an earlier value of these
 
     def changed_names(self, now: Mapping[str, str]) -> list[str]:
@@ -189,7 +191,7 @@ def _strings_in(content: Any) -> list[str | bytes]:
 
 def recognizable(secrets: Iterable[str | bytes]) -> set[bytes]:
     """Return what to look for in pickles: these secrets and those in the environment, except short ones."""
-    in_environment = [value for name, value in shared_tables.environment().items() if names_secret(name)]
+    in_environment = [value for name, value in process_environment.copy().items() if names_secret(name)]
     return {
         os.fsencode(secret) for secret in (*secrets, *in_environment) if len(secret) >= _MIN_SECRET_LENGTH
     }

@@ -15,6 +15,7 @@ from enum import IntEnum
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from pymw_packager import process_environment
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
 
@@ -30,7 +31,7 @@ from pymw.programs.graph.program import without_partials
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import UserFunction, shown_name
 from pymw.spot_checks.process import BATCH, CHUNK, SINGLE
-from pymw.system import current_folder, shared_tables
+from pymw.system import current_folder
 from pymw.tasks import log_facts, shared_disk
 from pymw.tasks.ending import Ending
 
@@ -187,7 +188,7 @@ class Sampler:
         directory = current_folder.read()
         if directory is not None and (directory, sys.path, variables) != self._last_seen:
             self._last_seen = directory, list(sys.path), dict(variables)
-            environment = shared_tables.environment()
+            environment = process_environment.copy()
             self._history.append(Surroundings(task.submitted, shared_disk.of_program(""), environment))
 
     def _identity(self, work: UserFunction) -> tuple[Function, str]:

@@ -3,12 +3,12 @@
 The program's threads import modules and define globals, and so do PyMW's own, for example to read a value.
 A loop over such a table would raise RuntimeError, so it gets the table's `copy()`, which no thread can
 interrupt. `list(table.items())` is not safe: each new tuple may start the garbage collector, and with it
-another thread. This module is for the cases in which `copy()` does not serve.
+another thread. This module is for the cases in which `copy()` does not serve. For environment variables,
+there is pymw_packager/process_environment.py.
 """
 
 from __future__ import annotations
 
-import os
 import sys
 from typing import Any, NamedTuple
 
@@ -45,9 +45,3 @@ def _is_unfinished(module: object) -> bool:
     except AttributeError:
         return False
     return bool(getattr(spec, "_initializing", False))
-
-
-def environment() -> dict[str, str]:
-    """Return the environment variables. Their own `copy` raises KeyError if one is removed meanwhile."""
-    variables = {name: os.environ.get(name) for name in os.environ}
-    return {name: value for name, value in variables.items() if value is not None}

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from pymw.boinc.protocol.templates import escape_command_line
 from pymw.errors import ProjectError
+from pymw_packager import process_environment
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.names import APP
 
@@ -49,7 +50,7 @@ def run(
     """
     path = project / "bin" / program
     environment = {
-        **os.environ,
+        **process_environment.copy(),
         "PATH": f"{project / 'bin'}{os.pathsep}{os.environ.get('PATH', os.defpath)}",
         "BOINC_PROJECT_DIR": str(project),  # it takes precedence over the current folder
     }

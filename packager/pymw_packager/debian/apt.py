@@ -12,7 +12,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from pymw_packager import cache, downloads, subprocesses
+from pymw_packager import cache, downloads, process_environment, subprocesses
 from pymw_packager.debian import named_mirror
 from pymw_packager.debian.source import Package, Source, fields_of, is_fresh
 from pymw_packager.errors import FetchError, InterpreterError, NetworkError, NotOfferedError, PackagerError
@@ -66,7 +66,7 @@ def download_file(url: str, file: Path, largest: int) -> None:
 
 
 def _run_online(command: Sequence[str], problem: str, folder: str | None = None, remedy: str = "") -> None:
-    english = {**os.environ, "LC_ALL": "C"}
+    english = {**process_environment.copy(), "LC_ALL": "C"}
     try:
         subprocesses.run(command, FetchError, problem, remedy=remedy, environment=english, folder=folder)
     except FetchError as error:
@@ -136,7 +136,7 @@ class Apt(Source):
                 InterpreterError,
                 f"apt cannot read its indexes in {self._state}",
                 remedy="; remove that directory",
-                environment={**os.environ, "LC_ALL": "C"},  # for the words below
+                environment={**process_environment.copy(), "LC_ALL": "C"},  # for the words below
             )
         except InterpreterError as error:
             if "No packages found" in str(error):

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from pymw_platforms import Platform
 
-from pymw_packager import subprocesses, tools
+from pymw_packager import process_environment, subprocesses, tools
 from pymw_packager.errors import InterpreterError
 from pymw_packager.interpreters import contents, library, requirements, runtime
 
@@ -86,7 +86,7 @@ def _freeze(work: Path, platform: Platform, pyinstaller: Path) -> Path:
         InterpreterError,
         "PyInstaller could not freeze the running Python",
         remedy="; if this Python is newer than PyMW, run `pip install --upgrade pyinstaller`",
-        environment={**os.environ, "PYTHONPATH": str(pyinstaller)},
+        environment={**process_environment.copy(), "PYTHONPATH": str(pyinstaller)},
         folder=work,  # the user's may have a `random.py`
     )
     return work / "dist" / "python"

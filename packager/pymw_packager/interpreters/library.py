@@ -24,7 +24,7 @@ else:
 
 import pymw_platforms
 
-from pymw_packager import cache, subprocesses
+from pymw_packager import cache, process_environment, subprocesses
 from pymw_packager.errors import InterpreterError
 from pymw_packager.files import raise_error
 from pymw_packager.interpreters import compact, contents, runtime
@@ -221,7 +221,9 @@ def _run(python: str, *jobs: Sequence[str]) -> None:
     """Run a compiler for each list of arguments, side by side. Their results depend only on their input."""
     # Up to Python 3.10, sets are written in the order of their strings' hashes. -I would ignore the seed; in
     # its place, an empty folder keeps the user's modules out of sys.path.
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
+    environment = {
+        name: value for name, value in process_environment.copy().items() if not name.startswith("PYTHON")
+    }
     with tempfile.TemporaryDirectory(prefix="pymw-library-") as empty:
         subprocesses.run_side_by_side(
             [[python, "-X", "no_debug_ranges", "-S", *arguments] for arguments in jobs],

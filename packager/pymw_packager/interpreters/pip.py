@@ -18,7 +18,7 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from pymw_packager import downloads, subprocesses
+from pymw_packager import downloads, process_environment, subprocesses
 from pymw_packager.downloads import without_passwords
 from pymw_packager.errors import FetchError, MissingToolError, NoWheelError
 from pymw_packager.files import error_context
@@ -166,7 +166,11 @@ def _explained(error: FetchError, text: str) -> FetchError:
 
 def _others() -> dict[str, str]:
     """Return this process's environment without the variables that change what pip installs, or where."""
-    return {name: value for name, value in os.environ.items() if _option(name) not in OURS - {"config-file"}}
+    return {
+        name: value
+        for name, value in process_environment.copy().items()
+        if _option(name) not in OURS - {"config-file"}
+    }
 
 
 def _option(variable: str) -> str:
@@ -195,7 +199,7 @@ def settings() -> dict[str, str]:
 @functools.cache
 def default_index() -> str:
     """Return the URL of the index that pip uses if no setting names one. Raises as `settings`."""
-    environment = {name: value for name, value in os.environ.items() if not _option(name)}
+    environment = {name: value for name, value in process_environment.copy().items() if not _option(name)}
     environment |= {"PIP_CONFIG_FILE": os.devnull, "COLUMNS": "1000", "NO_COLOR": "1"}
     problem = "pip does not name its index; set the variable PIP_INDEX_URL"
     text = subprocesses.run([*_pip(), "install", "--help"], FetchError, problem, environment=environment)

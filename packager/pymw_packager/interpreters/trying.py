@@ -2,7 +2,6 @@
 
 import errno
 import json
-import os
 import pkgutil
 import platform as host
 import re
@@ -16,7 +15,7 @@ from packaging.utils import canonicalize_name
 from pymw_platforms import Platform
 from pymw_platforms.platform import SYSTEMS
 
-from pymw_packager import subprocesses
+from pymw_packager import process_environment, subprocesses
 from pymw_packager.errors import InterpreterError
 from pymw_packager.executables.missing_libraries import PACKAGES
 from pymw_packager.interpreters.runtime import Runtime
@@ -146,7 +145,9 @@ def _failures(runtime: Runtime, modules: dict[str, list[str]]) -> dict[str, str]
     with tempfile.TemporaryDirectory(prefix="pymw-imports-") as work:
         Path(work, "modules").write_text(json.dumps(modules), encoding="utf-8")
         inherited = {
-            name: value for name, value in os.environ.items() if not name.startswith(("LD_", "DYLD_"))
+            name: value
+            for name, value in process_environment.copy().items()
+            if not name.startswith(("LD_", "DYLD_"))
         }
         try:
             subprocesses.run(

@@ -9,7 +9,6 @@ versions prove nothing here. Only equal files do.
 from __future__ import annotations
 
 import hashlib
-import os
 import zipfile
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -21,7 +20,7 @@ from typing import TYPE_CHECKING
 from packaging.tags import Tag
 from packaging.version import Version
 
-from pymw_packager import cache
+from pymw_packager import cache, process_environment
 from pymw_packager.errors import NoWheelError
 from pymw_packager.interpreters import wheel_files, wheel_tags
 from pymw_packager.layers import store, workshop
@@ -220,7 +219,7 @@ class Releases:
 
 def pip_variables() -> str:
     """Return the variables that configure pip, for keys: with another index, a name may mean other files."""
-    return ascii(sorted(item for item in os.environ.items() if item[0].startswith("PIP_")))
+    return ascii(sorted(item for item in process_environment.copy().items() if item[0].startswith("PIP_")))
 
 
 def _remembered(

@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from pymw_packager import process_environment
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.errors import PackagerError
 
@@ -41,7 +42,7 @@ class Runner:
 
     emulator: str = ""
     prefix: Sequence[str] = ()
-    environment: Mapping[str, str] = field(default_factory=lambda: dict(os.environ))
+    environment: Mapping[str, str] = field(default_factory=process_environment.copy)
 
     def run(self, command: Sequence[str | Path], folder: Path) -> Finished:
         """Run a command in a folder. One that does not start, or does not end, has failed."""

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from pymw_packager import process_environment
 from pymw_packager.temporary_folder import work_folder
 from pymw_packager.try_out.process import CannotRunError, Runner, last_line
 
@@ -37,7 +38,11 @@ def windows(wine: str) -> Iterator[Runner]:
     """Create a Windows; afterwards end all its processes, and remove it. Raises CannotRunError."""
     server = _server_of(wine)
     with work_folder() as folder:
-        environment = {name: value for name, value in os.environ.items() if name not in _UNWANTED_VARIABLES}
+        environment = {
+            name: value
+            for name, value in process_environment.copy().items()
+            if name not in _UNWANTED_VARIABLES
+        }
         environment |= variables(str(folder / "prefix"))
         environment["WINEDLLOVERRIDES"] += ";winedbg.exe="  # after a crash, it would wait for the user
         # Wine links the user's folders into the prefix, and writes caches.

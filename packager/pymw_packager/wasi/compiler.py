@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from pymw_packager import cache, subprocesses
+from pymw_packager import cache, process_environment, subprocesses
 from pymw_packager.errors import PackagerError
 from pymw_packager.progress import Progress
 from pymw_packager.zig import zig_cache, zig_program, zig_version
@@ -114,7 +114,7 @@ def _zig(arguments: Sequence[str], problem: str, folder: Path | None = None) -> 
             [zig_program(), *arguments],
             PackagerError,
             problem,
-            environment={**os.environ, **caches},
+            environment={**process_environment.copy(), **caches},
             folder=folder,
             seconds=SECONDS,
         )

@@ -14,6 +14,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from pymw_packager import process_environment
 from pymw_packager.user_path import user_path
 
 from pymw.errors import InterfaceError
@@ -30,7 +31,6 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.large_data.stored_data import Store
 from pymw.programs.notices import Workers
 from pymw.programs.user_function import PackedCall, UserFunction
-from pymw.system import shared_tables
 from pymw.tasks import checks, ending
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.ending import Ending
@@ -361,7 +361,7 @@ def _environment(workers: int, seed: str | None) -> dict[str, str]:
     threads = str(max(1, cores.usable() // workers))
     # Each process starting a thread a core would be slower than one thread each.
     pools = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
-    variables = {**dict.fromkeys(pools, threads), **shared_tables.environment()}
+    variables = {**dict.fromkeys(pools, threads), **process_environment.copy()}
     if sys.flags.ignore_environment:
         variables = {name: value for name, value in variables.items() if not name.startswith("PYTHON")}
     return {**variables, "PYTHONHASHSEED": seed or hash_seed.of_program()}

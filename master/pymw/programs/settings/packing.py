@@ -14,6 +14,7 @@ import re
 import sys
 from typing import Any
 
+from pymw_packager import process_environment
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.kinds import MISSING
 from pymw_worker.task_process.library_settings.place import Place
@@ -29,7 +30,6 @@ from pymw.programs.pickles import pickling
 from pymw.programs.settings import forked, in_libraries, statements, values, whole_process
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
-from pymw.system import shared_tables
 
 _READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
 _SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
@@ -232,7 +232,7 @@ def _warn_of_environment(workers: Workers, snapshot: Snapshot) -> None:
     names = snapshot.code.names
     if names.isdisjoint(("environ", "getenv")):
         return
-    variables = shared_tables.environment()
+    variables = process_environment.copy()
     for name in sorted(names.intersection(variables)):
         if _SET_BY_WORKER.fullmatch(name):
             continue

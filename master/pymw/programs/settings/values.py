@@ -14,6 +14,7 @@ from collections.abc import Callable
 from types import BuiltinFunctionType, FunctionType
 from typing import Any
 
+from pymw_packager import process_environment
 from pymw_worker.task_process.library_settings import table
 from pymw_worker.task_process.library_settings.place import Place
 from pymw_worker.task_process.library_settings.watch import SettingWatch
@@ -132,7 +133,7 @@ def read(place: Place) -> Any:
     if place.kind == statements.KIND:
         return Repeated.at(place).function()
     if place == table.ENVIRONMENT:
-        return shared_tables.environment()
+        return process_environment.copy()
     try:
         value = table.read(place)
     except Exception as error:

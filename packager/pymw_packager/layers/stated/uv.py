@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pymw_packager import downloads, subprocesses, tools
+from pymw_packager import downloads, process_environment, subprocesses, tools
 from pymw_packager.downloader import on_disk
 from pymw_packager.errors import FormatError, NetworkError
 from pymw_packager.interpreters import markers, pip
@@ -49,7 +49,9 @@ def has_settings(content: Mapping[str, Any]) -> bool:
 
 def user_has_settings(files: Sequence[Mapping[str, Any]]) -> bool:
     """Return whether the contents of `user_files`, or environment variables, may change uv's choice."""
-    variables = [name for name, value in os.environ.items() if value and name.startswith("UV_")]
+    variables = [
+        name for name, value in process_environment.copy().items() if value and name.startswith("UV_")
+    ]
     keys = [key for content in files for key in _table(content)]
     return any(_CHOOSING.fullmatch(name.lower()) for name in (*variables, *keys))
 
@@ -166,7 +168,7 @@ def _run(arguments: Sequence[str], folder: Path, file: Path, defaults: Mapping[s
     """Return uv's output. Raises FormatError, or FetchError if an index does not answer."""
     command = [str(tools.program("uv")), *arguments, *_PLAIN, "--python", sys.executable]
     problem = f"uv cannot read {file}"
-    environment = {**defaults, **os.environ, "UV_NO_WRAP": "1"}
+    environment = {**defaults, **process_environment.copy(), "UV_NO_WRAP": "1"}
     done = subprocesses.finished(command, FormatError, problem, environment=environment, folder=folder)
     fault = downloads.network_error(done.stderr, downloads.FOR_PIP) if done.returncode else None
     if isinstance(fault, NetworkError):  # uv may have the answers from the user's own `uv lock`

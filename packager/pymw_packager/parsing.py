@@ -3,7 +3,11 @@
 CPython 3.11 before 3.11.8, which Debian 12 has, counts the depth of a syntax tree in a variable that all
 threads share. It raises SystemError if another parse begins while it builds a tree (CPython issue 106905).
 A lock cannot prevent that, because `numpy.load`, tracebacks and the program's own code parse without it.
-But only a garbage collection can run other code while a tree is built, so the collector pauses meanwhile.
+But only a garbage collection can run other code while a tree is built. So a parse that was disturbed is
+repeated while the collector pauses, and then it cannot be disturbed again.
+
+This does not protect the program's own parses, or those that a library makes while it is imported or
+unpickled. They need a newer Python.
 """
 
 import gc
@@ -11,6 +15,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
+from contextlib import suppress
 from typing import ParamSpec, TypeVar
 
 Arguments = ParamSpec("Arguments")
@@ -42,7 +47,22 @@ _pause = _Pause()
 def undisturbed(
     parse: Callable[Arguments, Value], *args: Arguments.args, **kwargs: Arguments.kwargs
 ) -> Value:
-    """Call a function that builds a syntax tree, such as `ast.parse`, or `Requirement` for its markers."""
+    """Call a function that builds a syntax tree, such as `ast.parse`, or `Requirement` for its markers.
+
+    The function may be called twice.
+    """
+    with suppress(SystemError):
+        return parse(*args, **kwargs)
+    return without_collections(parse, *args, **kwargs)
+
+
+def without_collections(
+    parse: Callable[Arguments, Value], *args: Arguments.args, **kwargs: Arguments.kwargs
+) -> Value:
+    """Call a function that builds a syntax tree, while the collector pauses.
+
+    Prefer `undisturbed`: a pause makes other threads wait, and its end undoes their `gc.disable()`.
+    """
     if not THREADS_SHARE_THE_DEPTH:
         return parse(*args, **kwargs)
     with _pause.lock:
@@ -53,5 +73,5 @@ def undisturbed(
             gc.disable()
             return parse(*args, **kwargs)
         finally:
+            _pause.has_begun = False  # first, because Ctrl-C may come after any call
             gc.enable()
-            _pause.has_begun = False

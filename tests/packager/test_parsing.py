@@ -12,7 +12,7 @@ from contextlib import contextmanager
 import pytest
 from pymw_packager import parsing
 from pymw_packager.interpreters import wheel_files
-from pymw_packager.parsing import undisturbed
+from pymw_packager.parsing import undisturbed, without_collections
 
 SOURCE = "x = [[1, 2]]\n" * 500
 
@@ -52,26 +52,30 @@ def test_a_marker_is_read_while_other_code_parses():
     assert list(map(str, requirements)) == dependencies
 
 
+def test_the_collector_is_left_alone_unless_a_parse_is_disturbed(affected_python):
+    assert undisturbed(gc.isenabled)
+
+
 def test_no_thread_ends_the_pause_of_another(affected_python):
     def collects_after(seconds):
         time.sleep(seconds)
         return gc.isenabled()
 
     with ThreadPoolExecutor(2) as threads:
-        assert not any(threads.map(undisturbed, [collects_after] * 2, [0.02, 0.05]))
+        assert not any(threads.map(without_collections, [collects_after] * 2, [0.02, 0.05]))
     assert gc.isenabled()
 
 
 def test_the_collector_runs_again_after_an_error(affected_python):
     with pytest.raises(SyntaxError):
-        undisturbed(ast.parse, "%time")
+        without_collections(ast.parse, "%time")
     assert gc.isenabled()
 
 
 def test_a_collector_that_the_program_has_stopped_stays_so(affected_python):
     gc.disable()
     try:
-        undisturbed(ast.parse, "1")
+        without_collections(ast.parse, "1")
         assert not gc.isenabled()
     finally:
         gc.enable()
@@ -86,13 +90,13 @@ def test_a_fork_during_another_threads_parse_collects_and_parses(affected_python
         may_end.wait(60)
 
     with ThreadPoolExecutor(1) as thread:
-        thread.submit(undisturbed, parse_slowly)
+        thread.submit(without_collections, parse_slowly)
         assert has_begun.wait(60)
         child = os.fork()
         if child == 0:
             signal.signal(signal.SIGALRM, signal.SIG_DFL)
             signal.alarm(30)
-            undisturbed(ast.parse, "1")
+            without_collections(ast.parse, "1")
             os._exit(0 if gc.isenabled() else 1)
         may_end.set()
     assert os.waitpid(child, 0) == (child, 0)

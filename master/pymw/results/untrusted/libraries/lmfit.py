@@ -12,7 +12,7 @@ from lmfit import lineshapes
 from lmfit.minimizer import MinimizerResult, reduce_chisquare
 from lmfit.model import Model
 from lmfit.parameter import SCIPY_FUNCTIONS, Parameter, Parameters
-from pymw_packager.parsing import undisturbed
+from pymw_packager.parsing import undisturbed, without_collections
 
 _LONGEST = 1000  # characters of an expression
 _LARGEST = 1000  # whole number in one: powers of larger ones can take forever
@@ -73,7 +73,8 @@ def _parameters(made: Any, state: Any) -> None:
         symbols[parameter.name] = parameter._val
         if parameter._expr_ast is None:
             # This parses it, and so finds the parameters that must be updated before it.
-            undisturbed(setattr, parameter, "expr", parameter._expr)
+            # asteval would hide the error of a disturbed parse.
+            without_collections(setattr, parameter, "expr", parameter._expr)
 
 
 DATA = {"lmfit.parameter.Parameters"}

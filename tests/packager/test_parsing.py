@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 import pytest
 from pymw_packager import parsing
-from pymw_packager.interpreters import wheel_files
+from pymw_packager.interpreters import markers, wheel_files
 from pymw_packager.parsing import undisturbed, without_collections
 
 SOURCE = "x = [[1, 2]]\n" * 500
@@ -49,7 +49,9 @@ def test_a_marker_is_read_while_other_code_parses():
     dependencies = ['colorama; os_name == "nt"']
     with other_parses():
         requirements = wheel_files.parsed(dependencies)
+        on_windows = markers.applicable(requirements, [], {"os_name": "nt"})
     assert list(map(str, requirements)) == dependencies
+    assert list(map(str, on_windows)) == ["colorama"]
 
 
 def test_the_collector_is_left_alone_unless_a_parse_is_disturbed(affected_python):

@@ -294,7 +294,7 @@ def applicable(
     needed = []
     for dependency in dependencies:
         if dependency.marker is None or any(_holds(dependency.marker, values) for values in environments):
-            unconditional = copy.copy(dependency)
+            unconditional = undisturbed(copy.copy, dependency)  # this parses its marker again
             unconditional.marker = None
             needed.append(unconditional)
     return needed

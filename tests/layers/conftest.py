@@ -1,7 +1,6 @@
 """A package index, a folder of installed packages and a cache of layers for one test."""
 
 import subprocess
-import sys
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -52,14 +51,8 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     folder = tmp_path / "site"
     folder.mkdir()
     monkeypatch.syspath_prepend(folder)
-    everything = distributions.installed
-
-    def in_site() -> dict[str, distributions.Distribution]:
-        with monkeypatch.context() as patch:
-            patch.setattr(sys, "path", [str(folder)])
-            return everything()
-
-    monkeypatch.setattr(distributions, "installed", in_site)
+    # sys.path keeps its other folders, in which the master's threads search at any moment.
+    monkeypatch.setattr(distributions, "installed", lambda: distributions.in_folders([folder]))
     return folder
 
 

@@ -419,8 +419,13 @@ def _walk(tops: Iterable[Path]) -> Iterator[tuple[str, str]]:
 
 def installed() -> dict[str, Distribution]:
     """Return all distributions by name; as for `import`, the first one on sys.path counts."""
+    return in_folders(map(Path, sys.path))
+
+
+def in_folders(folders: Iterable[Path]) -> dict[str, Distribution]:
+    """Return the distributions of some folders by name; the first one of each name counts."""
     distributions: dict[str, Distribution] = {}
-    for folder in map(Path, sys.path):
+    for folder in folders:
         for path in sorted([*folder.glob("*.dist-info"), *folder.glob("*.egg-info")]):
             # A private last part marks a distributor's variant, as Debian's h5py._debian_h5py_serial.
             name = str(canonicalize_name(path.stem.partition("-")[0].partition("._")[0]))

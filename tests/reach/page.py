@@ -60,7 +60,8 @@ Apache, PHP 8.2 and MariaDB. A 64-bit and a 32-bit Linux client were attached, o
 and `--gpu`. BOINC's example application got work on the same project.
 
 Each cell names the last release of PyMW that was tried on that server, and each trial worked. An empty cell
-was not tried. PyMW 1.2.0 ran on 2026-12-27, and 1.6.0 on 2026-12-31.
+was not tried. PyMW 1.2.0 ran on 2026-12-27, 1.4.0 on 2026-12-29, 1.5.0 on 2026-12-30, and 1.6.0 on
+2026-12-31.
 
 | what was tried | BOINC 1.2.1 | BOINC 1.4.7 | BOINC 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- | --- |

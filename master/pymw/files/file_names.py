@@ -13,8 +13,10 @@ from pymw_packager import project_paths
 
 SCRIPT_FOLDER = "pymw_program"  # its name in the task, if it is outside of the current folder
 PARENT = "pymw_parent"  # stands for ".." in the names of outputs
-OUR_FOLDERS = ("pymw_files", "pymw_runs", "__pycache__")  # never the program's data
-_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", "run.sqlite", project_paths.SETTINGS)
+OUTPUTS_FOLDER, RUNS_FOLDER = "pymw_files", "pymw_runs"
+RUN_DATABASE = "run.sqlite"
+OUR_FOLDERS = (OUTPUTS_FOLDER, RUNS_FOLDER, "__pycache__")  # never the program's data
+_MARKS_OF_TOOLS = ("pyvenv.cfg", "conda-meta", RUN_DATABASE, project_paths.SETTINGS)
 
 
 def has_mark_of_tool(folder: Path) -> bool:

@@ -19,11 +19,12 @@ from pymw_packager import locks
 from pymw_packager.user_path import user_path
 
 from pymw.errors import RunError
+from pymw.files.file_names import RUN_DATABASE, RUNS_FOLDER
 from pymw.system import claims, files
 
-DATABASE, LOCK, OWNER = "run.sqlite", "lock", "owner.json"
+DATABASE, LOCK, OWNER = RUN_DATABASE, "lock", "owner.json"
 CLAIMS = f"{LOCK}.claims"  # `check` of every release accepts the names that begin like the lock's
-PARENT, PARENT_VARIABLE = "pymw_runs", "PYMW_RUNS"
+PARENT, PARENT_VARIABLE = RUNS_FOLDER, "PYMW_RUNS"
 APPLICATION = int.from_bytes(b"PyMW", "big")  # SQLite's application_id, at byte 68 of a database
 SCHEMA = 1  # SQLite's user_version, at byte 60
 

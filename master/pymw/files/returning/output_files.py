@@ -21,7 +21,7 @@ from weakref import WeakKeyDictionary
 from pymw_packager.temporary_folder import TemporaryFolder
 
 from pymw.errors import InterfaceError
-from pymw.files.file_names import path_of
+from pymw.files.file_names import OUTPUTS_FOLDER, RUN_DATABASE, path_of
 from pymw.files.returning.file_report import FileReport
 from pymw.files.returning.implied_outputs import implied_of
 from pymw.files.returning.in_place import ProgramFolder, sync
@@ -30,7 +30,7 @@ from pymw.system import files
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-FOLDER = "pymw_files"
+FOLDER = OUTPUTS_FOLDER
 _PLACES = "attempts"
 _KEPT = "kept"  # versions of files that could not take their place, or have lost it
 _OF_TASK = re.compile(r".+-[1-9]\d*")  # as in pymw_files/simulate-1
@@ -70,7 +70,7 @@ class OutputFiles:
             return True
         for folder in path.parents[: name.count("/")]:
             if _OF_TASK.fullmatch(folder.name):
-                is_in_run = (folder.parent.parent / "run.sqlite").exists()
+                is_in_run = (folder.parent.parent / RUN_DATABASE).exists()
                 if (
                     is_in_run
                     or folder.is_relative_to(self.folder)

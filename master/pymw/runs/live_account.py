@@ -37,7 +37,7 @@ class LiveAccount:
     seconds_left: int | None = None
 
 
-class Writer:
+class AccountWriter:
     """A thread that keeps the file up to date until `close`."""
 
     def __init__(self, folder: Path, dispatcher: Dispatcher) -> None:

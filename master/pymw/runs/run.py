@@ -114,7 +114,7 @@ class RunDispatcher(Dispatcher):
         except BaseException:
             self._recorder.close()
             raise
-        self._account = live_account.Writer(self._store.folder, self)
+        self._account = live_account.AccountWriter(self._store.folder, self)
 
     def _keep_origin(self, interface: Interface) -> None:
         """Save how `pymw retry` and `pymw cancel` create the interface again. Raises RunError."""

@@ -14,7 +14,7 @@ from pymw.boinc.protocol import jobs
 from pymw_server.embedded.records import attendance
 from pymw_server.embedded.records.schema import IN_PROGRESS
 from pymw_server.embedded.scheduling import workload
-from pymw_server.embedded.scheduling.forecast import Computer, Forecast, Function
+from pymw_server.embedded.scheduling.forecast import ComputerState, Forecast, Function
 from pymw_server.embedded.validation import deadlines
 
 _CLEARLY_LONGER = 1.1  # the jobs of one array start moments apart, and must not wait for each other
@@ -59,7 +59,7 @@ class Allocations:
                 return True
         return False
 
-    def _has_declined(self, computer: Computer, created: float, now: float) -> bool:
+    def _has_declined(self, computer: ComputerState, created: float, now: float) -> bool:
         """Return whether an idle computer could long have taken a result that was created then."""
         awaited_since = self._awaited_since.setdefault(computer.id, now)
         return now - max(awaited_since, created) > attendance.patience(computer.period)

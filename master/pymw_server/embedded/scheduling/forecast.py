@@ -93,7 +93,7 @@ class Function(NamedTuple):
 
 
 @dataclass(slots=True)
-class Computer:
+class ComputerState:
     """A computer, with the columns of its row in `host`.
 
     Attributes:
@@ -162,7 +162,7 @@ class Predictor:
 
     def __init__(self, db: sqlite3.Connection, serving: Serving, now: float) -> None:
         self.time = now
-        self.computers: dict[int, Computer] = {}
+        self.computers: dict[int, ComputerState] = {}
         self._db = db
         self.serving = serving
         self._paces: dict[Function, Pace] = {}
@@ -173,7 +173,7 @@ class Predictor:
         later._paces = self._paces
         return later
 
-    def computer(self, host: int) -> Computer:
+    def computer(self, host: int) -> ComputerState:
         """Return the computer with this id."""
         if host not in self.computers:
             row = self._db.execute(f"{_COMPUTER} WHERE id = ?", (host,)).fetchone()
@@ -186,16 +186,16 @@ class Predictor:
             self._paces[function] = paces.read(self._db, function.program, function.name)
         return self._paces[function]
 
-    def speed(self, computer: Computer, function: Function) -> float:
+    def speed(self, computer: ComputerState, function: Function) -> float:
         """Return the operations that a computer does in a second of this function, on one processor."""
         believed = benchmark(computer.fpops, function.on_card) * computer.usage
         return believed / self.pace(function).slowness(computer.id)
 
-    def seconds(self, computer: Computer, function: Function, operations: float) -> float:
+    def seconds(self, computer: ComputerState, function: Function, operations: float) -> float:
         """Return how long a task takes on a computer, from its start to its end."""
         return operations / self.speed(computer, function)
 
-    def usual_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
+    def usual_seconds(self, computer: ComputerState, function: Function, row: sqlite3.Row) -> float:
         """Return how long a task like this usually takes on a computer, given its `job` and `calls`."""
         operations = self.pace(function).operations * row["calls"] or jobs.read(row["job"]).rsc_fpops_est
         if operations != UNKNOWN_FPOPS:
@@ -203,7 +203,7 @@ class Predictor:
         # Until a task has ended, the one that has run longest is taken to be half done, and typical.
         return max(_UNKNOWN_SECONDS, 2 * computer.longest_run.get(function, 0.0))
 
-    def call_seconds(self, computer: Computer, function: Function, row: sqlite3.Row) -> float:
+    def call_seconds(self, computer: ComputerState, function: Function, row: sqlite3.Row) -> float:
         """Return how much of an allocation a job's next call needs, or all calls if it runs whole.
 
         That is the most that was declared, learned, or computed before a cut-off; 0 if nothing is known.
@@ -227,8 +227,8 @@ class Predictor:
         rows = self._db.execute(_ON_PROCESSORS, (host,)).fetchall()
         return list(self._of_queue(self.computer(host), rows)) if rows else []
 
-    def _computer(self, row: sqlite3.Row) -> Computer:
-        computer = Computer(*row)
+    def _computer(self, row: sqlite3.Row) -> ComputerState:
+        computer = ComputerState(*row)
         if computer.allocation_end is not None:
             computer.time_left = max(0.0, computer.allocation_end - self.time)
         silence = self.time - max(computer.last_rpc, self.serving.since)
@@ -245,7 +245,7 @@ class Predictor:
             computer.stalled = silence
         return computer
 
-    def _of_queue(self, computer: Computer, rows: Sequence[sqlite3.Row]) -> Iterator[Projection]:
+    def _of_queue(self, computer: ComputerState, rows: Sequence[sqlite3.Row]) -> Iterator[Projection]:
         """Yield the projections of a computer's results for its processors, or for one type of card."""
         if not rows[0]["card"]:
             computer.held = len(rows)
@@ -267,7 +267,7 @@ class Predictor:
             computer.busy.setdefault(functions[result], []).append(free)
 
     def _of_result(
-        self, computer: Computer, row: sqlite3.Row, function: Function, start: float | None
+        self, computer: ComputerState, row: sqlite3.Row, function: Function, start: float | None
     ) -> Projection:
         """Return a result's projection. `start` is the seconds until its turn comes, if it is in line."""
         worked = self._worked(row)
@@ -298,13 +298,13 @@ class Predictor:
         )
 
     def _will_be_cut_off(
-        self, computer: Computer, row: sqlite3.Row, function: Function, worked: float
+        self, computer: ComputerState, row: sqlite3.Row, function: Function, worked: float
     ) -> bool:
         if computer.allocation_end is None:
             return False
         return self.call_seconds(computer, function, row) - worked > computer.time_left
 
-    def _of_delivery(self, computer: Computer, row: sqlite3.Row, function: Function) -> Projection:
+    def _of_delivery(self, computer: ComputerState, row: sqlite3.Row, function: Function) -> Projection:
         """Return the projection of a task that is finished, and whose result has not arrived."""
         overdue = max(0.0, self.time - row["finished"])
         seconds = max(self.usual_seconds(computer, function, row), self._worked(row))
@@ -362,7 +362,7 @@ def _length(row: sqlite3.Row, usual: float, worked: float) -> float:
     return usual + 2 * overdue
 
 
-def _further_pauses(computer: Computer, row: sqlite3.Row, left: float) -> float:
+def _further_pauses(computer: ComputerState, row: sqlite3.Row, left: float) -> float:
     """Return for how long a task will pause in `left` seconds of computing, judged by its earlier pauses.
 
     The availability that a client states is of no use here: it is an average over days.

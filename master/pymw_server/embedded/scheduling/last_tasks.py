@@ -25,7 +25,7 @@ from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.scheduling import pauses, splitting
 from pymw_server.embedded.scheduling.forecast import (
     LONG_STALL,
-    Computer,
+    ComputerState,
     Forecast,
     Function,
     Projection,
@@ -72,7 +72,7 @@ class Speculation:
         self._may_copy = may_copy
         self._present = [each for each in forecast.computers.values() if each.stalled is None]
         self.processors = sum(each.processors for each in self._present)
-        self._fastest: dict[Function, list[Computer]] = {}
+        self._fastest: dict[Function, list[ComputerState]] = {}
         self._taken: set[int] = set()  # workunits whose projections have changed since the forecast
         stalled = [each for each in forecast.projections if each.stalled > attendance.BRIEF_PAUSE]
         has_several_calls = any(each.row["calls"] > 1 for each in stalled)
@@ -149,7 +149,7 @@ class Speculation:
             unsent -= sum(int((limit - start) / run_time) for start in starts if start < limit)
         return unsent <= 0
 
-    def _starts(self, computer: Computer, function: Function, created: float) -> list[float]:
+    def _starts(self, computer: ComputerState, function: Function, created: float) -> list[float]:
         """Return in how many seconds a computer's processors could start a result that was created then.
 
         An idle computer that has asked since then cannot run it. So no result waits for ever.
@@ -183,7 +183,7 @@ class Speculation:
         gains.sort(key=lambda pair: (-pair[0], pair[1].row["workunit"]))
         return [projection for gain, projection in gains if gain > 0]
 
-    def _gain(self, computer: Computer, projection: Projection, start: float) -> float:
+    def _gain(self, computer: ComputerState, projection: Projection, start: float) -> float:
         """Return by how many seconds a computer would bring an end forward; 0 if that is not worth it."""
         seconds = self._seconds(computer, projection)
         wait = projection.until_value
@@ -193,10 +193,10 @@ class Speculation:
             is_worth_it = self._may_copy and wait > start + _WORTH_A_COPY * seconds + _LEAST_GAIN
         return wait - start - seconds if is_worth_it else 0.0
 
-    def _seconds(self, computer: Computer, projection: Projection) -> float:
+    def _seconds(self, computer: ComputerState, projection: Projection) -> float:
         return self.forecast.seconds(computer, projection.function, projection.operations)
 
-    def _by_speed(self, function: Function, operations: float) -> list[Computer]:
+    def _by_speed(self, function: Function, operations: float) -> list[ComputerState]:
         """Return the computers that compute, first the one that would finish such a task soonest."""
         if function not in self._fastest:
             seconds = self.forecast.seconds

@@ -11,8 +11,9 @@ import time
 
 import pymw
 import pytest
-from pymw.boinc.protocol.backend import FinishedJob, batch_of
+from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.errors import InterfaceError, ProjectError
 from pymw.interfaces.boinc import BOINCInterface, Manager, backends

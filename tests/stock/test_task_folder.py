@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 from hypothesis import given
 from hypothesis import strategies as some
-from pymw.boinc.protocol.backend import FinishedJob, batch_of
+from pymw.boinc.protocol.backend import FinishedJob
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.errors import ProjectError
 from pymw_server.stock.task_folder import BUNDLES, JOURNAL, LOCK, BatchFolder, TaskFolder, line_of
 

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pymw.boinc.protocol.backend import Backend, JobState, batch_of
+from pymw.boinc.protocol.backend import Backend, JobState
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.waiting_reasons import Reason, spread
 from pymw.errors import PyMWError
 from pymw.interfaces.boinc import backends

@@ -16,8 +16,9 @@ from typing import Any
 
 from pymw.boinc.protocol import project_facts, project_status
 from pymw.boinc.protocol.abilities import Overview
-from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job, batch_of
+from pymw.boinc.protocol.backend import DescribedBackend, FinishedJob, Job
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_status import Status
 from pymw.boinc.protocol.task_messages import TaskMessages

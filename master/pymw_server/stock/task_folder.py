@@ -28,7 +28,8 @@ from pathlib import Path
 from typing import Any
 
 from pymw.boinc.protocol import task_messages
-from pymw.boinc.protocol.backend import FinishedJob, Replica, batch_of
+from pymw.boinc.protocol.backend import FinishedJob, Replica
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.errors import ProjectError
 from pymw.system import files

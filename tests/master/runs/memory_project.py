@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pymw.boinc.protocol.abilities import StoredPiece
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, Unreachable, batch_of
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, Unreachable
+from pymw.boinc.protocol.job_names import batch_of
 from pymw_worker.formats import arguments, container, log, outcome, parts
 from pymw_worker.pickling import values
 

@@ -176,11 +176,6 @@ def data_name(number: int) -> str:
     return f"pymw_data_{number}"
 
 
-def batch_of(job: str) -> str:
-    """Return the name of the batch, given that of one of its jobs."""
-    return job.rpartition("_")[0]
-
-
 class JobState(Enum):
     """How far a job is."""
 

@@ -37,6 +37,11 @@ def is_name(name: str) -> bool:
     return NAME.fullmatch(name) is not None and ".." not in name and not name.endswith(".")
 
 
+def batch_of(job: str) -> str:
+    """Return the name of the batch, given that of one of its jobs."""
+    return job.rpartition("_")[0]
+
+
 def remote_file(kind: str, data: bytes | Path) -> str:
     """Return the name of a "bundle" or "arguments" file, which depends only on its content."""
     return remote_name(kind, hashing.sha256(data))

@@ -11,6 +11,7 @@ import time
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass, field, replace
 
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.waiting_reasons import SENT, Reason
 from pymw.terminal import in_a_line
 
@@ -87,7 +88,7 @@ class Status:
 
         Only the few jobs in the feeder have a cause, and `why()` looks at a sample that may miss them all.
         """
-        batch_prefix = job.rpartition("_")[0] + "_"
+        batch_prefix = batch_of(job) + "_"
         for name, cause in self.stuck.items():
             if name.startswith(batch_prefix):
                 return f"no computer gets an earlier task of this program: {cause}"

@@ -32,8 +32,8 @@ from pymw.boinc.protocol.backend import (
     LimitExceeded,
     NotStaged,
     Unreachable,
-    batch_of,
 )
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.layer_list import LAYERS_APP
 from pymw.boinc.protocol.project_facts import Facts

@@ -17,7 +17,8 @@ from pathlib import Path
 
 from pymw_worker import names
 
-from pymw.boinc.protocol.backend import FinishedJob, Unreachable, batch_of
+from pymw.boinc.protocol.backend import FinishedJob, Unreachable
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.remote import replies
 from pymw.boinc.remote.http import ReplyTooLarge

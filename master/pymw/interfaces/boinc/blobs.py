@@ -23,7 +23,8 @@ from typing import NamedTuple
 
 from pymw_worker.stay import messages
 
-from pymw.boinc.protocol.backend import Backend, batch_of
+from pymw.boinc.protocol.backend import Backend
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import STICKY_SECONDS
 from pymw.files import publishing
 from pymw.programs.large_data.blob_files import BlobFile

@@ -18,7 +18,8 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field, replace
 
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Job, batch_of
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import PyMWError
 from pymw.interfaces.base import Task

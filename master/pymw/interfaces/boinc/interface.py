@@ -19,13 +19,8 @@ from pymw_worker.formats.arguments import Live
 
 from pymw import results
 from pymw.boinc.protocol.abilities import Overview
-from pymw.boinc.protocol.backend import (
-    Backend,
-    FinishedJob,
-    Unreachable,
-    batch_of,
-)
-from pymw.boinc.protocol.job_names import labelled
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Unreachable
+from pymw.boinc.protocol.job_names import batch_of, labelled
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import InterfaceError, PyMWError, RunError
 from pymw.files.publishing import Outgoing

@@ -21,8 +21,9 @@ from pymw_worker.formats.bundle import SOURCE
 from pymw import results
 from pymw.boinc.protocol import project_facts
 from pymw.boinc.protocol.abilities import Comparison
-from pymw.boinc.protocol.backend import COPIES, Backend, Job, batch_of, data_name
+from pymw.boinc.protocol.backend import COPIES, Backend, Job, data_name
 from pymw.boinc.protocol.job_defaults import Demand
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.jobs import LOWEST_PRIORITY, VERSION, Input
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError, PyMWError, UntrustedResult, VersionMismatch

@@ -5,7 +5,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterable, Sequence
 
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Unreachable, batch_of
+from pymw.boinc.protocol.backend import Backend, FinishedJob, Unreachable
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.interfaces.job_table import Job, JobTable
 from pymw.interfaces.packing.job import PackedJob
 from pymw.interfaces.packing.parts import Parts

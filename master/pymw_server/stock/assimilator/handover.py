@@ -16,8 +16,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from pymw.boinc.protocol import endings
-from pymw.boinc.protocol.backend import FinishedJob, batch_of
+from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.endings import Attempt
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.statuses import ErrorMask
 from pymw.errors import ProjectError
 from pymw.system import files

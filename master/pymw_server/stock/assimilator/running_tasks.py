@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pymw.boinc.protocol import task_messages
-from pymw.boinc.protocol.backend import batch_of
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.markup import Fields
 from pymw.boinc.protocol.statuses import State
 from pymw.errors import ProjectError

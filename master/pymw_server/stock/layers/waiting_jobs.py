@@ -7,7 +7,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pymw.boinc.protocol.backend import batch_of
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.layer_list import LAYERS_APP, LOGICAL_NAME
 from pymw.boinc.protocol.statuses import State
 

@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.backend import batch_of
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.layer_list import LAYERS_APP, ON
 from pymw.errors import ProjectError
 from pymw_packager.names import APP, version_num

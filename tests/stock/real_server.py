@@ -16,6 +16,7 @@ from pymw.tasks import task_keys
 from pymw_server.embedded.volunteer import Volunteer
 from pymw_server.stock.database import Database
 from pymw_server.stock.home import ServerHome
+from pymw_server.stock.setup import kept_options
 from pymw_server.stock.task_folder import LOCK
 
 from tests.support.chroot import Chroot
@@ -58,6 +59,8 @@ class RealServer:
         """Set it up with a new task key, and start its daemons. `release` is another PyMW's environment."""
         make_lost_task_dir(self.home)
         key = task_keys.create(task_keys.path_of())
+        if release is None:  # an upgrade would keep an earlier test's options, such as --interpreter none
+            options = (*options, kept_options.FORGET)
         self.first = self.setup(
             "-p", self.task_dir, "--key", key.path, *options, *self._if_there(), release=release
         )

@@ -35,7 +35,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RealServer]:
 @pytest.fixture
 def offline_key(server: RealServer, tmp_path: Path) -> Iterator[Path]:
     """The code signing key of a project that has PyMW, on another computer."""
-    server.install("--quorum", 1, "--forget-options", *server.options)
+    server.install("--quorum", 1, *server.options)
     on_the_server = server.home.key_dir / "code_sign_private"
     offline = shutil.move(on_the_server, tmp_path / "offline")
     yield offline

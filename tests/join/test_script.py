@@ -87,6 +87,19 @@ def test_it_computes_keeps_its_secrets_and_leaves_at_ctrl_c(lab: Lab, computer: 
         endless.cancel()
 
 
+@pytest.mark.parametrize(("option", "limits"), [("--pause-if-busy", ["25", "25"]), ("", [])])
+def test_only_an_option_lets_the_client_pause_for_other_programs(
+    computer: Computer, option: str, limits: list[str]
+) -> None:
+    """The client states one limit for a computer in use, and one for an idle computer."""
+    script = computer.start(f"exec sh -s -- {option} --processors 1 < join.sh")
+    script.wait_to_say(" MB, in /")
+    log = (folder_in(script.said(), computer) / "client.log").read_text()
+    os.kill(script.pid, signal.SIGTERM)
+    assert script.wait() == 0
+    assert re.findall(r"non-BOINC CPU load exceeds (\d+)", log) == limits, log
+
+
 def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Computer) -> None:
     scripts = [computer.start("exec ./join.sh --processors 1") for _ in range(3)]
     for script in scripts:

@@ -31,8 +31,6 @@ _PREFERENCES = {
     "run_on_batteries": 1,
     "run_if_user_active": 1,
     "run_gpu_if_user_active": 1,
-    "suspend_cpu_usage": 0,
-    "niu_suspend_cpu_usage": 0,
 }
 _OPTIONS = {
     "dont_contact_ref_site": 1,
@@ -46,7 +44,12 @@ _QUIET = "<sched_ops>0</sched_ops><file_xfer>0</file_xfer>"
 
 
 def files(
-    url: str, key: str, processors: int | str, memory_percent: float | str | None = None, options: str = ""
+    url: str,
+    key: str,
+    processors: int | str,
+    memory_percent: float | str | None = None,
+    options: str = "",
+    busy_percent: float | str = 0,
 ) -> dict[str, str]:
     """Return the texts of the client's settings and its account, by their names in its folder.
 
@@ -55,8 +58,11 @@ def files(
         processors: How many it uses.
         memory_percent: Its tasks' part of the computer's memory; None leaves that to BOINC.
         options: Further elements for the options in cc_config.xml.
+        busy_percent: It pauses while other programs use more than this part of all processors; 0 is never.
     """
     preferences: dict[str, object] = dict(_PREFERENCES)
+    # The second holds while the computer is not in use, which a client without a display may always think.
+    preferences.update(suspend_cpu_usage=busy_percent, niu_suspend_cpu_usage=busy_percent)
     if memory_percent is not None:
         preferences.update(ram_max_used_busy_pct=memory_percent, ram_max_used_idle_pct=memory_percent)
     return {

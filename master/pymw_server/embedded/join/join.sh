@@ -23,6 +23,7 @@ usage='usage: sh join.sh [OPTION...]
   --memory SIZE    lend at most this much memory, such as 500M or 16G
   --time H:MM:SS   leave after this long, also as in 90s, 30m, 2h or 7d (default: the time limit of a Slurm job)
   --no-gpus        lend no GPU
+  --pause-if-busy  pause while other programs use more than a quarter of the processors
   --idle SECONDS   leave after this long without a call; 0: never (default: 300 in a batch job, else 0)'
 
 say() { printf 'pymw: %s\n' "$*" >&2; }
@@ -43,13 +44,14 @@ seconds_in() {
 read_options() {
     batch=${SLURM_JOB_ID-}${PBS_JOBID-}${LSB_JOBID-}${SGE_TASK_ID-}${FLUX_JOB_ID-}${OAR_JOB_ID-}
     batch=$batch${_CONDOR_SLOT-}${_CONDOR_MACHINE_AD-}
-    most_processors='' most_megabytes='' no_gpus='' leave_at='' idle_limit=0
+    most_processors='' most_megabytes='' no_gpus='' leave_at='' idle_limit=0 busy_percent=0
     [ -z "$batch" ] || idle_limit=300
     while [ $# -gt 0 ]; do
         option=${1%%=*}
         case $1 in
             --help | -h) echo "$usage"; exit ;;
             --no-gpus) no_gpus=--no_gpus; shift; continue ;;
+            --pause-if-busy) busy_percent=25; shift; continue ;;  # as in an installed BOINC
             *=*) value=${1#*=}; shift ;;
             *) value=${2-}; shift $(($# > 1 ? 2 : 1)) ;;
         esac

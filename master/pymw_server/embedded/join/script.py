@@ -33,7 +33,7 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
     options = element("alt_platform", shared_disks.PLATFORM) if shared_key else ""
     # The words with a dollar sign are variables of the script's function write_settings.
     settings = private_client.files(
-        url, layout.read_key("volunteer_key"), "$processors", "$memory_percent", options
+        url, layout.read_key("volunteer_key"), "$processors", "$memory_percent", options, "$busy_percent"
     )
     settings |= private_client.first_state(url, code_key, "$identity", "$major.$minor.$release")
     values = {

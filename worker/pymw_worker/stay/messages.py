@@ -238,10 +238,11 @@ class Answer(object):
         received: the bytes that it has of the part in the ask; None if it has not taken the piece.
         pause: after a heartbeat, the seconds for which the next may wait unless it has news; None for BEAT.
         length: after a heartbeat, the seconds that its job is expected to take in all; None if unknown.
+        splits: after a heartbeat, whether its job must end after its running call.
     """
 
     def __init__(self, next, job=None, outputs=None):
-        self.expects_work = False
+        self.expects_work = self.splits = False
         self.allowance = self.disk = None
         self.delivered = self.received = None
         self.pause = self.length = None
@@ -255,6 +256,8 @@ class Answer(object):
         facts, members, job = {"next": self.next}, {}, self.job
         if self.expects_work:
             facts["expects"] = "1"
+        if self.splits:
+            facts["split"] = "1"
         if self.allowance is not None:
             facts["allowance"] = "%d" % min(self.allowance, _MOST_BYTES_IN_FACT)
             facts["needed"] = "%d" % min(self.needed, _MOST_BYTES_IN_FACT)
@@ -280,6 +283,7 @@ def read_answer(data):
     box = _opened(data, _ANSWER)
     answer = Answer(_one_of((JOB, NOTHING, CANCEL, LEAVE), box.facts.get("next")))
     answer.expects_work = box.facts.get("expects") == "1"
+    answer.splits = box.facts.get("split") == "1"
     if "allowance" in box.facts:
         answer.allowance, answer.needed = _bytes(box, "allowance"), _bytes(box, "needed")
     for name in _OPTIONAL:

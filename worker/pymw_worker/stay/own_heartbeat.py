@@ -70,7 +70,7 @@ class OwnHeartbeat(object):
 
     def _take(self, answer, journal):
         self._outputs = answer.outputs
-        self._parts.take(answer)
+        self._parts.take(answer, journal)
         self.is_cancelled = answer.next == messages.CANCEL
         if answer.length is not None:
             self.length = answer.length

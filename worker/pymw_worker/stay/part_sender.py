@@ -47,8 +47,10 @@ class PartSender(object):
             self._piece.data = self._bytes[offset : offset + messages.PIECE]
             ask.piece, self._is_unanswered = self._piece, True
 
-    def take(self, answer):
-        """Take the Answer to the last heartbeat."""
+    def take(self, answer, journal=None):
+        """Take the Answer to the last heartbeat, given the job's JournalReader if it has one."""
+        if answer.splits and journal is not None:
+            journal.end_after_running_call()
         self._delivered = answer.delivered or 0
         if not self._is_unanswered:
             return

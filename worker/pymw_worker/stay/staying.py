@@ -408,7 +408,7 @@ class Stay(object):
         if answer is None:
             return
         self._memory.obey(answer, has_guest=True)
-        self._parts.take(answer)
+        self._parts.take(answer, self._guest.journal())
         self._pacer.take(answer, messages.BEAT)
         if self._pacer.pause > _LONGEST_PAUSE_TO_KEEP:
             self._memory.release()

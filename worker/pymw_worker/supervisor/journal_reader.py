@@ -16,6 +16,7 @@ _PART_BYTES = 1 << 18  # after which a part takes no further call
 _LARGEST_RECORD = 1 << 28  # bytes, if the job states no limit
 _DRAIN = 0.005  # seconds for the output that the calls have printed before they ended
 _CHECK_PAUSE = 20  # times the duration of the last check of the computer, which reads many files
+_READABLE = int("644", 8)
 _NO_OUTPUT = "".encode("ascii"), 0
 
 
@@ -101,6 +102,14 @@ class JournalReader(object):
         total = earlier_cut + len(earlier) + own_cut + len(own)
         kept = (earlier + own)[-log.KEPT :]
         return kept, total - len(kept)
+
+    def end_after_running_call(self):
+        """Tell the task to begin no further call."""
+        path = os.path.join(self._files.folder, names.SPLIT)
+        try:  # exclusively, because the task may have put a link there
+            os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, _READABLE))
+        except EnvironmentError:  # it exists already, or else the next heartbeat tries again
+            pass
 
     def check_failures(self):
         """After the process has ended: decide whether its failures count. Raises EnvironmentError."""

@@ -26,7 +26,9 @@ UNRETURNABLE = "(unreturnable)"  # the same for a call whose value cannot be pic
 MAX_CRASHES = 20  # before any call has ended: then the computer is suspected, and the job fails
 
 _SPLIT = "pymw_split"  # names.SPLIT, which older workers lack
+_SPLIT_PAUSE = 0.05  # seconds between two looks for that file, which would slow down the shortest calls
 _CALL_NUMBER = "pymw_call_number"  # the same for names.CALL_NUMBER
+_lexists = os.path.lexists  # taken now, because a call may replace it
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 # The cause of these may be the computer, or data that all calls share: the worker handles them for the job.
 _FATAL = (MemoryError, ImportError, errors.Unloadable)
@@ -202,8 +204,7 @@ class _Ended(object):
         self._calls = calls
         self._seconds = seconds
         self._slot = os.environ.get(names.SLOT_VARIABLE)
-        if seconds is not None and self._slot and os.path.lexists(os.path.join(self._slot, _SPLIT)):
-            self._seconds = 0.0
+        self._last_look = 0.0
         self._journal = _open_journal(self._slot) if in_parts else None
         self._journaled = 0  # values
         self.first = self._journal.first if self._journal else 0
@@ -274,7 +275,15 @@ class _Ended(object):
             self._pause = max(self._pause, COST * (self._saved - now))
 
     def _is_late(self):
-        return self._seconds is not None and not 0 <= time.time() - self._began < self._seconds
+        """Return whether the job's time is over, or its project has asked it to begin no further call."""
+        if self._seconds is None:
+            return False
+        now = time.time()
+        if self._slot and not 0 <= now - self._last_look < _SPLIT_PAUSE:
+            self._last_look = now
+            if _lexists(os.path.join(self._slot, _SPLIT)):
+                return True
+        return not 0 <= now - self._began < self._seconds
 
     def take_exception(self, lookups, earlier_lookups):
         """Record the exception that is being handled; return False if it must end the whole job instead.

@@ -81,20 +81,34 @@ class PackedJob(GroupJob):
     """A task that makes several calls of a group.
 
     Attributes:
+        copied: Its calls that have a copy elsewhere, by their positions. The table changes this dictionary.
         each: The seconds of a call on a typical computer; 0 if unknown.
         has_cancelled_call: Whether a call was cancelled after it was packed.
         is_adopted: Whether an earlier program has made it.
         packed_calls: How many calls its arguments have, also cancelled ones; 0 if it is adopted.
         parts: What it has delivered before its end.
+        unbegun: The position from which its result shows that no call has begun; set by `endings`.
     """
 
-    __slots__ = ("_submits", "_survives", "each", "has_cancelled_call", "is_adopted", "packed_calls", "parts")
+    __slots__ = (
+        "_submits",
+        "_survives",
+        "copied",
+        "each",
+        "has_cancelled_call",
+        "is_adopted",
+        "packed_calls",
+        "parts",
+        "unbegun",
+    )
 
     def __init__(
         self, group: Group, tasks: dict[int, Task], arguments: Sequence[bytes], survives: bool = False
     ) -> None:
         """With `survives`, the job continues with its next call after a crash."""
         super().__init__(group, tasks, arguments)
+        self.copied: dict[int, Task] = {}
+        self.unbegun = len(arguments)
         self.each = group.sizes.pace.seconds * group.speed
         self.has_cancelled_call = False
         self.is_adopted = not arguments
@@ -131,7 +145,7 @@ class PackedJob(GroupJob):
         Calls that the program has left to a later one count only when the job `is_over`, because they must
         keep it in the project.
         """
-        tasks = self.tasks.copy()
+        tasks = self.tasks | self.copied
         wanted = (position for position, task in tasks.items() if is_over or not task.done())
         finished = []
         for position, call in self.parts.take(wanted).items():
@@ -147,10 +161,12 @@ class PackedJob(GroupJob):
             return None
         self.group.runs_whole = result.first is None
         self.made_calls = len(result.values)
+        self.unbegun = (result.first or 0) + self.made_calls
         self.parts.add_final_log(end)
         facts = share_of_facts(end.log, self.made_calls)
         finished = []
-        for position, task in sorted(self.tasks.items()):
+        tasks = self.tasks | self.copied
+        for position, task in sorted(tasks.items()):
             if (record := result.record(position)) is None:
                 continue
             if isinstance(self.group, SubmitGroup) and self.parts.lacks_output(position):

@@ -18,10 +18,12 @@ class Case(NamedTuple):
 
     @property
     def pairs(self) -> set[tuple[object, object]]:
-        """The pairs of its choices. Parts and whole groups count, too: each takes a way and a place."""
+        """The pairs of its choices. The kind of its groups counts, too: each takes several choices."""
         road = self.road
         pairs = set(combinations((self.promise, *road), 2))
-        if road.has_project and road.has_groups and road.way not in ("chunksize", "joblib"):
+        if road.groups_submits:
+            pairs.update((choice, "grouped submits") for choice in (self.promise, road.way, road.place))
+        elif road.has_project and road.has_groups and road.way not in ("chunksize", "joblib"):
             pairs.add((self.promise, "parts" if road.has_parts else "whole groups"))
         return pairs
 

@@ -34,6 +34,7 @@ def check(labs: Labs, tmp_path: Path) -> Callable[[Case], None]:
                 trip = Trip(road, tmp_path, witness, site)
                 promise.check(trip)
                 trip.wait_for_project()
+                trip.check_road()
         except BaseException:
             labs.close()  # or its jobs would fail the next tests, too
             raise

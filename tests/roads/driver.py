@@ -120,10 +120,12 @@ def hurry():
     from pymw.boinc.remote import backend
     from pymw.interfaces.boinc import interface
     from pymw.interfaces.packing.calls_per_job import Sizes
+    from pymw.interfaces.packing.submits import SubmitGroup
     from pymw.runs import promise
 
     for owner, name, value in (
         (Sizes, "least", lambda self, limits, calls: calls),
+        (SubmitGroup, "has_proved_short", lambda self: True),
         (backend, "_SOONEST", 0.1),
         (backend, "_BESIDE_NEWS", 0.2),
         (interface, "_STATUS_SECONDS", 0.5),
@@ -131,6 +133,15 @@ def hurry():
     ):
         assert hasattr(owner, name), name
         setattr(owner, name, value)
+
+
+def gather(count):
+    """Make no job until this many calls have arrived, however slowly a busy machine submits them."""
+    from pymw.interfaces.packing.packer import Packer
+
+    start, waiting_groups, arrived = Packer.start, Packer._waiting_groups, []
+    Packer.start = lambda self, tasks: arrived.extend(tasks) or start(self, tasks)
+    Packer._waiting_groups = lambda self: ([], 0.0) if len(arrived) < count else waiting_groups(self)
 
 
 class Terminal(io.TextIOWrapper):
@@ -146,6 +157,8 @@ def run(call, cancels=False, in_terminal=False, **options):
     given = road()
     if "project" in given["options"]:
         hurry()
+        if given["is_first_start"] and given["way"] != "chunksize":
+            gather(len(NUMBERS) - (given["way"] == "joblib"))
     if given["leaves"]:
         logging.getLogger("pymw").addFilter(die_when_allowed)
     if in_terminal and not given["way"].startswith("submit"):  # these ways print what their futures have

@@ -19,9 +19,7 @@ NEEDS_PROGRAM = Limit(
 NO_VOLUNTEERS = Limit("interfaces.md#unlike-computers", lambda road: not road.has_project)
 TRUSTS_VALUES = Limit("what-travels.md#what-volunteers-may-return", lambda road: not road.has_project)
 IS_NOT_RESTARTED = Limit("long-tasks.md#checkpoints", lambda road: not road.has_project)
-IS_NO_MAP = Limit(
-    "programs.md#when-something-fails", lambda road: not road.has_groups or road.way == "joblib"
-)
+IS_NO_MAP = Limit("programs.md#when-something-fails", lambda road: road.has_futures or road.way == "joblib")
 ENDS_AT_EXCEPTION = Limit("programs.md#when-something-fails", lambda road: road.way in ("Executor", "joblib"))
 WRAPS_EXCEPTIONS = Limit("coming-from.md#the-original-pymw", lambda road: road.way == "submit_task")
 HAS_EFFECTS = Limit("interfaces.md#unlike-computers", lambda road: road.place.has_shared_disk)
@@ -33,6 +31,9 @@ REPEATS_CHUNK = Limit(
 MAY_BE_REFUSED_FIRST = Limit(
     "troubleshooting.md#a-value-was-refused", lambda road: not road.has_groups or road.way == "chunksize"
 )
+IS_NOT_CHECKED = Limit("agreement.md#spot-checks", lambda road: road.option == "spot_check")
+SUBMITS_TRAVEL_ALONE = Limit("interfaces.md#short-calls", lambda road: road.has_futures)
+GETS_NEW_PROCESS = Limit("interfaces.md#processes-that-are-kept", lambda road: road.option == "keep_process")
 SEES_ALL_FILES = Limit("files.md#files", lambda road: road.place.name == "multicore")
 SEES_SHARED_FILES = Limit(
     "guide-cluster.md#calls-on-the-shared-disk", lambda road: road.place.has_shared_disk

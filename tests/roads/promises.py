@@ -63,12 +63,12 @@ def values(trip: Trip) -> None:
         def with_offset(offset):
             def call(number):
                 begin(number)
-                return [Fit([SCALE + offset, config.STEPS]), None, 2**70, {"größe": b"\\0"}][number]
+                return [Fit([SCALE + offset, config.STEPS]), (None, 1), 2**70, {"größe": b"\\0"}][number]
             return call
 
         driver.run(with_offset(0.5))
     """)
-    texts = ["Fit(numbers=[3.5, 500])", "None", str(2**70), "{'größe': b'\\x00'}"]
+    texts = ["Fit(numbers=[3.5, 500])", "(None, 1)", str(2**70), "{'größe': b'\\x00'}"]
     assert [outcome.text for outcome in trip.outcomes] == texts
     assert trip.counts == ONCE_EACH
     assert "Warning" not in trip.output
@@ -171,8 +171,9 @@ def output(trip: Trip) -> None:
         assert [trip.output.count(f"{word} {number}\n") for number in NUMBERS] == ONCE_EACH
 
 
-@promise("files.md#output-files")
+@promise("files.md#output-files", unless=(limits.IS_NOT_CHECKED, limits.GETS_NEW_PROCESS))
 def files(trip: Trip) -> None:
+    trip.may_group = False  # calls with output files travel one by one
     (trip.folder / "results").mkdir()
     (trip.folder / "unit.txt").write_text("mm")
     (trip.folder / "calls.log").write_text("head\n")
@@ -257,9 +258,10 @@ def crash(trip: Trip) -> None:
     trip.failure(2, "WorkerDied")
 
 
-@promise("interfaces.md#short-calls", unless=(limits.REPEATS_GROUP,))
+@promise("interfaces.md#short-calls", unless=(limits.REPEATS_GROUP, limits.IS_NOT_CHECKED))
 def effects(trip: Trip) -> None:
     """A finished call is not repeated because its neighbour fails."""
+    trip.may_group = not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
     trip.holds = holds_none
     trip.run("""
         def call(number):
@@ -274,6 +276,7 @@ def effects(trip: Trip) -> None:
 
 @promise("long-tasks.md#checkpoints")
 def checkpoints(trip: Trip) -> None:
+    trip.may_group = not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
     is_restarted = not limits.IS_NOT_RESTARTED.applies(trip.road)
     victims = list(trip.site.clients) if is_restarted else []
 
@@ -290,16 +293,19 @@ def checkpoints(trip: Trip) -> None:
         def call(number):
             state = checkpoint.load("new")
             checkpoint.save(f"saved by {number}")
-            begin(number)
-            return state
+            is_restarted = begin(number) > 1
+            return state == (f"saved by {number}" if is_restarted else "new")
 
         driver.run(call)
     """)
-    trip.expect(["new", "new", "saved by 2" if is_restarted else "new", "new"])
+    trip.expect([True] * 4)
     assert trip.counts == [1, 1, 1 + is_restarted, 1]
 
 
-@promise("runs.md#stop-cancel-and-retry", unless=(limits.HAS_FINISHED, limits.KEEPS_PROMISED_CALLS))
+@promise(
+    "runs.md#stop-cancel-and-retry",
+    unless=(limits.HAS_FINISHED, limits.KEEPS_PROMISED_CALLS, limits.IS_NOT_CHECKED),
+)
 def cancelling(trip: Trip) -> None:
     program = "driver.run(begin, cancels=True)"
     executions = trip.witness.executions
@@ -348,7 +354,7 @@ def overflow(trip: Trip) -> None:
     trip.run("""
         def call(number):
             begin(number)
-            if number == 1 and "client0" in os.environ["PYMW_SLOT"]:
+            if number == 1 and "client0" in os.getenv("PYMW_SLOT", ""):
                 raise OverflowError("cannot fit 'int' into an index-sized integer")
             return number
 

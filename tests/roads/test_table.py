@@ -15,6 +15,8 @@ def test_ci_has_every_pair_that_the_soak_has():
     everything = [case for promise in PROMISES for case in cases.cases_of(promise)]
     assert pairs_in(cases.covering()) == pairs_in(everything)
     assert {case.promise for case in cases.covering() if case.road.has_parts} == set(PROMISES)
+    grouped = {case.promise for case in everything if case.road.groups_submits}
+    assert {case.promise for case in cases.covering() if case.road.groups_submits} == grouped
 
 
 def test_each_promise_and_limit_names_a_section_of_the_manual():

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import signal
 import sys
@@ -31,6 +32,7 @@ class Trip:
         output: The stdout and stderr of its latest start.
         holds: Says whether a call must wait in `begin`. By default, the last call of a group waits until the
             others have come back. Otherwise calls as short as these would never travel in parts.
+        may_group: False if the promise's own options let calls travel one by one on this road.
     """
 
     def __init__(self, road: Road, folder: Path, witness: Witness, site: Site | None) -> None:
@@ -39,6 +41,8 @@ class Trip:
         self.folder.mkdir()
         self.output = ""
         self.holds: Callable[[Execution], bool] = self.waits_for_parts
+        self.may_group = True
+        self._outputs: list[str] = []  # of all starts
         self._is_leaving = self._is_away = False
         witness.is_held = lambda execution: self._is_leaving or self.holds(execution)
 
@@ -74,6 +78,7 @@ class Trip:
         command, variables = [sys.executable, *words], {**os.environ, "WARM_MODULES": _WARM_MODULES}
         done = warm_python.run(command, cwd=self.folder, env=variables, capture_output=True, text=True)
         self.output = done.stdout + done.stderr
+        self._outputs.append(self.output)
         print(self.counts, *self.outcomes, self._unfinished_jobs(), self.output, sep="\n")
         assert done.returncode == status
 
@@ -103,6 +108,20 @@ class Trip:
         assert f"{kind}: " in failure.shown
         return failure
 
+    def check_road(self) -> None:
+        """Check that the calls have really taken the road. PyMW falls back to others without a word."""
+        road, executions = self.road, self.witness.executions
+        if road.has_project and road.has_groups and road.way != "chunksize" and self.may_group:
+            assert any(execution.is_grouped for execution in executions)
+        if not road.has_groups:
+            assert not any(execution.is_grouped for execution in executions)
+        if road.option == "keep_process":
+            assert any(execution.is_kept for execution in executions)
+        if road.option == "spot_check":
+            output = "".join(self._outputs)
+            assert re.search(r"Spot checks: [1-9]\d* values? agreed", output)
+            assert " differs on " not in output
+
     def _start(self, program: str, status: int = 0) -> None:
         address = self.witness.server_address
         script = self.folder / "program.py"
@@ -110,6 +129,7 @@ class Trip:
             script.write_text(PRELUDE.format(address=address) + textwrap.dedent(program), encoding="utf-8")
             shutil.copy(driver.__file__, self.folder)
         road = {**self.road._asdict(), "witness": address, "leaves": self._is_leaving}
+        road["is_first_start"] = not self._outputs
         self.folder.with_name("road.json").write_text(json.dumps({**road, "options": self._options()}))
         self.outcomes.clear()
         self._is_away = self.witness.has_loop_ended = False
@@ -129,6 +149,8 @@ class Trip:
             options["environment"] = False
         if self.road.keeping != "plain":
             options["run"] = "sweep"
+        if self.road.option != "usual":
+            options[self.road.option] = True
         return options
 
     def _unfinished_jobs(self) -> list[tuple[int, int]]:

@@ -11,16 +11,22 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import NamedTuple
 
+from pymw_worker import names
+
 # The start of each program. The witness answers with the number of that call's executions so far.
+# A spot check has no network, and does not count.
 PRELUDE = """
 import os, socket, sys
 import driver
 
 def begin(number):
+    if "spot_checks import" in str(sys.orig_argv):
+        return 0
     with socket.create_connection({address}) as connection:
-        connection.sendall(b'["call", %d]\\n' % number)
+        connection.sendall(b'["call", %d, "%s"]\\n' % (number, os.getenv("PYMW_SLOT", "").encode()))
         return int(connection.recv(9))
 """
 _PAUSE = 0.05  # seconds between two looks at a held call
@@ -36,10 +42,18 @@ class Outcome(NamedTuple):
 
 @dataclass
 class Execution:
-    """A call that has begun, for the `count`th time. It `has_died` if its process ended while it was held."""
+    """A call that has begun, for the `count`th time.
+
+    Attributes:
+        is_grouped: Whether it is one of several in a worker's job.
+        is_kept: Whether its process may get further jobs.
+        has_died: Whether its process ended while it was held.
+    """
 
     number: int
     count: int
+    is_grouped: bool
+    is_kept: bool
     has_died: bool = False
 
 
@@ -65,8 +79,10 @@ class _Handler(socketserver.StreamRequestHandler):
         witness = self.server
         with suppress(ConnectionError):  # calls are killed
             match json.loads(self.rfile.readline() or "null"):
-                case ["call", number]:
-                    execution = Execution(number, witness.count(number) + 1)
+                case ["call", number, slot]:
+                    is_grouped = Path(slot, names.CALL_NUMBER).exists()
+                    is_kept = slot.endswith(names.KEPT_FOLDER)
+                    execution = Execution(number, witness.count(number) + 1, is_grouped, is_kept)
                     witness.executions.append(execution)
                     execution.has_died = not self._hold(lambda: witness.is_held(execution))
                     self.wfile.write(b"%d" % execution.count)

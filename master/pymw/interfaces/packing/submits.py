@@ -54,9 +54,12 @@ class SubmitGroup(Group):
         """Return 0, because the program may wait for this call before it submits another."""
         return 0.0
 
+    def has_proved_short(self) -> bool:
+        """Return whether its calls are short, and reach computers that deliver them one by one."""
+        return 0 < self.sizes.pace.seconds < _SHORT and self.sizes.has_had_guest
+
     def first_calls(self, limits: Limits) -> Calls | None:
-        is_short = 0 < self.sizes.pace.seconds < _SHORT
-        if is_short and self.sizes.has_had_guest and not self.needs_own_jobs:
+        if self.has_proved_short() and not self.needs_own_jobs:
             return super().first_calls(limits)
         return fitting(self.lane.waiting.items(), 1, limits)
 

@@ -71,6 +71,7 @@ class FakeClient:
             "comm_obj_name": self._name,
         }
         self._is_throttled = False
+        self.lent_memory = 1e9
         self.fields.update(fields)
         self.write_init_data()
         self.memory: Any = _shared_memory(slot, self._name) if memory else bytearray(8 * CHANNEL_SIZE)
@@ -121,7 +122,9 @@ class FakeClient:
 
     def heartbeat(self) -> None:
         """Send a heartbeat, as the client does every second, unless the last one is still unread."""
-        self._offer("<heartbeat/><wss>1.000000e+06</wss><max_wss>1.000000e+09</max_wss>", "heartbeat")
+        self._offer(
+            f"<heartbeat/><wss>1.000000e+06</wss><max_wss>{self.lent_memory:e}</max_wss>", "heartbeat"
+        )
 
     def throttle(self) -> None:
         """Suspend or resume the application if it is time, as for "use 80% of CPU time". Call it often."""

@@ -281,16 +281,6 @@ def test_a_slot_with_the_leftovers_of_another_job_starts_afresh(jobs: Jobs) -> N
     assert first.log().facts["restarts"] == "0"
 
 
-@pytest.mark.fault("is killed for memory")
-def test_a_task_that_is_killed_is_tried_again_twice_and_then_taken_for_too_large(jobs: Jobs) -> None:
-    """It is never postponed: a client with a postponed job asks for no work."""
-    job = jobs("import os\ndef task():\n    os.kill(os.getpid(), 9)\n")
-    assert job.run() == 205
-    assert job.stderr().count("starting the task again") == 2
-    assert "SIGKILL" in job.stderr() and "ran out of memory" in job.stderr()
-    assert not (job.slot / "boinc_temporary_exit").exists()
-
-
 @pytest.mark.fault("kill -9 of the task")
 def test_a_checkpoint_between_two_kills_begins_the_count_anew(jobs: Jobs) -> None:
     job = jobs(

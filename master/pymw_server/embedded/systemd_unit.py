@@ -63,6 +63,8 @@ ExecStart={" ".join(_quoted(word) for word in command).replace("$", "$$")}
 ExecReload=/bin/sh -c "kill -HUP $MAINPID"
 Restart=on-failure
 RestartSec=5
+# By default, systemd stops the whole service when the kernel kills one of its tasks for lack of memory.
+OOMPolicy=continue
 TimeoutStopSec=30
 LimitNOFILE=65536
 ReadWritePaths={_quoted(str(folder))}

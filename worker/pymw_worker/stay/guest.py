@@ -40,6 +40,7 @@ class Guest(object):
     can_resume = True
     grace = clients.KILL_GRACE
     is_guest = True
+    lent_memory = property(lambda self: self._client.lent_memory)
 
     def __init__(self, job, client, attend, is_resumed=False):
         self.job = job

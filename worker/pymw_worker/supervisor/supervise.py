@@ -70,7 +70,7 @@ CLOCK_TICK = 0.01  # seconds; the unit in which systems count CPU time
 LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
 OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
-# A task that was killed from outside is started again here: a client with a postponed job asks for no work.
+# A killed task is first started again here, because a client with a postponed job asks for no work.
 KILLS_ALLOWED = 2  # in a row, without a new checkpoint
 MOST_KILLS = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
 KILL_PAUSE = 2.0  # seconds in which memory may become free
@@ -643,12 +643,20 @@ class Supervisor(object):
         """Raise Postponed if the task itself did not cause its end, so that it may succeed later."""
         if self._runner.is_busy(status):
             raise Postponed(LATER, "The computer lacks memory or disk space, or a file is in use.")
+        if status == process.KILLED and not self._has_exceeded_lent_memory():
+            self._workspace.state.kills = KILLS_ALLOWED  # each later start gets one try
+            self._workspace.remember()
+            raise Postponed(LATER, "The task was killed; probably other programs need the memory.")
         if status in process.ENDED_FROM_OUTSIDE:
             raise Postponed(SOON, "The task %s." % process.describe(status))
         if status == outcome.UNREADABLE:  # a shorter wait would not count towards postponing.MOST
             raise Postponed(2 * SOON, "The task could not read its checkpoint.")
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
+
+    def _has_exceeded_lent_memory(self):
+        """Return whether the task is known to have had more memory than the client lends to all tasks."""
+        return 0 < self._client.lent_memory < self._tree.memory
 
     def _suspect_python(self, ending):
         """Raise Postponed if the task failed in a damaged Python: the next run gets a new one."""

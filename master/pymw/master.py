@@ -532,6 +532,7 @@ class Master(concurrent.futures.Executor):
         With wait=False and without cancel_futures, tasks continue, and the end of the program waits for them.
         """
         if cancel_futures:
+            self._stop_spot_checks()
             self.cancel()
         if self._dispatcher.marks is not None:
             leaving.by_closing(self._dispatcher.marks)
@@ -553,14 +554,17 @@ class Master(concurrent.futures.Executor):
         exception except Ctrl-C first withdraws the calls of maps that no computer has taken. `cancel` stops
         all jobs.
         """
-        if self._dispatcher.spot_checks:
-            self._dispatcher.spot_checks.stop()
+        self._stop_spot_checks()
         if self._dispatcher.can_detach:
             for mapping in list(self._maps):
                 mapping.end_submission()
         else:
             self.cancel()
         self._close()
+
+    def _stop_spot_checks(self) -> None:
+        if self._dispatcher.spot_checks:
+            self._dispatcher.spot_checks.stop()
 
     def _close(self) -> None:
         self._dispatcher.close()

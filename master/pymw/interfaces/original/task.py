@@ -140,19 +140,25 @@ class PyMW_Task(AttemptMembers, Future[Any]):
         return raised
 
     def _script_value(self) -> Any:
-        """Return the value in a script's output file: a pickle, or else the unchanged bytes.
-
-        A list of three whose last two items are strings is value, stdout and stderr, as written by the
-        original's programs.
-        """
-        output = self.result()
-        try:
-            value = self._read(output)
-        except Exception:
-            return output
-        if isinstance(value, list) and len(value) == 3 and all(isinstance(text, str) for text in value[1:]):
-            value, self.end.stdout, self.end.stderr = value
+        value, printed = script_output(self.result(), self._read)
+        if printed:
+            self.end.stdout, self.end.stderr = printed
         return value
+
+
+def script_output(output: bytes, read: Callable[[bytes], Any]) -> tuple[Any, list[str]]:
+    """Return the value in a script's output file, and its stdout and stderr if the file has them.
+
+    The file is a pickle, or else its unchanged bytes are the value. A list of three whose last two items are
+    strings is value, stdout and stderr, as written by the original's programs.
+    """
+    try:
+        value = read(output)
+    except Exception:
+        return output, []
+    if isinstance(value, list) and len(value) == 3 and all(isinstance(text, str) for text in value[1:]):
+        return value[0], value[1:]
+    return value, []
 
 
 def _words(error: BaseException) -> str:

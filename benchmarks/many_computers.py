@@ -64,7 +64,7 @@ async def simulate(db: sqlite3.Connection, plan: Plan, seconds: float) -> None:
     traffic, template = Traffic(), Swarm(plan).template
     computers = [Computer(plan, template, number, seconds, traffic) for number in range(plan.hosts)]
     work = [each.run(JOINING * number / plan.hosts) for number, each in enumerate(computers)]
-    work.append(watch(db, plan.server, traffic, 1.3 * seconds + JOINING))
+    work.append(watch(db, plan.server, traffic, 1.4 * seconds + JOINING))
     ended, _ = await asyncio.wait(map(asyncio.create_task, work), return_when=asyncio.FIRST_COMPLETED)
     ended.pop().result()
 

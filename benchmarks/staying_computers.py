@@ -1,8 +1,8 @@
 """Simulates clients whose workers stay, without running tasks: the load for many_computers.py.
 
-A client sends a real client's request as often as the project tells it to, and transfers its jobs' files.
-Each worker has its own connection. Its messages, their pace and the length of its stay come from the real
-worker's code.
+A client sends a real client's request as often as the project tells it to, and when a job has ended. It also
+transfers its jobs' files. Each worker has its own connection. Its messages, their pace and the length of its
+stay come from the real worker's code.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from pymw_worker.system.clock import Clock
 from benchmarks.simulated_clients import ABOUT, ARGUMENTS, OUTPUT, RESULT, Plan, ready, report, upload
 
 _LATENESS = 2.0  # seconds, at most, by which a client's timers delay its request
+_LEAST_PAUSE = 5.0  # seconds between two requests of a client
 _CLIENT_TIMEOUT = 300.0  # seconds
 _BUFFER = 8640  # seconds of work that a client wants for each processor
 _INVITATION = re.compile(rb"<workunit>\n<name>([^<]*)</name>(?:(?!</workunit>).)*?pymw_stay_(\w+)<", re.S)
@@ -172,8 +173,8 @@ class Computer:
 
     async def run(self, delay: float) -> None:
         """Join after this many seconds, and work until this is cancelled."""
+        await asyncio.sleep(delay)
         while True:
-            await asyncio.sleep(delay)
             delay = 60.0  # a client's least back-off
             with contextlib.suppress(ConnectionError):
                 await self._upload()
@@ -182,6 +183,17 @@ class Computer:
                 await self._obey(reply)
                 self._start_jobs()
                 delay = float(re.findall(rb"<next_rpc_delay>([^<]*)", reply)[0]) + _LATENESS * random.random()
+            await self._pause(delay)
+
+    async def _pause(self, seconds: float) -> None:
+        """Wait for this long, or until there is something to report."""
+        await asyncio.sleep(_LEAST_PAUSE)
+        if self._reports:
+            return
+        timer = asyncio.create_task(asyncio.sleep(seconds - _LEAST_PAUSE))
+        workers = [job.worker for job in self._jobs.values() if job.worker]
+        await asyncio.wait([timer, *workers], return_when=asyncio.FIRST_COMPLETED)
+        timer.cancel()
 
     def _request(self) -> bytes:
         now, processors = time.monotonic(), self._plan.tasks

@@ -2,15 +2,16 @@
 
 python -m benchmarks.volunteer_bytes [--own]
 
-A worker that stays runs one long call for a quarter of an hour, and then waits for work.
+The computer has two processors. In one project it runs two long calls, and then its workers wait for work.
+Another project has no work at all. Both are watched at once, for a little over half an hour.
 
 The client and the server are real. The bytes are those of HTTP in both directions, without TCP's headers. To
 compare with another release, run it from this folder with that release's Python.
 """
 
 import argparse
-import re
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pymw
 
@@ -20,34 +21,33 @@ from benchmarks.tables import print_head, print_row
 from tests.support.waiting import wait_for
 
 DAY = 86_400
+PROCESSORS = 2
 START_SECONDS = 5  # in which a call arrives or ends; they are not counted
-# The rows of the long call, and its age in seconds at the end of each.
+# The rows of the long calls, and their age in seconds at the end of each.
 AGES = {
-    "runs a call, in its first minute": 60,
-    "in its second minute": 120,
-    "up to its tenth minute": 600,
-    "after that": 930,
+    "two calls, in their first minute": 60,
+    "up to their tenth minute": 540,
+    "two long calls, from their tenth minute": 1760,
 }
-IDLE_SECONDS = 60
+WAITING_SECONDS = 60
+LONG_IDLE = 1260  # seconds without work, after which a client has its longest pause
+IDLE_SECONDS = 610  # two of those pauses
+
+Row = tuple[str, ...]
 
 
 class WatchedVolunteer(CountedVolunteers):
-    """A client whose traffic is printed."""
+    """A client whose traffic is counted."""
 
-    def count(self, title: str, seconds: float) -> None:
-        """Print a row with the pace of the next seconds."""
+    def count(self, title: str, seconds: float) -> Row:
+        """Return a row with the pace of the next seconds."""
         relay = self.relay
         all_before, workers_before = relay.requests + relay.replies, relay.of_workers
         time.sleep(seconds)
-        worker = relay.of_workers - workers_before
-        client = relay.requests + relay.replies - all_before - worker
+        workers = relay.of_workers - workers_before
+        total = relay.requests + relay.replies - all_before
         scale = DAY / seconds / 1e6
-        print_row(title, f"{worker * scale:.1f}", f"{client * scale:.0f}")
-
-    def shown(self) -> str:
-        """Return the progress and the remaining time that the volunteer sees."""
-        tasks = self.clients[0].answer("--get_tasks")
-        return ", ".join(re.findall(r"(?:fraction done|time remaining): \S+", tasks))
+        return title, *(f"{nbytes * scale:.1f}" for nbytes in (total - workers, workers, total))
 
 
 def long_call() -> None:
@@ -55,42 +55,50 @@ def long_call() -> None:
     time.sleep(7200)
 
 
-def measure_call(pool: WatchedVolunteer) -> None:
-    """Print the rows of a long call, and cancel it."""
+def measure_calls(pool: WatchedVolunteer) -> None:
+    """Print the rows of long calls, and cancel them."""
     with pymw.Master("boinc", project=pool.lab, progress=False) as master:
-        future = master.submit(long_call)
+        futures = [master.submit(long_call) for _ in range(PROCESSORS)]
         wait_for(lambda: pool.relay.of_workers, "the first heartbeat", 300)
         age = START_SECONDS
         time.sleep(age)
         for title, next_age in AGES.items():
-            pool.count(title, next_age - age)
-            print(f"    {pool.shown()}", flush=True)
+            print_row(*pool.count(title, next_age - age))
             age = next_age
-        future.cancel()
+        for future in futures:
+            future.cancel()
         began = time.monotonic()
         master.submit(abs, 0).result()
         print(f"After a cancel, the next call has ended in {time.monotonic() - began:.0f} s.")
 
 
-def measure_waiting(pool: WatchedVolunteer) -> None:
-    """Print the row of a worker without work."""
+def measure_waiting(pool: WatchedVolunteer) -> Row:
+    """Return the row of workers without work."""
     pool.make_ready()
     time.sleep(START_SECONDS)
-    pool.count("waits for work", IDLE_SECONDS)
+    return pool.count("the workers wait for the next call", WAITING_SECONDS)
+
+
+def measure_idle(pool: WatchedVolunteer) -> Row:
+    """Return the row of a project without work."""
+    time.sleep(LONG_IDLE)
+    return pool.count("the project has long had no work", IDLE_SECONDS)
 
 
 def main() -> None:
     """Print the table."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    parser.add_argument("--own", action="store_true", help="the client fetches the call, and not the worker")
+    parser.add_argument("--own", action="store_true", help="the client fetches the calls, not the workers")
     is_guest = not parser.parse_args().own
-    print_head("the worker", "its MB a day", "the client's MB a day")
-    with new_bench() as bench:
-        pool = WatchedVolunteer(bench, computers=1, processors=1)
+    print_head("state", "the client's MB a day", "the workers' MB a day", "together")
+    with new_bench() as bench, new_bench() as idle_bench, ThreadPoolExecutor(1) as thread:
+        idle = thread.submit(measure_idle, WatchedVolunteer(idle_bench, computers=1, processors=PROCESSORS))
+        pool = WatchedVolunteer(bench, computers=1, processors=PROCESSORS)
         if is_guest:
             pool.make_ready()
-        measure_call(pool)
-        measure_waiting(pool)
+        measure_calls(pool)
+        print_row(*measure_waiting(pool))
+        print_row(*idle.result())
 
 
 if __name__ == "__main__":

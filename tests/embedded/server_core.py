@@ -158,8 +158,17 @@ class ServerCore:
         computers = self._scheduler._speculations.get(self.db, now).forecast.computers
         return {computer.id for computer in computers.values() if computer.is_gone}
 
-    def look_after_stays(self, now: float) -> None:
-        self._step(self._exchange.look_after, now)
+    def silent(self, now: float) -> set[int]:
+        """Return the computers that the scheduler takes for silent or suspended."""
+        computers = self._scheduler._speculations.get(self.db, now).forecast.computers
+        return {computer.id for computer in computers.values() if computer.stalled is not None}
+
+    def note_request(self, now: float) -> None:
+        """Let the server hear some other computer."""
+        self._scheduler._speculations.note_request(now)
+
+    def look_after_stays(self, now: float, delay: float = 0.0) -> None:
+        self._step(self._exchange.look_after, now, (), delay)
 
     def tidy(self, now: float) -> None:
         self._step(deadlines.tidy, self.settings, math.inf, now)

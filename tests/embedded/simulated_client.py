@@ -143,6 +143,7 @@ class Client:
         self._make_task = make_task
         self._changes = [(begin + time, mode) for time, mode in reversed(model.changes)]  # the next one last
         self._time = self._due = first
+        self._script_due = first if model.identity else math.inf
         self._begin = begin
         self._mode = Mode.COMPUTING
         self._hostid = self._seqno = 0
@@ -155,7 +156,7 @@ class Client:
         times = [self._time + (job.task.size - job.task.done) / self.model.speed for job in self._computing()]
         times += [time for time, _ in self._changes[-1:]]
         times += [job.due for job in self._in_contact()]
-        return min([*times, self._due if self._can_ask() else math.inf])
+        return min([*times, min(self._due, self._script_due) if self._can_ask() else math.inf])
 
     def advance(self, now: float) -> None:
         """Let time pass, at most until the next event."""
@@ -176,22 +177,25 @@ class Client:
                 self._talk(job, server)
             elif job.due <= self._time:
                 self._miss_server(job)
+        if self._can_ask() and self._script_due <= self._time:
+            self._script_due = self._time + (2 * POLL if server else POLL)
+            if server:
+                self._run_script(server)
         if self._can_ask() and self._due <= self._time:
             if server is None:
                 self._due = self._time + (POLL if self.model.identity else _BACK_OFF)
-            elif not self.model.identity or self._script_stays(server):
+            else:
                 self._ask(server)
 
-    def _script_stays(self, server: ServerCore) -> bool:
-        """Let the script ask, which it does at least as often as its client; return False if it leaves."""
+    def _run_script(self, server: ServerCore) -> None:
+        """Let the script ask, and leave if its computer has been idle for too long."""
         end = self.model.allocation_end
         time_left = None if end is None else max(0.0, self._begin + end - self._time)
         status = server.status(self.model.identity, self._time, time_left)
         if float(status.get("idle", 0)) < self.model.idle_limit:
-            return True
+            return
         self._mode, self._changes = Mode.LEFT, []
         server.leave(self.model.identity, self._time)
-        return False
 
     def _can_ask(self) -> bool:
         return self._mode in (Mode.COMPUTING, Mode.SUSPENDED)
@@ -302,7 +306,7 @@ class Client:
         digests = {name: _DIGEST for report in self._reports for name in report.files}
         reply = server.answer(self._request(), digests, self._time)
         self._reports, self._spares, self._seqno = [], [], self._seqno + 1
-        self._due = self._time + server.settings.next_rpc_delay + POLL
+        self._due = self._time + float(reply.value("next_rpc_delay") or _BACK_OFF) + POLL
         self._obey(reply)
 
     def _obey(self, reply: Reply) -> None:

@@ -297,7 +297,7 @@ def test_an_exception_waits_only_while_the_other_copy_runs(site):
     idle.returns("wu_1", problem="ValueError")
     assert site.winner() == ""
     late.is_silent = True
-    site.wait(60)
+    site.wait(160)  # a client with a long job is silent when it has missed two requests, a minute apart
     assert site.winner() == "wu_1"
 
 

@@ -8,7 +8,7 @@ from pymw.boinc.protocol.jobs import UNKNOWN_FPOPS, Output, Workunit
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.records import waiting
-from pymw_server.embedded.scheduling import pauses, request
+from pymw_server.embedded.scheduling import request
 from pymw_server.embedded.settings import Settings
 from pymw_worker.stay.messages import (
     BUSY,
@@ -201,16 +201,6 @@ def test_the_guest_of_a_killed_script_is_taken_over_before_its_next_heartbeat(la
     worker.state, worker.client.is_silent = None, True
     lab.wait(40)
     assert JOB in idle.answers
-
-
-def test_the_clients_of_a_large_project_ask_less_often(lab, monkeypatch):
-    monkeypatch.setattr(pauses, "_SMALL_PROJECT", 1)
-    monkeypatch.setattr(pauses, "_REQUESTS_A_SECOND", 0.1)
-    delays = []
-    for number in range(4):
-        lab.submit(f"job{number}")
-        delays.append(FakeVolunteer.ask(lab.join()).value("next_rpc_delay"))
-    assert delays == ["5", "20", "30", "30"]
 
 
 def test_a_full_project_takes_a_further_worker_when_one_has_left(lab, monkeypatch):

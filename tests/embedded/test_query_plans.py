@@ -27,6 +27,7 @@ COUNTED = re.compile(r"SCAN (finished|\w+ USING (COVERING )?INDEX \w+): SELECT c
 PARTIAL = re.compile(r"SCAN result USING INDEX result_(deadline|raised): .* LIMIT \d+$", re.DOTALL)
 SMALL = (
     "tally",
+    "sqlite_sequence",
     "app_version",
     "app_file",
     "host",

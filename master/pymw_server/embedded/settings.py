@@ -115,8 +115,11 @@ class Settings:
         one_result_per_account: If true, the copies of a task go to different accounts, not only to different
             computers. Use it if strangers check each other's results, but not if they share one key.
         next_rpc_delay: An idle client asks for work again after this many seconds. A lower value starts tasks
-            sooner, but causes more requests. Clients wait longer if they have other projects, or if
-            hundreds of them are busy.
+            sooner, but causes more requests. Clients wait longer if they have other projects, or if there are
+            hundreds of them. If you change this setting, max_idle_delay only affects clients with other
+            projects.
+        max_idle_delay: After fifteen minutes without work, an idle client's pause grows to this many seconds,
+            at most 300. A lower value starts the next program sooner, but causes more requests.
         stay_seconds: A worker that has finished a short job stays, and gets new jobs without its client for
             at most this many seconds. With 0, every job goes through a client, which takes seconds longer.
         deadline_grace: Wait this many seconds after a task's deadline, and after the server's start, before
@@ -152,6 +155,7 @@ class Settings:
     create_accounts: bool = True
     one_result_per_account: bool = False
     next_rpc_delay: float = 5.0
+    max_idle_delay: float = 300.0
     stay_seconds: float = 400.0
     deadline_grace: float = 60.0
     retry_patience: float = 600.0
@@ -192,6 +196,9 @@ class Settings:
             if not 0 < value < 1e9 and not (may_be_0 and value == 0):
                 least = "0 or more" if may_be_0 else "greater than 0"
                 raise WrongSetting(field.name, f"the setting {field.name} must be {least}, and is {value}")
+        if self.max_idle_delay > Settings.max_idle_delay:  # a computer would count as silent in its pause
+            limit = f"at most {Settings.max_idle_delay:g}, and is {self.max_idle_delay}"
+            raise WrongSetting("max_idle_delay", f"the setting max_idle_delay must be {limit}")
 
     def _check_texts(self) -> None:
         if len(self.description) > 5000:

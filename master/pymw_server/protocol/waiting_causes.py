@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from itertools import chain
 
-from pymw.boinc.protocol.waiting_reasons import BUILDING, NEW, Reason
+from pymw.boinc.protocol.waiting_reasons import BUILDING, NEW, RESTING, Reason
 from pymw.durations import duration
 from pymw.terminal import in_a_line
 from pymw_packager.names import BROWSER_PAGE
@@ -57,6 +57,7 @@ _WHY_UNDELIVERED = (
     "otherwise check that computer's connection"
 )
 _SECOND_UPLOAD = 10.0  # seconds in which a client delivers what its worker could not
+_LEAST_REST = 15.0  # seconds until the next request, below which a client is quick anyway
 _LEAST_CUT_OFF = 10.0  # seconds
 _LEAST_TOO_LONG = 30.0  # seconds; the end of any batch job cuts off some shorter calls
 _ORDINALS = {2: "second", 3: "third"}
@@ -204,6 +205,7 @@ class JobFacts:
         refusal: why a computer cannot use that disk; "" if all can.
         whole_calls: how many of its calls begin again after that.
         exceeded_memory: the bytes that a batch job has lent which was too small for it; 0 if none was.
+        next_request: the unix time at which the next idle computer asks for work; 0 if that is not known.
     """
 
     holders: Sequence[Holder] = ()
@@ -226,6 +228,7 @@ class JobFacts:
     refusal: str = ""
     whole_calls: int = 1
     exceeded_memory: float = 0.0
+    next_request: float = 0.0
 
 
 def _no_computer(url: str) -> str:
@@ -469,6 +472,9 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
         names = ", ".join(map(str, sorted(set(job.wrong_clocks))))
         text = f"computer {names} gave it back unstarted, as its clock is wrong: set that clock"
         return Reason("clock", text, True)
+    if job.is_untried and not job.is_abandoned and job.next_request > now + _LEAST_REST:
+        wait = duration(job.next_request - now)
+        return Reason(RESTING, f"the idle computers pause between requests; the next asks for work in {wait}")
     if job.is_untried:
         return Reason("queue", _of_queue(job))
     if not job.was_sent:

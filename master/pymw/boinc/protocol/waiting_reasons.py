@@ -21,6 +21,7 @@ T = TypeVar("T")
 # Kinds of reasons that other modules look for.
 BUILDING = "building"
 NEW = "new"
+RESTING = "resting"
 _WITHOUT_COMPUTER = ("needs", "tried", "failed", "rejected")
 
 
@@ -174,7 +175,7 @@ class Delays:
             self.fixable = "\n".join(texts_by_kind.values())
             for reason in reasons:
                 # A program that seems to hang must say why, even if waiting is all that helps.
-                if reason.is_fixable or reason.kind == BUILDING:
+                if reason.is_fixable or reason.kind in (BUILDING, RESTING):
                     self._warnings.warn(f"tasks are waiting: {reason.text}", topic=reason.kind)
         return checked
 

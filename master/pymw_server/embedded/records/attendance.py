@@ -9,7 +9,7 @@ with its network, stops asking instead.
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pymw_server.embedded.scheduling.request import Clocks, SchedulerRequest
 
@@ -17,15 +17,18 @@ _STEP = 12.0  # seconds by which a client's clocks may lag
 _ROUNDING = 1.0  # seconds; a smaller difference between the two clocks is not a pause
 # A computer is silent once it has missed two requests, and then this many seconds.
 _GRACE = 30.0
-# For rows of `host`, given :now: whether it computes, as far as is known.
-IS_COMPUTING = f"(paused_since IS NULL AND last_rpc + 2 * period + {_GRACE} >= :now)"
+# For rows of `host`, given :now: whether it is not silent, and whether it computes, as far as is known.
+IS_HEARD = f"last_rpc + 2 * period + {_GRACE} >= :now"
+IS_COMPUTING = f"(paused_since IS NULL AND {IS_HEARD})"
+# Likewise: whether it is in the pause that it was given, to which a client's timers add some seconds.
+IS_ON_TIME = "last_rpc + period + 15 >= :now"
 BRIEF_PAUSE = 30.0  # seconds; clients pause for 20 whenever other programs use the processors
 
 _ANY_COMPUTING = f"SELECT 1 FROM host WHERE last_rpc >= :since AND {IS_COMPUTING} LIMIT 1"
 _LAST_PAUSE = "SELECT max(paused_since) FROM host WHERE last_rpc >= ?"
 _EARLIER = "SELECT clocks_read, period, paused_since, session, uptime, active_time FROM host WHERE id = ?"
 _NOTE = """
-UPDATE host SET clocks_read = ?, period = ?, paused_since = ?, session = ?, uptime = ?, active_time = ?,
+UPDATE host SET clocks_read = ?, paused_since = ?, session = ?, uptime = ?, active_time = ?,
     usage = ? WHERE id = ?"""
 
 
@@ -38,12 +41,19 @@ class Attendance:
         computed: The part of it in which it computed.
         is_paused: Whether it is suspended now.
         has_restarted: Whether its client was started again, which ends the processes of tasks.
+        period: The pause that it was given then.
     """
 
     seconds: float = 0.0
     computed: float = 0.0
     is_paused: bool = False
     has_restarted: bool = False
+    period: float = 0.0
+
+    @property
+    def has_paused(self) -> bool:
+        """Whether it is suspended, or was for a part of that time."""
+        return self.is_paused or self.computed < self.seconds - _STEP
 
 
 def patience(period: float) -> float:
@@ -51,10 +61,8 @@ def patience(period: float) -> float:
     return 2 * period + _GRACE
 
 
-def note(
-    db: sqlite3.Connection, host: int, request: SchedulerRequest, period: float, now: float
-) -> Attendance:
-    """Record a request of a computer that must ask again in `period` seconds. Call it in a transaction."""
+def note(db: sqlite3.Connection, host: int, request: SchedulerRequest, now: float) -> Attendance:
+    """Record a request of a computer. Call it in a transaction."""
     earlier = db.execute(_EARLIER, (host,)).fetchone()
     previous = min(earlier["clocks_read"] or now, now)
     attendance = _since(earlier, request.clocks, now - previous)
@@ -62,9 +70,19 @@ def note(
     if attendance.is_paused:
         paused_since = min(earlier["paused_since"] or previous, now)
     clocks = request.clocks
-    values = (now, period, paused_since, clocks.session, clocks.uptime, clocks.active_time)
+    values = (now, paused_since, clocks.session, clocks.uptime, clocks.active_time)
     db.execute(_NOTE, (*values, request.computer.usage, host))
-    return attendance
+    return replace(attendance, period=earlier["period"])
+
+
+def note_period(db: sqlite3.Connection, host: int, period: float) -> None:
+    """Record that a computer must ask again in this many seconds. Call it in a transaction."""
+    db.execute("UPDATE host SET period = ? WHERE id = ?", (period, host))
+
+
+def next_request(db: sqlite3.Connection, host: int) -> float:
+    """Return the unix time at which a computer must ask again."""
+    return float(db.execute("SELECT last_rpc + period FROM host WHERE id = ?", (host,)).fetchone()[0])
 
 
 def note_computing(db: sqlite3.Connection, host: int) -> None:

@@ -27,21 +27,26 @@ ENDING = f"{STAYING} AND is_lasting AND remaining < {HANDOVER}"
 # A client that only throttles it does so for moments.
 HEARD = "(SELECT heard FROM stay WHERE stay.name = result.stay)"
 SUSPENDED_SINCE = f"CASE WHEN result.stalled < {HEARD} - {messages.SILENCE} THEN result.stalled END"
+# For rows of `stay`: when a worker that sends heartbeats has last asked. Old ones only announce their start.
+LAST_BEAT = "CASE WHEN stay.ended IS NULL AND stay.heard > coalesce(stay.started, 0) THEN stay.heard END"
+CONTACT: float = messages.SLOWEST_BEAT + messages.SILENCE  # seconds within which a worker in contact asks
 
 
-def due_after(time: str) -> str:
+def due_after(time: str, least: str = "0") -> str:
     """Return SQL for rows of `result`: from when a guest's worker has messages.SILENCE to ask again.
 
     Its pause follows from the guest's age (stays/heartbeats.py), so a restarted server knows it, too.
 
     Args:
         time: SQL for the time of the worker's last ask, which may use the columns of `stay`.
+        least: SQL for the pause that all workers were allowed (scheduling/crowd.py).
     """
-    pause = f"min({messages.PAUSE_PER_AGE} * ({time} - result.sent), {messages.SLOWEST_BEAT})"
+    pause = f"min(max({messages.PAUSE_PER_AGE} * ({time} - result.sent), {least}), {messages.SLOWEST_BEAT})"
     return f"(SELECT {time} + max(0, {pause} - {messages.BEAT}) FROM stay WHERE stay.name = result.stay)"
 
 
 DUE = due_after("heard")
+_DUE_IN_CROWD = f"SELECT {due_after('heard', ':least')} FROM result WHERE id = :guest"
 
 _HELD = f"""
 SELECT result.id, result.name, result.nonce, result.sent, workunit.job, app_version.platform,
@@ -195,9 +200,9 @@ def held(db: sqlite3.Connection, carrier: Carrier) -> HeldJob | None:
     )
 
 
-def overdue(db: sqlite3.Connection, carrier: Carrier, now: float) -> float:
+def overdue(db: sqlite3.Connection, carrier: Carrier, least_pause: float, now: float) -> float:
     """Return for how long a worker with a guest has not asked, besides the pause that it was allowed."""
-    row = db.execute(f"SELECT {DUE} FROM result WHERE id = ?", (carrier.guest,)).fetchone()
+    row = db.execute(_DUE_IN_CROWD, {"guest": carrier.guest, "least": least_pause}).fetchone()
     if row is None or row[0] is None:  # its program has removed the guest, whose age is unknown now
         return float(now - (carrier.heard or now) - messages.SLOWEST_BEAT)
     return float(now - row[0])

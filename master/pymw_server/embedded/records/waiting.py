@@ -50,7 +50,7 @@ from pymw_server.protocol.waiting_causes import DAY, Holder, JobFacts, Shortfall
 
 _ERRORS = (Outcome.CLIENT_ERROR, Outcome.VALIDATE_ERROR)
 
-_WORKUNIT = "SELECT id, min_quorum, delay_bound, job, calls, delivered FROM workunit WHERE name = ?"
+_WORKUNIT = "SELECT id, min_quorum, delay_bound, job, calls, delivered, created FROM workunit WHERE name = ?"
 _RESULTS = f"""
 SELECT result.*, host.last_rpc, host.period, host.paused_since, host.allocation_end,
     {load_pauses.IS_PAUSING} AS is_pausing,
@@ -64,6 +64,12 @@ SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
+# Of the computers with an idle processor, the one that asks next.
+_NEXT_IDLE = f"""
+SELECT last_rpc, last_rpc + period AS due FROM host
+WHERE last_rpc >= :since AND {attendance.IS_ON_TIME} AND paused_since IS NULL AND processors > (
+    SELECT total(width) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d} AND card = '')
+ORDER BY due LIMIT 1"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up
 _OPEN = "SELECT name, calls FROM workunit WHERE canonical IS NULL AND error_mask = 0"
@@ -190,6 +196,7 @@ def _of_workunits(
 ) -> dict[str, Reason]:
     situation, reasons = _situation(db, settings, now, stopped), dict[str, Reason]()
     with_work = cache(partial(programs.with_work, db, now=now, fits=partial(_fits, db, now=now)))
+    next_idle = db.execute(_NEXT_IDLE, {"since": active_since(settings, now), "now": now}).fetchone()
     for name in names:
         row = db.execute(f"{_WORKUNIT} AND canonical IS NULL AND error_mask = 0", (name,)).fetchone()
         if row is not None:
@@ -197,6 +204,8 @@ def _of_workunits(
             job = _with_turn(db, _job(db, settings, row, now), row["id"], with_work, now)
             if jobs.read(row["job"]).shared_disk:
                 job = _with_shared_disk(db, job, row["id"], active_since(settings, now))
+            if next_idle and next_idle["last_rpc"] < row["created"]:  # otherwise it has declined the job
+                job = dataclasses.replace(job, next_request=next_idle["due"])
             reasons[name] = waiting_causes.of_job(for_runtime, job, now)
         elif stopped or db.execute(_WORKUNIT, (name,)).fetchone() is None:
             reasons[name] = waiting_causes.of_job(situation, None, now)
@@ -290,7 +299,8 @@ def _holder(db: sqlite3.Connection, result: sqlite3.Row, now: float) -> Holder:
     last_request = result["last_rpc"] or result["sent"]
     is_silent = now - last_request > attendance.patience(result["period"] or 0)
     if result["due"] is not None:  # the worker of a guest speaks for itself
-        is_silent = now - result["due"] > SILENCE
+        # Only the server knows whether a crowd has stretched its pause.
+        is_silent = now - result["due"] > SILENCE and result["stalled"] is not None
     return Holder(
         computer=result["host"],
         deadline=result["deadline"],

@@ -24,7 +24,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS, UNKNOWN_FPOPS
 from pymw.boinc.protocol.statuses import Outcome, State
-from pymw_worker.stay.messages import SILENCE
+from pymw_worker.stay.messages import SILENCE, SLOWEST_BEAT
 
 from pymw_server.embedded.records import attendance, stays
 from pymw_server.embedded.records.schema import program_of
@@ -42,8 +42,10 @@ _MOST_RESULTS = 2000  # those with the nearest deadlines, which were mostly sent
 _MOST_HOSTS = 1000  # the most recently seen ones
 _ACTIVE = (Stage.COMPUTING.value, Stage.HELD.value)
 
-_COMPUTER = """
-SELECT id, fpops, processors, usage, last_rpc, period, paused_since, script_heard, allocation_end FROM host"""
+_COMPUTER = f"""
+SELECT id, fpops, processors, usage, last_rpc, period, paused_since, script_heard, allocation_end,
+    (SELECT max({stays.LAST_BEAT}) FROM stay WHERE stay.host = host.id) AS worker_heard
+FROM host"""
 _LONGEST_CUT_OFF = f"""
 SELECT max(worked) FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE workunit = ? AND cause = '{Cause.LEFT.value}' AND first_call = delivered"""
@@ -78,10 +80,12 @@ class Serving(NamedTuple):
     Attributes:
         since: Its start, or the end of several minutes without any request.
         steadily_since: The end of the last gap between requests that no running script would have left.
+        slack: The seconds of any silence that a crowd or the server's delay explains (crowd.py).
     """
 
     since: float
     steadily_since: float
+    slack: float = 0.0
 
 
 class Function(NamedTuple):
@@ -97,6 +101,7 @@ class ComputerState:
     """A computer, with the columns of its row in `host`.
 
     Attributes:
+        worker_heard: The time of its workers' last heartbeat.
         stalled: The seconds for which it has been suspended or silent; None if it computes.
         is_gone: Whether it is a script's, and has fallen silent, as after signal 9.
         time_left: The seconds until its batch job ends.
@@ -114,6 +119,7 @@ class ComputerState:
     paused_since: float | None
     script_heard: float | None
     allocation_end: float | None
+    worker_heard: float | None
     stalled: float | None = None
     is_gone: bool = False
     time_left: float = math.inf
@@ -232,16 +238,23 @@ class Predictor:
         if computer.allocation_end is not None:
             computer.time_left = max(0.0, computer.allocation_end - self.time)
         silence = self.time - max(computer.last_rpc, self.serving.since)
+        patience = attendance.patience(computer.period)
+        worker_heard = computer.worker_heard or -math.inf
+        if computer.period > SLOWEST_BEAT and worker_heard > computer.last_rpc - stays.CONTACT:
+            # Its client has a long pause because its workers were in contact, so they speak for it.
+            silence = min(silence, self.time - worker_heard)
+            patience = attendance.patience(SLOWEST_BEAT)
         if computer.script_heard is not None:
             if self.time - self.serving.steadily_since <= _GONE_SECONDS and silence < LONG_STALL:
                 silence = 0.0  # the server, or its network, may have been away
-            computer.is_gone = min(silence, self.time - computer.script_heard) > _GONE_SECONDS
+            unheard = min(silence, self.time - computer.script_heard)
+            computer.is_gone = unheard > _GONE_SECONDS + self.serving.slack
         if computer.is_gone and computer.allocation_end is not None:
             # After its batch job's end, it has been silent whether or not the server was there.
             silence = max(silence, self.time - max(computer.last_rpc, computer.allocation_end))
         if computer.paused_since is not None:
             computer.stalled = max(0.0, self.time - computer.paused_since)
-        elif computer.is_gone or silence > attendance.patience(computer.period):
+        elif computer.is_gone or silence > patience + self.serving.slack:
             computer.stalled = silence
         return computer
 

@@ -23,6 +23,7 @@ from functools import cached_property
 
 from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.scheduling import pauses, splitting
+from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.scheduling.forecast import (
     LONG_STALL,
     ComputerState,
@@ -120,7 +121,7 @@ class Speculation:
             heard = max(computer.script_heard, computer.last_rpc)
             # By then, any idle computer that can run the task has got it.
             until = max(heard, forecast.serving.since) + LONG_STALL + _LONGEST_REUSE
-            if heard + _SCRIPT_GAP < forecast.time < until:
+            if heard + _SCRIPT_GAP + forecast.serving.slack < forecast.time < until:
                 return True
         return False
 
@@ -223,14 +224,15 @@ class Speculation:
 class SpeculationCache:
     """Keeps a recent speculation, so that requests share the cost of a forecast."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, crowd: Crowd) -> None:
+        self._crowd = crowd
         self._settings = settings
         self._speculation: Speculation | None = None
         self._serving = Serving(0.0, 0.0)
         self._last_request = -math.inf
 
     def note_request(self, now: float) -> None:
-        """Note a request of any client or script."""
+        """Note a request of any client, script or idle worker."""
         self._serving = self._serving_at(now)
         self._last_request = now
 
@@ -248,7 +250,8 @@ class SpeculationCache:
             forecast = self._speculation.forecast
             if 0 <= now - forecast.time < min(_LONGEST_REUSE, period * forecast.rows_read / _ROWS_PER_PERIOD):
                 return self._speculation
-        forecast = Forecast(db, now - pauses.silence(period), self._serving_at(now), now)
+        serving = self._serving_at(now)._replace(slack=self._crowd.slack(db, now))
+        forecast = Forecast(db, now - pauses.silence(period), serving, now)
         self._speculation = Speculation(db, forecast, self._settings.copy_late_tasks)
         return self._speculation
 

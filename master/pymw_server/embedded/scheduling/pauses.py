@@ -3,28 +3,28 @@
 A client makes one scheduler request every five to seven seconds, for all its projects together. It serves
 `next_rpc_delay` first, then trickle-up messages, then reports, and only then fetches work (BOINC's
 client/cs_scheduler.cpp, scheduler_rpc_poll). So a project that is always due stops all the others.
+
+This is the shortest pause. It is longer if the client could learn nothing (quiet.py), or in a crowd
+(crowd.py).
 """
 
 from __future__ import annotations
 
-import sqlite3
 from typing import NamedTuple
 
 from pymw_platforms import BROWSER
 
 from pymw_server.embedded.scheduling.request import SchedulerRequest
+from pymw_server.embedded.settings import Settings
 
 SHARED = 75.0  # seconds: less than a tenth of a client's turns
-LONGEST = 300.0
+LONGEST = Settings.max_idle_delay
 # Our tasks are reported at once, so short ones would take every turn. This leaves four of five to others.
 _SHARED_MINIMUM = 30.0
 # A backup project has a resource share of 0, so requests do not show it. This leaves it every other turn.
 _BESIDE_BACKUP = 15.0
 _REQUESTS_A_MINUTE = 8  # and a client looks for a project with work only once a minute
-_REQUESTS_A_SECOND = 40  # of all clients together; each costs the server some milliseconds
-_IN_CROWD = 30.0  # seconds at most, which attendance.patience allows whatever the setting is
-_SMALL_PROJECT = 200  # results in progress, up to which its computers are not worth counting
-_ACTIVE = "SELECT count(*) FROM host WHERE last_rpc >= ?"
+BROWSER_IN_CROWD = 30.0  # seconds at most, because its visitor is watching
 
 
 class Pause(NamedTuple):
@@ -35,35 +35,26 @@ class Pause(NamedTuple):
 
 
 def pause(
-    next_rpc_delay: float, has_other_projects: bool, idle_seconds: float, is_backup_due: bool = False
+    next_rpc_delay: float,
+    has_other_projects: bool,
+    idle_seconds: float,
+    is_backup_due: bool = False,
+    max_idle_delay: float = LONGEST,
 ) -> Pause:
     """Return a client's pause after a reply.
 
     Args:
-        next_rpc_delay: the project's setting.
+        next_rpc_delay, max_idle_delay: the project's settings.
         has_other_projects: whether the client's request shows any.
         idle_seconds: since the project last had work.
         is_backup_due: what the function of that name returns for the client's request.
     """
     if has_other_projects:
-        return Pause(max(next_rpc_delay, min(LONGEST, SHARED + idle_seconds / 2)), _SHARED_MINIMUM)
+        grown = min(max_idle_delay, SHARED + idle_seconds / 2)
+        return Pause(max(next_rpc_delay, SHARED, grown), _SHARED_MINIMUM)
     # Between two maps or programs, the user will soon be waiting for this client.
     leaves_turn = idle_seconds > LONGEST or (is_backup_due and not idle_seconds)
     return Pause(max(next_rpc_delay, _BESIDE_BACKUP) if leaves_turn else next_rpc_delay)
-
-
-def usual_delay(db: sqlite3.Connection, next_rpc_delay: float, in_progress: int, now: float) -> float:
-    """Return the project's setting, or more if its computers' requests would keep the server busy.
-
-    A client that has finished a task does not wait for that.
-
-    Args:
-        in_progress: the number of results that computers have.
-    """
-    if in_progress <= _SMALL_PROJECT:
-        return next_rpc_delay
-    computers: int = db.execute(_ACTIVE, (now - silence(next_rpc_delay),)).fetchone()[0]
-    return max(next_rpc_delay, min(_IN_CROWD, computers / _REQUESTS_A_SECOND))
 
 
 def is_backup_due(request: SchedulerRequest) -> bool:

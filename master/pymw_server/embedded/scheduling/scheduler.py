@@ -71,9 +71,11 @@ from pymw_server.embedded.scheduling import (
     volunteer_disk,
 )
 from pymw_server.embedded.scheduling.cards import Cards
+from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.learning import Estimates
 from pymw_server.embedded.scheduling.processors import UsedProcessors
+from pymw_server.embedded.scheduling.quiet import QuietClients
 from pymw_server.embedded.scheduling.replies import ProjectUrls, message, named
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.standings import Standings
@@ -173,11 +175,13 @@ class Scheduler:
         self._forget = forget
         self._urls = ProjectUrls(settings.url, settings.files_url)
         self._queue = ResultQueue(settings.one_result_per_account)
-        self._speculations = SpeculationCache(settings)
-        self._carriers = Carriers(settings, forget, can_download)
+        self.crowd = Crowd(settings.next_rpc_delay)
+        self._quiet = QuietClients(settings)
+        self._speculations = SpeculationCache(settings, self.crowd)
+        self._carriers = Carriers(settings, self.crowd, forget, can_download)
         self._processors = UsedProcessors()
         self.fetches = Fetches()
-        self.standings = Standings(self._speculations)
+        self.standings = Standings(self._speculations, self.crowd)
         self._versions: Sequence[AppVersion] = ()
         self._loaded = (0, "")  # the id of the newest of them, and the key that has signed them
         self._last_work = 0.0  # unix time at which the project last had unfinished results
@@ -265,6 +269,7 @@ class Scheduler:
             host, request, versions: its computer, its client's last request, and `all_versions`, as this
                 transaction has read them.
         """
+        self._speculations.note_request(now)  # its client may be in a long pause
         if not (hosts.allowance(host, self.settings, now) and hosts.left_today(host, self.settings, now)):
             return None
         if host.is_paused:
@@ -311,15 +316,15 @@ class Scheduler:
         digests: Mapping[str, Digest],
         now: float,
     ) -> str:
-        pause = self._pause(db, request, now)
-        parts = [self._head(), element("next_rpc_delay", f"{pause.maximum:g}")]
+        pause = self._shortest_pause(db, request, now)
+        parts = []
         if pause.minimum:  # the last one counts, so a longer one may follow
             parts.append(element("request_delay", f"{pause.minimum:g}"))
         if request.remaining is None:  # see stages.py
             parts.append("<send_full_workload/>\n")
         parts.append(_client_identity(account, host))
         load_pauses.note(db, host.id, request, now)
-        attended = attendance.note(db, host.id, request, pause.maximum, now)
+        attended = attendance.note(db, host.id, request, now)
         self._speculations.note_request(now)
         request = self._processors.note(db, host.id, request, attended, now)
         processor_time.advance(db, host.id, request, now, attended.computed)
@@ -345,7 +350,9 @@ class Scheduler:
             parts.append(self._work(db, request, host, pause.minimum, now))
         parts.append(job_log.exchange(db, host.id, request, attended.seconds, now))
         stages.note(db, host.id, _as_client(request, attended, staying_cores), now)
-        return block("scheduler_reply", *parts)
+        period = max(pause.maximum, self._longer_pause(db, request, host, attended, now))
+        attendance.note_period(db, host.id, period)
+        return block("scheduler_reply", self._head(), element("next_rpc_delay", f"{period:g}"), *parts)
 
     def _aborts(self, db: sqlite3.Connection, request: SchedulerRequest, host: Host) -> str:
         """Return the elements that abort the client's tasks which are no longer needed."""
@@ -353,15 +360,25 @@ class Scheduler:
         self._carriers.note_aborted(db, host, useless)
         return named("result_abort", useless) + named("result_abort_if_not_started", unneeded)
 
-    def _pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
+    def _shortest_pause(self, db: sqlite3.Connection, request: SchedulerRequest, now: float) -> pauses.Pause:
         tally = tallies.tally(db)
         if tally.unsent or tally.in_progress or not 0 < self._last_work <= now:
             self._last_work = now
         if request.is_private:  # no other project needs a turn
             return pauses.Pause(self.settings.next_rpc_delay)
         idle_seconds, is_backup_due = now - self._last_work, pauses.is_backup_due(request)
-        delay = pauses.usual_delay(db, self.settings.next_rpc_delay, tally.in_progress, now)
-        return pauses.pause(delay, request.has_other_projects, idle_seconds, is_backup_due)
+        delay, longest = self.settings.next_rpc_delay, self.settings.max_idle_delay
+        return pauses.pause(delay, request.has_other_projects, idle_seconds, is_backup_due, longest)
+
+    def _longer_pause(
+        self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, attended: Attendance, now: float
+    ) -> float:
+        """Return the seconds for which a client could learn nothing, or must leave the server to others."""
+        in_crowd = self.crowd.least_pause(db, now)
+        if BROWSER in request.platforms:
+            return min(in_crowd, pauses.BROWSER_IN_CROWD)
+        is_fetching = bool(request.downloads) or self.fetches.is_awaited(host.id, request.files)
+        return max(in_crowd, self._quiet.seconds(db, host.id, request, attended, is_fetching, now))
 
     def _work(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float

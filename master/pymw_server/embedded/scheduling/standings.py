@@ -19,6 +19,7 @@ from pymw_server.embedded.records import bans, departures, studies
 from pymw_server.embedded.records.departures import JoinedComputer
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.memory_kills import End
+from pymw_server.embedded.scheduling.crowd import SCRIPT_PAUSE, Crowd
 from pymw_server.embedded.scheduling.last_tasks import SpeculationCache
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX
 
@@ -56,7 +57,8 @@ class Standing:
 class Standings:
     """The standings of scripts' computers. Only the scheduler's thread may use it, in a transaction."""
 
-    def __init__(self, speculations: SpeculationCache) -> None:
+    def __init__(self, speculations: SpeculationCache, crowd: Crowd) -> None:
+        self._crowd = crowd
         self._speculations = speculations
         self._by_identity = OrderedDict[str, Standing]()
 
@@ -113,14 +115,18 @@ class Standings:
         standing.allocation_end = None if time_left is None else now + time_left
         computer = next(iter(departures.find(db, identity)), None)
         study = "over" if age is not None and studies.is_over(db, now - age, now) else ""
+        least = self._crowd.least_beat(db, now)
+        pause = int(least) if least > SCRIPT_PAUSE else ""
         if computer is None:
             state = "refused" if standing.refusal else "waiting"
-            return _lines(state=state, reason=standing.refusal, study=study)
+            return _lines(state=state, reason=standing.refusal, study=study, pause=pause)
         if refusal := bans.refusal(db, computer.id) or standing.refusal:
             return _lines(state="refused", computer=computer.id, reason=refusal)
         departures.note_script(db, computer.id, now, standing.allocation_end)
         self._speculations.note_request(now)
         note, idle = standing.note, _idle_seconds(standing, computer, now)
+        if pause:  # its client may not have been allowed to ask for work yet
+            idle = max(0, idle - int(self._crowd.least_pause(db, now)))
         if idle and self._speculations.get(db, now).expects_lost_tasks:
             note, idle = _STAYS, 0
         return _lines(
@@ -129,6 +135,7 @@ class Standings:
             note=note,
             idle=idle,
             study=study,
+            pause=pause,
             warning=_sandbox_warning(computer.sandbox),
         )
 

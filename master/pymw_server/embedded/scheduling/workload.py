@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import card, size
 
-from pymw_server.embedded.records import tallies
+from pymw_server.embedded.records import attendance, tallies
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.scheduling import pauses, volunteer_disk
 from pymw_server.embedded.scheduling.cards import Cards, fitting_hosts
@@ -25,7 +25,9 @@ _PRESENT = pauses.SHARED + 15  # seconds since the last request of a client that
 _PERIODS = 5  # multiples of the time after which idle clients ask again
 _TRANSFERS = 10.0  # seconds that a client takes to ask, and to get the files
 _SHORT = 5  # times as long as a client takes to get more: such a task is short
-_POWER = "SELECT count(*), total(ncpus * fpops) FROM host WHERE last_rpc > ? AND paused_since IS NULL"
+_POWER = f"""
+SELECT count(*), total(ncpus * fpops) FROM host
+WHERE last_rpc > :active AND (last_rpc > :since OR {attendance.IS_ON_TIME}) AND paused_since IS NULL"""
 
 
 # The most that any recently seen computer lends. A client that reports no limit counts as unlimited.
@@ -185,7 +187,8 @@ def share_of(
 ) -> float:
     """Return how many tasks a computer may have."""
     since = now - max(_PRESENT, _PERIODS * next_rpc_delay)
-    computers, power = db.execute(_POWER, (since,)).fetchone()
+    times = {"active": now - pauses.silence(next_rpc_delay), "since": since, "now": now}
+    computers, power = db.execute(_POWER, times).fetchone()
     part = min(1.0, host.ncpus * host.fpops / power) if computers > 1 and power else 1.0
     return share(tallies.tally(db).unsent, workload.cores, part)
 

@@ -23,7 +23,7 @@ from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.attendance import Attendance
 from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.stays import Carrier
-from pymw_server.embedded.scheduling import pauses
+from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.scheduling.replies import named
 from pymw_server.embedded.scheduling.request import IDENTITY_PREFIX, ReportedResult, SchedulerRequest
 from pymw_server.embedded.scheduling.volunteer_memory import VolunteerMemory
@@ -64,9 +64,14 @@ class Carriers:
     """
 
     def __init__(
-        self, settings: Settings, forget: Callable[[str], None], can_download: Callable[[AppVersion], bool]
+        self,
+        settings: Settings,
+        crowd: Crowd,
+        forget: Callable[[str], None],
+        can_download: Callable[[AppVersion], bool],
     ) -> None:
         self._settings = settings
+        self._crowd = crowd
         self._forget = forget
         self._can_download = can_download
 
@@ -193,8 +198,9 @@ class Carriers:
             return named("result_abort", [carrier.name])
         if not carrier.is_lasting or not carrier.is_staying:
             return ""
-        silence = 0.0 if carrier.guest is None else stays.overdue(db, carrier, now)
-        if silence > messages.SILENCE:
+        least_pause = self._crowd.allowed_beat(db, now)
+        silence = 0.0 if carrier.guest is None else stays.overdue(db, carrier, least_pause, now)
+        if silence > messages.SILENCE + self._crowd.delay(now):
             guest = stays.held(db, carrier)
             if silence > _ENDING_SECONDS and not (guest and guest.is_needed):  # its worker cannot be told
                 return named("result_abort", [carrier.name])
@@ -217,9 +223,8 @@ class Carriers:
         """
         remaining = (request.remaining or {}).get(carrier.name)
         has_stood_still = bool(remaining) and remaining == carrier.remaining
-        period = pauses.pause(self._settings.next_rpc_delay, request.has_other_projects, 0.0).maximum
         origin = carrier.active_time
-        if has_stood_still or attended.seconds > attendance.patience(period):
+        if has_stood_still or attended.seconds > attendance.patience(attended.period):
             origin += attended.computed
         if (origin, remaining) != (carrier.active_time, carrier.remaining):
             stays.change(db, carrier, active_time=origin, remaining=remaining)

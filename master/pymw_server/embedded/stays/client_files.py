@@ -126,6 +126,11 @@ class Fetches:
         if not self.is_asked(host, used, now):
             self._ask(host, workunit, now)
 
+    def is_awaited(self, host: int, listed: Collection[str]) -> bool:
+        """Return whether a client was asked for files that are not among those that it has."""
+        client = self._clients.get(host)
+        return client is not None and not client.asked.keys() <= set(listed)
+
     def take(self, host: int, listed: Collection[str]) -> list[Workunit]:
         """Return the workunits whose sticky files a client's reply must name, given those that it has."""
         client = self._clients.get(host)

@@ -131,7 +131,7 @@ class Exchange:
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
         self._settings = scheduler.settings
-        self._silence = Silence()
+        self._silence = Silence(scheduler.crowd)
         self._full_at = -math.inf  # when it has last counted MAX_STAYS workers
 
     def answer(
@@ -183,13 +183,16 @@ class Exchange:
         worker = self._worker(db, carrier, now)
         return LEAVE if worker is None else self._answer_idle(db, worker, ask, now)
 
-    def look_after(self, db: sqlite3.Connection, now: float, asking: Collection[str] = ()) -> None:
+    def look_after(
+        self, db: sqlite3.Connection, now: float, asking: Collection[str] = (), delay: float = 0.0
+    ) -> None:
         """Deal with workers that no longer ask. Call it once a second.
 
         Args:
             asking: The names of the carriers whose asks the server is still working on.
+            delay: The seconds by which the server is late with this call.
         """
-        self._silence.look(db, now, asking)
+        self._silence.look(db, now, asking, delay)
 
     def _worker(self, db: sqlite3.Connection, earlier: Carrier, now: float) -> _Worker | None:
         """Return a carrier's worker as it is now, and account for its time; None if its stay is over."""
@@ -291,7 +294,7 @@ class Exchange:
         own = stays.held(db, carrier)
         if own is None or not own.is_needed:
             return self._cancel_own_task(db, carrier, own, now)
-        step = _answer_beat(db, NOTHING, carrier, own, ask, now)
+        step = self._answer_beat(db, NOTHING, carrier, own, ask, now)
         if not _is_connected(carrier, now) and self._lack_of_connections(db, carrier, address, now):
             return replace(step, delivered=None)
         stays.change(db, carrier, heard=now, address=address)
@@ -353,8 +356,8 @@ class Exchange:
             attendance.note_computing(db, carrier.host)
             _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
-            return _answer_beat(db, NOTHING, carrier, guest, ask, now)
-        return _answer_beat(db, _carry_on(_memory(db, worker), carrier), carrier, guest, ask, now)
+            return self._answer_beat(db, NOTHING, carrier, guest, ask, now)
+        return self._answer_beat(db, _carry_on(_memory(db, worker), carrier), carrier, guest, ask, now)
 
     def _takes_more(self, worker: _Worker, ask: wire.Ask, now: float) -> bool:
         return self._seconds_left(worker.carrier, ask, now) > 0 and not worker.request.no_new_tasks
@@ -389,16 +392,16 @@ class Exchange:
             request = replace(worker.request, reports=[_report(job, ask, elapsed, digests)])
             reports.take(db, request, host, digests, now, self._settings)
 
-
-def _answer_beat(
-    db: sqlite3.Connection, step: Next, carrier: Carrier, job: HeldJob, ask: wire.Ask, now: float
-) -> Next:
-    """Take the finished calls in a job's heartbeat; return the step with the receipt and the times."""
-    received = parts.take(db, job.id, job.workunit, ask.piece, now) if ask.piece else None
-    began = job.sent if carrier.is_staying else carrier.started or now
-    pause = heartbeats.pause(db, carrier, now - began, now)
-    length = heartbeats.length(db, carrier, job.workunit)
-    return replace(step, delivered=job.delivered, received=received, pause=pause, length=length)
+    def _answer_beat(
+        self, db: sqlite3.Connection, step: Next, carrier: Carrier, job: HeldJob, ask: wire.Ask, now: float
+    ) -> Next:
+        """Take the finished calls in a job's heartbeat; return the step with the receipt and the times."""
+        received = parts.take(db, job.id, job.workunit, ask.piece, now) if ask.piece else None
+        began = job.sent if carrier.is_staying else carrier.started or now
+        least = self._scheduler.crowd.least_beat(db, now)
+        pause = heartbeats.pause(db, carrier, now - began, least, now)
+        length = heartbeats.length(db, carrier, job.workunit)
+        return replace(step, delivered=job.delivered, received=received, pause=pause, length=length)
 
 
 def _is_connected(carrier: Carrier, now: float) -> bool:
@@ -407,7 +410,7 @@ def _is_connected(carrier: Carrier, now: float) -> bool:
 
 def _connected_since(now: float) -> float:
     """Return the time after which every worker has asked that still keeps a connection."""
-    return float(now - wire.SLOWEST_BEAT - wire.SILENCE)
+    return now - stays.CONTACT
 
 
 def _memory(db: sqlite3.Connection, worker: _Worker) -> VolunteerMemory:

@@ -18,6 +18,7 @@ from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle
 from pymw_worker.stay import messages
 
+from pymw_server.embedded.records import attendance
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.stays import Carrier
 from pymw_server.embedded.scheduling import learning
@@ -28,6 +29,7 @@ from pymw_server.embedded.stays import client_files, guest_inputs
 from pymw_server.embedded.stays.client_files import ClientFiles, Fetches
 
 _LONGEST_SECONDS = 300.0  # a longer job gains nothing from a stay, and its client can plan with it
+_LONGEST_WAIT = 30.0  # seconds until a client's next request, if a guest needs files from it
 _DISK_MARGIN = 2  # times a carrier's own bound: those of guests differ with their arguments
 _SHORTEST_LIMIT, _INSTEAD = 120.0, 12 * 3600.0  # seconds; a client replaces a shorter time limit (app.cpp)
 _PYTHON = re.compile(r"(?:^| )--python[ =](\S+)")
@@ -147,6 +149,9 @@ def _fit_of_files(
         return Fit.NO
     # A client with other projects asks so seldom that an ordinary job brings the files sooner.
     if not carrier.is_lasting or request.has_other_projects:
+        return Fit.NO
+    # The same holds for one in a long pause, which only the end of a job cuts short.
+    if attendance.next_request(db, carrier.host) > now + _LONGEST_WAIT:
         return Fit.NO
     # An ordinary job also replaces damaged files, and makes layers give way (volunteer_disk.py).
     if lacking & files.damaged:

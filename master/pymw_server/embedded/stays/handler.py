@@ -157,6 +157,8 @@ class StayHandler:
 
     def _expects_work(self, carrier: Carrier) -> bool:
         """Return whether a worker without a job should wait long: its computer has nothing better to do."""
+        if not self._scheduler.crowd.has_room_for_polls:
+            return False
         request = last_requests.find(self._files.reader, carrier.host)
         return request is not None and not request.others_have_work
 

@@ -14,22 +14,24 @@ from pymw_server.embedded.scheduling.learning import Estimates
 _ALLOCATION_END = "SELECT allocation_end FROM host WHERE id = ?"
 
 
-def pause(db: sqlite3.Connection, carrier: Carrier, age: float, now: float) -> float | None:
+def pause(db: sqlite3.Connection, carrier: Carrier, age: float, least: float, now: float) -> float | None:
     """Return for how many seconds a worker without news may wait; None if it must keep the usual pace.
 
-    It is never longer than stays.DUE expects.
+    It is never longer than stays.due_after expects.
 
     Args:
         age: The seconds for which the worker has had its job.
+        least: The pause that the crowd requires.
     """
-    limits = [messages.PAUSE_PER_AGE * age, messages.SLOWEST_BEAT]
+    limits = [max(messages.PAUSE_PER_AGE * age, least), messages.SLOWEST_BEAT]
     if carrier.is_staying and carrier.remaining and not carrier.is_ending:
         # Its client gets a successor only after a heartbeat in the stay's last seconds.
         limits.append(carrier.remaining - stays.HANDOVER + messages.BEAT)
     (allocation_end,) = db.execute(_ALLOCATION_END, (carrier.host,)).fetchone()
     if allocation_end is not None:
         # How long a call has run until it was cut off decides which batch job gets it next.
-        limits.append(messages.PAUSE_PER_AGE * abs(allocation_end - now))
+        left = abs(allocation_end - now)
+        limits.append(max(messages.PAUSE_PER_AGE * left, min(least, left / 2)))
     seconds: float = min(limits)
     return seconds if seconds > messages.BEAT else None
 

@@ -77,14 +77,15 @@ class LongPolls:
 
     async def run(self) -> None:
         """Hand out jobs and look after silent workers, until this is cancelled."""
-        next_round = 0.0
+        next_round = time.monotonic()
         while True:
             self._news.results_made.clear()
             try:
                 is_round = time.monotonic() >= next_round
                 if is_round:
+                    due = next_round
                     next_round = time.monotonic() + _ROUND_SECONDS
-                    await self._look_after()
+                    await self._look_after(due)
                 await self._hand_out(only_queued=not is_round)
             except Exception as error:
                 rounds.log_error("workers that stay cannot get jobs", error)
@@ -92,9 +93,11 @@ class LongPolls:
             with contextlib.suppress(asyncio.TimeoutError):
                 await asyncio.wait_for(self._news.results_made.wait(), next_round - time.monotonic())
 
-    async def _look_after(self) -> None:
+    async def _look_after(self, due: float) -> None:
+        """Look for silent workers. This waits wherever requests do, so it measures the server's delay."""
         # The time is from before the wait for the writer, in whose queue asks may be, too.
-        await self._writer.run(partial(self._exchange.look_after, now=time.time(), asking=set(self._asking)))
+        look = partial(self._exchange.look_after, now=time.time(), asking=set(self._asking))
+        await self._writer.run(lambda db: look(db, delay=time.monotonic() - due))
 
     async def _hand_out(self, only_queued: bool) -> None:
         """Look for a job for each worker; with `only_queued`, only until the queue is empty."""

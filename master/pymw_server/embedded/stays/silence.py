@@ -6,6 +6,7 @@ rule for late tasks decides what becomes of it (scheduling/last_tasks.py). Any o
 
 from __future__ import annotations
 
+import json
 import sqlite3
 from collections.abc import Collection
 
@@ -13,6 +14,7 @@ from pymw.boinc.protocol.statuses import State
 from pymw_worker.stay import messages
 
 from pymw_server.embedded.records import stays
+from pymw_server.embedded.scheduling.crowd import Crowd
 from pymw_server.embedded.stays import guests
 from pymw_server.embedded.validation import transitions
 
@@ -27,7 +29,9 @@ _STALL = f"""
 UPDATE result SET stalled = min(max({stays.HEARD}, :listening_since), :now)
 WHERE id IN (SELECT guest FROM stay WHERE {stays.STAYING} AND {_KEEPS_GUEST})
     AND state = {State.IN_PROGRESS:d} AND stalled IS NULL
-    AND ({stays.due_after("max(heard, :listening_since)")} < :earliest OR {stays.HEARD} > :latest)"""
+    AND stay NOT IN (SELECT value FROM json_each(:asking))
+    AND ({stays.due_after("max(heard, :listening_since)", ":least")} < :earliest
+        OR {stays.HEARD} > :latest)"""
 _WITHOUT_CARRIER = f"""
 SELECT id FROM result WHERE state = {State.IN_PROGRESS:d} AND stay != ''
     AND NOT EXISTS (SELECT 1 FROM stay WHERE stay.name = result.stay)"""
@@ -42,12 +46,14 @@ _FORGET = (
 class Silence:
     """Looks for silent workers, while the server could have heard them."""
 
-    def __init__(self) -> None:
+    def __init__(self, crowd: Crowd) -> None:
+        self._crowd = crowd
         self._last_look: float | None = None
         self._listening_since = self._forgot_at = 0.0
 
-    def look(self, db: sqlite3.Connection, now: float, asking: Collection[str]) -> None:
+    def look(self, db: sqlite3.Connection, now: float, asking: Collection[str], delay: float) -> None:
         """See Exchange.look_after."""
+        self._crowd.note_delay(delay, now)
         if self._last_look is None:  # a server of PyMW 1.3 has kept its stays only in memory
             for row in db.execute(_WITHOUT_CARRIER).fetchall():
                 transitions.take_back(db, row["id"], now)
@@ -56,10 +62,13 @@ class Silence:
         self._last_look = now
         if now - self._listening_since <= messages.SILENCE:
             return
-        earliest = now - messages.SILENCE
-        latest = now + messages.HOLD + messages.SILENCE
+        # A server that is behind has not read all earlier asks, and has given later times to the others.
+        delay = max(delay, self._crowd.delay(now))
+        earliest = now - messages.SILENCE - delay
+        latest = now + messages.HOLD + messages.SILENCE + delay
         times = {"listening_since": self._listening_since, "now": now, "earliest": earliest, "latest": latest}
-        db.execute(_STALL, times)
+        least = self._crowd.allowed_beat(db, now)
+        db.execute(_STALL, {**times, "least": least, "asking": json.dumps(list(asking))})
         for carrier in stays.where(db, f"{_IS_SILENT} AND NOT ({_KEEPS_GUEST})", earliest, latest):
             if carrier.name not in asking:
                 guests.give_back(db, carrier, now)

@@ -18,10 +18,10 @@ from pymw_packager import launcher_config, names
 from pymw_packager.errors import PackagerError
 
 from pymw_server.embedded.layout import Layout
-from pymw_server.embedded.records import app_versions, functions, gzipped_files, tallies
+from pymw_server.embedded.records import app_versions, attendance, functions, gzipped_files, tallies
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.schema import HAS_LEFT, HOUR
-from pymw_server.embedded.scheduling import volunteer_disk
+from pymw_server.embedded.scheduling import pauses, volunteer_disk
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import display, listings, plots
 
@@ -30,6 +30,8 @@ PLATFORM_DAYS = 30
 _PLATFORMS = 8
 _TOP = 10
 _ACTIVE = "SELECT count(*) FROM host WHERE last_rpc >= ?"
+_CONNECTED = f"""
+SELECT count(*) FROM host WHERE last_rpc >= :active AND (last_rpc >= :since OR {attendance.IS_ON_TIME})"""
 _BY_PLATFORM = """
 SELECT platform, count(*) AS n FROM host WHERE last_rpc >= ? GROUP BY platform ORDER BY n DESC, platform"""
 _BY_CREDIT = f"""
@@ -172,9 +174,11 @@ def active(db: sqlite3.Connection, now: float, seconds: float = DAY) -> int:
     return int(db.execute(_ACTIVE, (now - seconds,)).fetchone()[0])
 
 
-def connected_seconds(settings: Settings) -> float:
-    """Return for how long after its last request a computer counts as connected."""
-    return max(30.0, 3 * settings.next_rpc_delay)
+def connected(db: sqlite3.Connection, settings: Settings, now: float) -> int:
+    """Return how many computers have just asked, or are in the pause that they were given."""
+    since = now - max(30.0, 3 * settings.next_rpc_delay)
+    times = {"active": now - pauses.silence(settings.next_rpc_delay), "since": since, "now": now}
+    return int(db.execute(_CONNECTED, times).fetchone()[0])
 
 
 def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict[str, object]:
@@ -182,7 +186,7 @@ def of_everybody(db: sqlite3.Connection, settings: Settings, now: float) -> dict
     unfinished = (row for row in listings.batches(db, "").rows if row["done"] + row["failed"] < row["tasks"])
     row = next((row for row in unfinished if _runs_in_browsers(db, row["batch"])), None)
     return {
-        "connected": active(db, now, connected_seconds(settings)),
+        "connected": connected(db, settings, now),
         "results": tallies.totals(db)[0],  # jobs, as a browser counts its own: it does not know their calls
         "credit": db.execute("SELECT total(credit) FROM host WHERE credit > 0").fetchone()[0],
         "work": row

@@ -236,7 +236,7 @@ class OwnerPages:
             "beginnings": time_shares.beginnings(db, programs),
             "time_of_computers": time_shares.of_computers(db, [row.computer for row in drawing.rows]),
             "advice": {name: time_shares.advice(db, name) for name in programs if name in unfinished},
-            "connected": figures.active(db, now, figures.connected_seconds(settings)),
+            "connected": figures.connected(db, settings, now),
             "delay": delay.text if delay else "",
             "notices": waiting.warnings(db, settings, now),
             "plot": plots.read(db, now),

@@ -2,41 +2,23 @@
 
 from __future__ import annotations
 
-import reprlib
 import sys
 from contextlib import suppress
 from typing import Any
 
 from pymw_worker.wrappers.calls import load
 
-from pymw import results, terminal
+from pymw import results
 from pymw.errors import RemoteTraceback
 from pymw.programs.user_function import PackedCall
+from pymw.tasks.call_text import call_text
 
-_MAX_ARGUMENT = 80  # characters
-_MAX_ARGUMENTS = 8
 _MAX_PICKLE = 1 << 16  # bytes that are unpickled for a note: thousands of calls may fail with the same table
-
-
-class _ShortRepr(reprlib.Repr):
-    def __init__(self) -> None:
-        super().__init__()
-        self.maxstring = self.maxother = _MAX_ARGUMENT
-        self.maxdict = _MAX_ARGUMENTS
-
-    repr_bytes = repr_bytearray = reprlib.Repr.repr_str  # it slices them first
-
-
-_short_repr = _ShortRepr().repr
 
 
 def describe(function_name: str, position: int, call: Any) -> str:
     """Return the note for a call: a tuple of arguments, or what Tasks.pack has made of one."""
-    arguments = _arguments_of(call)
-    shown = [_shortened(argument) for argument in arguments[:_MAX_ARGUMENTS]]
-    if len(arguments) > _MAX_ARGUMENTS:
-        shown.append("...")
-    source = terminal.in_a_line(function_name) + f"({', '.join(shown)})"
+    source = call_text(function_name, _arguments_of(call))
     return f"In the map's call at index {position}: {source}"
 
 
@@ -61,17 +43,3 @@ def _arguments_of(call: Any) -> tuple[Any, ...]:
         with suppress(Exception, SystemExit):
             return tuple(load(call.item)[0])
     return tuple(atoms_and_gaps)
-
-
-def _shortened(argument: Any) -> str:
-    if argument is ...:
-        return "..."
-    try:
-        text = _short_repr(argument)
-    except (Exception, SystemExit):  # the user's __repr__, or an int with too many digits
-        text = f"<{type(argument).__name__}>"
-    if "\n" in text:  # an array or a table; the spaces in a string stay as they are
-        text = " ".join(text.split())
-    if len(text) > _MAX_ARGUMENT:
-        text = text[: _MAX_ARGUMENT - 3] + "..."
-    return terminal.visible(text)

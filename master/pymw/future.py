@@ -245,8 +245,8 @@ class Future(concurrent.futures.Future[T]):
         return max(0.0, self.finished - self.started)
 
     def running(self) -> bool:
-        """Return whether a worker has the task."""
-        return self._state == RUNNING
+        """Return whether a worker has the task, unless it is known to wait behind others of its group."""
+        return self._state == RUNNING and not self.owner.is_behind(self)
 
     def done(self) -> bool:
         """Return whether the task has ended, was cancelled, or failed."""
@@ -334,6 +334,10 @@ class Future(concurrent.futures.Future[T]):
         return self._state == CANCELLED
 
     # For the code that runs the task.
+
+    def cancel_soon(self) -> None:
+        """Cancel the task without waiting for a project, which then hears of many tasks together."""
+        self.cancel()
 
     @property
     def attempt(self) -> Attempt:
@@ -469,6 +473,18 @@ class Owner:
 
     def note_cancelled(self, task: Future[Any]) -> None:
         """Stop working on a task that was cancelled."""
+
+    def recall(self, task: Future[Any], waits: bool) -> bool:
+        """Cancel a task as soon as it is certain never to begin; return False if no project can tell that.
+
+        Args:
+            waits: Whether to ask the project before returning.
+        """
+        return False
+
+    def is_behind(self, task: Future[Any]) -> bool:
+        """Return whether a task's worker is still busy with an earlier call of the same job."""
+        return False
 
     def note_failure(self, task: Future[Any], error: BaseException, end: Ending) -> None:
         """Note the error that a task is about to get."""

@@ -331,6 +331,12 @@ class Dispatcher(Owner):
         self.checkpoints.remove([task])
         self._count({(task.work.name, "cancelled"): 1})
 
+    def recall(self, task: Task, waits: bool) -> bool:
+        return not (task.done() or self._closing) and self._interface.recall(task, waits)
+
+    def is_behind(self, task: Task) -> bool:
+        return self._interface.is_behind(task)
+
     def note_failure(self, task: Task, error: BaseException, end: Ending) -> None:
         if end.status != ending.EXCEPTION and isinstance(error, PyMWError):
             self._unread.add(task.work.name, error, task.submitted if task.work.map_name else None)

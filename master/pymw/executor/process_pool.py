@@ -51,8 +51,17 @@ class ExecutorFuture(Future[T]):
     __slots__ = ()
 
     def cancel(self) -> bool:
-        """Cancel the task unless a worker has it; returns whether it is cancelled."""
+        """Cancel the task unless a worker has it; returns whether it is cancelled.
+
+        If a computer has the task's group, the task is cancelled once that group has ended without it.
+        """
+        if self.owner.recall(self, waits=True):
+            return self.cancelled()
         return self._cancel((PENDING,))
+
+    def cancel_soon(self) -> None:
+        if not self.owner.recall(self, waits=False):
+            self.stop((PENDING,))
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
         """Give it its value or exception, after showing what it has printed."""
@@ -283,8 +292,12 @@ class Executor(Master, ProcessPoolExecutor):
                 mapping.stop()
             # The first ones belong to free workers, even if these have not taken them yet.
             begun = self._dispatcher.width() if self._dispatcher.keeps_running else 0
-            for task in self._dispatcher.tasks()[begun:]:
-                task.cancel()
+            tasks = self._dispatcher.tasks()[begun:]
+            for task in tasks:
+                task.cancel_soon()
+            for task in tasks:  # the first one asks a project about all
+                if not task.done():
+                    task.cancel()
         super().shutdown(wait)
 
     def kill_workers(self) -> None:

@@ -128,6 +128,18 @@ class PacksCalls(Protocol):
     def report_delivered(self, jobs: Sequence[Job]) -> None:
         """Report the ends of the calls that have come in the parts of these unfinished jobs."""
 
+    def copy_overdue(self) -> None:
+        """Let the calls that wait behind an overdue one go to idle processors, too."""
+
+    def send_recalls(self) -> None:
+        """Tell the project which jobs must begin no further call."""
+
+    def take_back(self, job: Job) -> None:
+        """Take the calls from a job that the project has cancelled, if that answers its recall."""
+
+    def unstopped_jobs(self) -> list[Job]:
+        """Return the jobs that keep making cancelled submits, although they were recalled."""
+
 
 class CombinesCalls:
     """Runs several calls of a map as one job, because starting a job costs time."""
@@ -171,6 +183,21 @@ class CombinesCalls:
 
     def takes_parts(self, options: Options) -> bool:
         """Return whether a job with several calls can deliver the finished ones while it runs."""
+        return False
+
+    recalls_jobs: bool = False
+    """Whether it has `recall_jobs`."""
+
+    def recall_jobs(self, names: Sequence[str]) -> set[str]:
+        """Cancel the jobs that have not begun, and return them. The others end after their running call."""
+        raise NotImplementedError
+
+    def recall(self, task: Task, waits: bool) -> bool:
+        """Do what Owner.recall describes."""
+        return False
+
+    def is_behind(self, task: Task) -> bool:
+        """Return whether a task's job is still busy with an earlier call."""
         return False
 
     def compares_results(self) -> bool:

@@ -175,7 +175,10 @@ class MapPiece:
     def cancel(self) -> None:
         """Cancel the tasks."""
         for future in self._futures:
-            future.cancel()
+            if isinstance(future, Future):
+                future.cancel_soon()  # the garbage collector may call this, in any thread
+            else:
+                future.cancel()
 
     def tasks(self) -> list[Future[Any]]:
         """Return the tasks that were submitted."""

@@ -536,6 +536,10 @@ class Project:
         self._bell.ring()
         return cancelled
 
+    def recall(self, names: Iterable[str]) -> list[str]:
+        """Let workunits begin no further call; see submission.recall."""
+        return self._portion(submission.recall, names)
+
     def forget(self, batch: str) -> int:
         """Remove all workunits of a batch and their files, return how many.
 

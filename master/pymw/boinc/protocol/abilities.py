@@ -250,6 +250,13 @@ class KeepsParts:
         """Return how many of their first calls a batch's unfinished jobs have delivered, if any."""
         return {}
 
+    def recall(self, names: Sequence[str]) -> set[str]:
+        """Cancel those of a few jobs that no computer can have begun, and return them. Raises PyMWError.
+
+        The others end after their running call, if they deliver in parts. Only embedded projects are asked.
+        """
+        return set()
+
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         """Return the failures in the parts and results of those of these jobs of which it can tell."""
         return {}

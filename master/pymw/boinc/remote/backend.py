@@ -329,6 +329,15 @@ class RemoteBackend(DescribedBackend):
         except (Unreachable, Rejected, ReplyTooLarge):  # servers of earlier versions lack the call
             return {}
 
+    def recall(self, names: Sequence[str]) -> set[str]:
+        try:
+            unbegun = self._quick_rpc.recall_jobs(names)
+        except Rejected:  # servers of earlier versions lack the call, so their last report must do
+            unbegun = {name for name in names if self._jobs.status(name) == UNSENT}
+            self.cancel(sorted(unbegun))
+        self._jobs.mark_cancelled(unbegun)
+        return unbegun
+
     def failed_calls(self, names: Sequence[str]) -> Mapping[str, FailedCalls]:
         try:
             return self._quick_rpc.failed_calls(names) if self.is_embedded else {}

@@ -311,6 +311,12 @@ class Rpc:
         jobs = "".join(element("job_name", name) for name in names)
         self._query("abort_jobs", jobs)
 
+    def recall_jobs(self, names: Sequence[str]) -> set[str]:
+        """Ask an embedded project to do what Backend.recall does."""
+        content = self._query("recall_jobs", *(element("job_name", name) for name in names))
+        unbegun = {text.strip() for tag, text in elements(content) if tag == "job_name"}
+        return unbegun.intersection(names)
+
     def remove_batch(self, batch: int) -> None:
         """Stop the unfinished jobs of a batch, and let the project remove its files."""
         batch_id = element("batch_id", batch)

@@ -14,7 +14,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, State
 from pymw.errors import ProjectConflict
 
 from pymw_server.embedded.records import input_files, programs
-from pymw_server.embedded.scheduling import homogeneous
+from pymw_server.embedded.scheduling import homogeneous, splitting
 from pymw_server.embedded.validation import transitions
 
 _INSERT = """
@@ -27,6 +27,12 @@ _IN = "IN (SELECT value FROM json_each(?))"
 _SENT = f"""
 SELECT result.name, result.nonce, workunit.job FROM result JOIN workunit ON workunit.id = result.workunit
 WHERE result.workunit {_IN} AND result.state != ?"""
+# A result that was moved out of a client's queue has never run there.
+_TO_RECALL = f"""
+SELECT id, name, job, EXISTS (
+    SELECT 1 FROM result WHERE workunit = workunit.id AND sent IS NOT NULL
+        AND (started IS NOT NULL OR role != '{transitions.Role.MOVED.value}')) AS may_have_begun
+FROM workunit WHERE name {_IN} AND canonical IS NULL"""
 
 
 def submit(db: sqlite3.Connection, workunits: Iterable[Workunit], now: float) -> int:
@@ -78,6 +84,23 @@ def cancel(db: sqlite3.Connection, names: Iterable[str]) -> int:
     """Cancel workunits that are not over; returns how many. Clients stop at their next request."""
     rows = db.execute(f"SELECT id FROM workunit WHERE name {_IN}", (json.dumps(list(names)),))
     return transitions.fail(db, [row["id"] for row in rows], ErrorMask.CANCELLED)
+
+
+def recall(db: sqlite3.Connection, names: Iterable[str]) -> list[str]:
+    """Cancel the workunits that no computer can have begun, and return their names. It is idempotent.
+
+    The others end after their running call, if they deliver in parts.
+    """
+    unbegun = []
+    for row in db.execute(_TO_RECALL, (json.dumps(list(names)),)).fetchall():
+        workunit = jobs.read(row["job"])
+        if not row["may_have_begun"]:
+            unbegun.append(row["name"])
+        elif workunit.in_parts:
+            marked = splitting.marked(workunit)
+            db.execute("UPDATE workunit SET job = ? WHERE id = ?", (marked.text(), row["id"]))
+    cancel(db, unbegun)
+    return unbegun
 
 
 def cancel_some(db: sqlite3.Connection, batch: str, after: int) -> tuple[int, int]:

@@ -42,9 +42,9 @@ def prepared(command: str, request: str) -> Step:
         _check_application(batch)
         jobs = [job_format.read_job(text) for tag, text in elements(content) if tag == "job"]
         return partial(_submit, batch, jobs)
-    if command == "abort_jobs":
+    if command in ("abort_jobs", "recall_jobs"):
         names = [name.strip() for tag, name in elements(request) if tag == "job_name"]
-        return partial(_abort_jobs, names)
+        return partial(_abort_jobs if command == "abort_jobs" else _recall_jobs, names)
     if command == "abort_batch":
         return _Abortion(fields)
     changes = {"retire_batch": _retire, "end_comparison": _end_comparison, "note_calls": _note_calls}
@@ -94,10 +94,19 @@ def _submit(
 
 
 def _abort_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
+    submission.cancel(db, _submitted_by_url(db, names))
+    return _SUCCESS, Leftovers()
+
+
+def _recall_jobs(names: list[str], db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:
+    unbegun = submission.recall(db, _submitted_by_url(db, names))
+    return _SUCCESS + "".join(element("job_name", name) for name in unbegun), Leftovers()
+
+
+def _submitted_by_url(db: sqlite3.Connection, names: list[str]) -> list[str]:
     # Unknown jobs are no error: a program may cancel one that the project has lost (damaged_inputs.py).
     query = "SELECT 1 FROM workunit JOIN batch ON batch.name = workunit.batch WHERE workunit.name = ?"
-    submission.cancel(db, [name for name in names if db.execute(query, (name,)).fetchone()])
-    return _SUCCESS, Leftovers()
+    return [name for name in names if db.execute(query, (name,)).fetchone()]
 
 
 def _end_comparison(fields: Fields, db: sqlite3.Connection, now: float) -> tuple[str, Leftovers]:

@@ -49,7 +49,8 @@ log = logging.getLogger("pymw.server")
 
 _REQUEST_BYTES = 10_000_000  # bytes of a request, without files
 _UPLOAD = 2**53
-_FREQUENT = ("note_calls", "create_batch", "submit_batch")  # a program with rounds would fill the log
+# A program with rounds, or one that cancels its calls one by one, would fill the log.
+_FREQUENT = ("note_calls", "create_batch", "submit_batch", "recall_jobs")
 _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 
 

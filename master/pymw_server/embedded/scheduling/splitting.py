@@ -2,6 +2,8 @@
 
 The project cannot open a job, because its program has signed it. But a job may end early, and the program
 then spreads the remaining calls over all processors. So the project tells the job to end after one call.
+
+A job that its program recalls gets the same mark (records/submission.py), which heartbeats then pass on.
 """
 
 from __future__ import annotations
@@ -55,9 +57,14 @@ def waiting_calls(db: sqlite3.Connection) -> float:
     return float(calls) if results < _MOST_COUNTED else math.inf
 
 
+def is_marked(workunit: Workunit) -> bool:
+    """Return whether a workunit must end after its running call."""
+    return any(file.logical_name == names.SPLIT for file in workunit.inputs)
+
+
 def marked(workunit: Workunit) -> Workunit:
     """Return a workunit that ends after one call, if it is of a kind that can."""
-    if workunit.min_quorum > 1 or workunit.runtime or not workunit.inputs:
+    if workunit.min_quorum > 1 or workunit.runtime or not workunit.inputs or is_marked(workunit):
         return workunit
     # It names a file that the job has anyway, so that nothing is downloaded.
     mark = Input(workunit.inputs[0].file, names.SPLIT)

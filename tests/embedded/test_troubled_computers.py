@@ -20,7 +20,7 @@ from tests.support.packages import Packages
 from tests.support.require import require
 from tests.support.soak import more
 from tests.support.waiting import wait_for
-from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, WITHOUT_LANDLOCK
+from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, WITH_ONLY_SECCOMP
 
 pytestmark = pytest.mark.slow
 
@@ -174,7 +174,7 @@ def test_a_volunteer_who_demands_a_full_sandbox_gives_other_tasks_back(
         confined = attach("confined", [])
         wait_for(lab.project.hosts, "the first computer", SECONDS)
         confined.answer("--project", confined.url, "nomorework")
-        attach("open", ["setpriv", "--pdeathsig", "KILL", *filtered(WITHOUT_LANDLOCK)])
+        attach("open", ["setpriv", "--pdeathsig", "KILL", *filtered(WITH_ONLY_SECCOMP)])
         future = master.submit(keep_shared_memory)
         wait_for(lambda: "demands a full sandbox" in master.why(), "the reason", SECONDS, master.why)
         confined.answer("--project", confined.url, "allowmorework")

@@ -12,7 +12,7 @@ from tests.join.login_node import start, value_of
 from tests.support.packages import Packages
 from tests.support.soak import more, only_soaking
 from tests.support.waiting import wait_for
-from tests.worker.restricted import WITHOUT_LANDLOCK
+from tests.worker.restricted import WITH_ONLY_SECCOMP
 
 pytestmark = [pytest.mark.slow, login_node.WITH_NODES_PYTHON]
 
@@ -57,7 +57,7 @@ with lab.master(run=sys.argv[1], shared_disk=True) as master:
     print("value", json.dumps([energies, *(each.result() for each in others), lacking.exception().__notes__]))
 """
 MODULE_LOAD = "export PATH=/scratch/gromacs:$PATH FORCE_FIELD='amber\n99 ü' LC_ALL=C.UTF-8 OMP_NUM_THREADS=64"
-OLD_KERNEL = f"#!/usr/bin/python3\n{WITHOUT_LANDLOCK}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"
+OLD_KERNEL = f"#!/usr/bin/python3\n{WITH_ONLY_SECCOMP}import os; os.execvp('sh', ['sh', '/ada/join.sh'])"
 FAILING = """
 import json, lab
 from pymw_worker import checkpoint
@@ -167,7 +167,9 @@ def test_a_study_runs_as_in_the_users_own_job(node: Computer, kernel: str) -> No
     assert energies == [1100 + 2 * number for number in range(10)]
     assert node.run("stat -c %a /scratch/study/*.out").split() == ["640"] * 10
     assert surroundings == ["/ada/venv/bin/python", "/ada/study", "amber\n99 ü", "/ada", "C.UTF-8", "1", ""]
-    assert variable is None and bool(refusal) == (kernel == "new" and landlock.version() > 0)
+    has_namespaces = node.run("unshare -Urm echo yes || true").strip() == "yes"
+    is_confined = kernel == "new" and (landlock.version() > 0 or has_namespaces)
+    assert variable is None and bool(refusal) == is_confined
     assert "set shared_disk=True" in "".join(notes)
     assert "Warning" not in program.said() and "values may differ" not in program.said()
     if kernel == "old":

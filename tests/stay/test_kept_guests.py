@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow
 KEY = TaskKey(Ed25519PrivateKey.from_private_bytes(bytes(32)))
 # Evaluates an expression; returns its process, how many jobs that has run, and the value.
 SOURCE = """
-import os, sys, time
+import errno, os, sys, time
 from pymw_worker import checkpoint
 jobs = []
 
@@ -31,8 +31,8 @@ def refused(paths, mode):
     def is_refused(path):
         try:
             os.listdir(path) if os.path.isdir(path) else open(path, mode).close()
-        except PermissionError:
-            return True
+        except OSError as error:
+            return error.errno in (errno.EACCES, errno.EROFS)
     return [bool(is_refused(path)) for path in paths]
 
 def resumable():

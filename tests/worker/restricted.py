@@ -16,6 +16,15 @@ UNSHARE = 272 if os.uname().machine == "x86_64" else 97
 
 ENOSYS, SUCCESS = 0x50026, 0x50000
 WITHOUT_LANDLOCK = FILTER % (444, 446, ENOSYS)
+WITHOUT_NAMESPACES = FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM, as in Docker
+WITH_ONLY_SECCOMP = WITHOUT_LANDLOCK + WITHOUT_NAMESPACES
+# Before the worker starts: commands of `mount`, in a namespace of the worker's own.
+MOUNTS = """
+import ctypes, subprocess
+assert ctypes.CDLL(None).unshare(0x20000) == 0
+for arguments in ["--make-rprivate /"] + %r:
+    subprocess.check_call(["mount", *arguments.split()])
+"""
 APP_CONFIG = """<app_config>
 <app_version><app_name>pymw</app_name><cmdline>--full-sandbox</cmdline></app_version>
 </app_config>

@@ -81,6 +81,21 @@ def test_sockets_of_the_network_and_calls_that_no_task_needs_are_refused(
     assert {judge(offline, architecture, calls[name], 2, 1) for name in others} == {ALLOWED}
 
 
+@pytest.mark.parametrize("of", ALL, ids=lambda of: str(of[0]))
+def test_a_spot_check_can_neither_lock_nor_connect(of: tuple[str, bool, int, str]) -> None:
+    machine, _, architecture, header = of
+    program = call_filter.program_of_check(machine)
+    locking = {6, 7, 13, 14, 37, 38, 1024}
+    for name, number in numbers(header).items():
+        for command in (1, 3, 5, *locking):
+            expected = ALLOWED
+            if name == "flock" or (name.startswith("fcntl") and command in locking):
+                expected = errno.ENOLCK
+            elif name == "connect" or (name, command) == ("socketcall", 3):
+                expected = OFFLINE
+            assert judge(program, architecture, number, command, command) == expected, (name, command)
+
+
 def test_a_64_bit_task_cannot_make_sockets_as_32_bit_programs_do() -> None:
     program = call_filter.program("x86_64", False, False)
     makes_socket, makes_pair = 1, 8

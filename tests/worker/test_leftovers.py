@@ -10,14 +10,13 @@ from pymw_worker.posix import landlock
 
 from tests.support.waiting import wait_for
 from tests.worker.job import BOOT, Jobs, processes_in
-from tests.worker.restricted import FILTER, UNSHARE
+from tests.worker.restricted import WITHOUT_NAMESPACES
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
 ]
 
-WITHOUT_NAMESPACES = FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM, as on Ubuntu and in Docker
 LIBC = ctypes.CDLL(None)
 IPC_RMID = 0
 

@@ -170,13 +170,14 @@ libc.prctl(38, 1, 0, 0, 0)
 assert libc.prctl(22, 2, struct.pack("HP", len(rules), ctypes.addressof(code)), 0, 0) == 0
 os.execv({python!r}, [{python!r}] + sys.argv[1:])
 """
-LANDLOCK, PRCTL = 444, 157
+LANDLOCK, PRCTL, UNSHARE = 444, 157, 272
 
 
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="the numbers are those of 64-bit Intel")
 @pytest.mark.fault("a system that has no sandbox")
 @pytest.mark.parametrize(
-    ("refused", "protection"), [([LANDLOCK], "seccomp, no network"), ([LANDLOCK, PRCTL], "none")]
+    ("refused", "protection"),
+    [([LANDLOCK, UNSHARE], "seccomp, no network"), ([LANDLOCK, UNSHARE, PRCTL], "none")],
 )
 def test_where_the_system_offers_less_the_task_runs_and_the_log_says_so(
     jobs: Jobs, tmp_path: Path, refused: list[int], protection: str

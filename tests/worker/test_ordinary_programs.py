@@ -10,24 +10,17 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from pymw_worker.posix import landlock, private_tmp
+from pymw_worker.posix import landlock, namespaces
 from pymw_worker.system import durable
 
 from tests.worker.job import BOOT, Job, Jobs
-from tests.worker.restricted import FILTER, UNSHARE
+from tests.worker.restricted import FILTER, MOUNTS, UNSHARE
 
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.skipif(landlock.version() == 0, reason="this kernel has no Landlock"),
 ]
 
-# The same for mounts, in a namespace of the worker's own.
-MOUNTS = """
-import ctypes, subprocess
-assert ctypes.CDLL(None).unshare(0x20000) == 0
-for arguments in ["--make-rprivate /"] + %r:
-    subprocess.check_call(["mount", *arguments.split()])
-"""
 # The checkout may be in /tmp, so its files stay.
 READ_ONLY_TMP = MOUNTS % ["--rbind /tmp /tmp", "-o remount,bind,ro /tmp"]
 
@@ -65,7 +58,7 @@ def test_ordinary_programs_run_where_tmp_is_read_only(data_folder: Path, may_mou
         before += FILTER % (UNSHARE, UNSHARE, 0x50001)  # EPERM
     job = Job(data_folder, ORDINARY)
     try:
-        has_tmp = may_mount and not private_tmp.hides([sys.prefix, __file__])
+        has_tmp = may_mount and namespaces.TMP in namespaces.replaceable([sys.prefix, __file__])
         assert value(job, before) == ("boinc", has_tmp)
     finally:
         job.close()
@@ -79,7 +72,7 @@ def test_a_task_starts_threads_under_an_old_docker(jobs: Jobs) -> None:
 def test_a_task_runs_without_landlock_where_its_calls_are_deadly(jobs: Jobs) -> None:
     job = jobs("def task():\n    return 1\n")
     assert value(job, FILTER % (444, 446, 0x80000000)) == 1
-    assert job.log().facts["sandbox"] == "seccomp, no network"
+    assert job.log().facts["sandbox"] == "view, seccomp, no network"
 
 
 @pytest.mark.forks_too

@@ -43,7 +43,7 @@ def test_a_task_reads_none_of_the_volunteer_s_files(jobs: Jobs, path: str) -> No
 def test_a_task_reads_no_other_job_s_files(jobs: Jobs, tmp_path: Path) -> None:
     (tmp_path / "gui_rpc_auth.cfg").write_text("secret")
     assert attempt(jobs, tmp_path / "gui_rpc_auth.cfg", "r") == "EACCES"
-    assert attempt(jobs, tmp_path / "new", "w") == "EACCES"
+    assert attempt(jobs, tmp_path / "new", "w") in ("EROFS", "EACCES")  # the latter without namespaces
 
 
 def test_a_damaged_init_data_opens_nothing(jobs: Jobs) -> None:

@@ -11,7 +11,7 @@ from pymw_worker.posix import landlock
 from tests.support.require import require
 from tests.support.soak import more
 from tests.worker.job import BOOT, Job, Jobs
-from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, SUCCESS, WITHOUT_LANDLOCK
+from tests.worker.restricted import APP_CONFIG, ENOSYS, FILTER, SUCCESS, WITH_ONLY_SECCOMP, WITHOUT_NAMESPACES
 
 pytestmark = [
     pytest.mark.slow,
@@ -19,7 +19,7 @@ pytestmark = [
     pytest.mark.skipif(platform.machine() != "x86_64", reason="the numbers are those of 64-bit Intel"),
 ]
 
-WITHOUT_ANY = WITHOUT_LANDLOCK + FILTER % (157, 157, ENOSYS)  # prctl
+WITHOUT_ANY = WITH_ONLY_SECCOMP + FILTER % (157, 157, ENOSYS)  # prctl
 PRETENDING = FILTER % (446, 446, SUCCESS)  # landlock_restrict_self does nothing, and says that it has worked
 
 
@@ -56,9 +56,9 @@ def run(job: Job, before: str = "", *options: str) -> int:
     ("before", "stopped"),
     [
         ("", "reading, writing, network"),
-        (WITHOUT_LANDLOCK, "network"),
+        (WITH_ONLY_SECCOMP, "network"),
         (WITHOUT_ANY, "nothing"),
-        (PRETENDING, "network"),
+        (PRETENDING + WITHOUT_NAMESPACES, "network"),
     ],
     ids=["landlock", "seccomp", "none", "pretending"],
 )
@@ -95,7 +95,7 @@ def test_with_the_demand_other_tasks_are_given_back_unstarted(
 def test_a_demand_in_a_comment_is_none(jobs: Jobs, diary: str) -> None:
     job = jobs(TRY, diary)
     (job.project / "app_config.xml").write_text(f"<app_config><!--\n{APP_CONFIG}--></app_config>")
-    assert run(job, WITHOUT_LANDLOCK) == 0, job.stderr()
+    assert run(job, WITH_ONLY_SECCOMP) == 0, job.stderr()
 
 
 def test_without_a_decoy_nothing_is_claimed_about_files(jobs: Jobs, diary: str) -> None:

@@ -40,9 +40,9 @@ def of_this_computer() -> Finding:
 def hides(folder: Path) -> bool:
     """Return whether the sandbox is known to keep this user's tasks from reading a folder."""
     if sys.platform == "linux":
-        from pymw_worker.posix import landlock  # noqa: PLC0415
+        from pymw_worker.posix import allowed_paths  # noqa: PLC0415
 
-        if any(folder.resolve().is_relative_to(software) for software in landlock.READABLE):
+        if any(folder.resolve().is_relative_to(software) for software in allowed_paths.READABLE):
             return False
     return self_check.READING in self_check.from_words(_stopped_here() or self_check.NOTHING)
 

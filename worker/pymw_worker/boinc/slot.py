@@ -45,6 +45,8 @@ class Slot(object):
     Without a client it is any folder, and a logical name is a file in it.
     """
 
+    is_of_guest = False
+
     def __init__(self, folder):
         self.folder = os.path.abspath(folder)
         self.has_client = os.path.exists(self.path(init_data.NAME))

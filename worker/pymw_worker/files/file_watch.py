@@ -24,7 +24,7 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 5  # a worker that has another one uses the file that comes with the function
+VERSION = 6  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -53,7 +53,7 @@ _MAX_ANEW = 200
 _MAX_READ = 100
 _MAX_NOTED = 1000
 
-_NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM)
+_NOT_FOUND = (errno.ENOENT, errno.EACCES, errno.EPERM, errno.EROFS)
 _READ, _ASK, _LIST, _REMOVE = "read", "ask", "list", "remove"
 _USES = {"stat": _ASK, "chdir": _ASK, "exists": _ASK, "isfile": _ASK, "isdir": _ASK}
 _USES.update({"lexists": _ASK, "lstat": _ASK, "access": _ASK})

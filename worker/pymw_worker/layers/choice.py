@@ -27,7 +27,6 @@ class Layers(object):
     def __init__(self, entry, archives, slot, is_sealed, is_signed):
         self.packages = entry.packages
         self._has_client = slot.has_client
-        self._slot = slot.folder
         home = None
         if is_signed and not is_sealed:  # then a folder from an earlier start may be the server's work
             home = slot.path(_IN_SLOT)
@@ -79,7 +78,7 @@ class Layers(object):
 
     def unpack(self, folder, variables):
         """Start the process that unpacks the layers, and return its Tree. Raises EnvironmentError."""
-        words = [self._slot, self._program(), "sealed" if self._is_sealed else "plain"]
+        words = [variables[names.SLOT_VARIABLE], self._program(), "sealed" if self._is_sealed else "plain"]
         for each in self._all:
             words += [each.digest, each.archive, each.path]
         start = [sys.executable, "-c", names.START % "layers.unpacking", environment.archive()]

@@ -9,8 +9,6 @@ import os
 import struct
 import sys
 
-from pymw_worker.system import durable
-
 # prctl
 _SET_SECCOMP = 22
 _FILTER = 2
@@ -39,6 +37,15 @@ _ARM = (0x40000028, 281, (26, 376, 377, 309, 310, 311, 425, 438))
 _TOO_NEW = (435, 439)
 
 NO_NETWORK = errno.ENETUNREACH  # the error that a task gets when it creates a socket
+NO_LOCKS = errno.ENOLCK
+
+# What a spot check may not do, because it could disturb the program.
+_CONNECT = {_X86_64: 42, _I386: 362, _AARCH64: 203, _ARM: 283}
+_FLOCK = {_X86_64: 73, _I386: 143, _AARCH64: 32, _ARM: 143}
+_FCNTL = {_X86_64: [72], _I386: [55, 221], _AARCH64: [25], _ARM: [55, 221]}
+# F_SETLK and F_SETLKW, also for 64 bits and for open files, and F_SETLEASE (asm-generic/fcntl.h).
+_LOCKING = (6, 7, 13, 14, 37, 38, 1024)
+_CALLS_CONNECT = 3  # of _SOCKETCALL
 
 
 def enter(network, gpu=False):
@@ -47,7 +54,15 @@ def enter(network, gpu=False):
     Args:
         network, gpu: whether it may use the network, and graphics cards.
     """
-    instructions = program(os.uname()[4], struct.calcsize("P") == 4, network, gpu)
+    return _install(program(os.uname()[4], struct.calcsize("P") == 4, network, gpu))
+
+
+def refuse_locks_and_connections():
+    """Add the filter of a spot check; return whether the system supports that."""
+    return _install(program_of_check(os.uname()[4]))
+
+
+def _install(instructions):
     if not instructions:
         return False
     try:
@@ -62,17 +77,14 @@ def enter(network, gpu=False):
     return prctl(_SET_SECCOMP, _FILTER, ctypes.c_char_p(filter_code), 0, 0) == 0
 
 
-def is_active():
-    """Return whether a filter may already apply to this process."""
-    try:
-        return "\nSeccomp:\t0\n".encode("ascii") not in durable.read_bytes("/proc/self/status")
-    except EnvironmentError:
-        return True
-
-
 def sees_all_sockets():
-    """Return whether the filter can recognize network sockets: not in a 32-bit Python on Intel."""
-    return struct.calcsize("P") == 8 or _is_arm(os.uname()[4])
+    """Return whether there is a filter that recognizes network sockets: not in a 32-bit Python on Intel."""
+    machine = os.uname()[4]
+    return _is_arm(machine) or (_is_intel(machine) and struct.calcsize("P") == 8)
+
+
+def _is_intel(machine):
+    return machine == "x86_64" or (machine[:1] == "i" and machine[2:] == "86")
 
 
 def _is_arm(machine):
@@ -87,19 +99,28 @@ def program(machine, is_32_bit, network, gpu=False):
         machine: as in os.uname.
         is_32_bit: whether this Python has 32 bits.
     """
+    parts = [_of(each, network, gpu, each is _I386 and not is_32_bit) for each in _architectures(machine)]
+    return _packed(sum(parts, [])) if parts else ""
+
+
+def program_of_check(machine):
+    """Return the filter that refuses locks and connections, as `program` does."""
+    parts = [_of_check(each) for each in _architectures(machine)]
+    return _packed(sum(parts, [])) if parts else ""
+
+
+def _architectures(machine):
     if sys.byteorder != "little":
-        return ""
-    if machine == "x86_64" or machine[:1] == "i" and machine[2:] == "86":
-        return _packed(_of(_X86_64, network, gpu) + _of(_I386, network, gpu, not is_32_bit))
-    if _is_arm(machine):
-        return _packed(_of(_AARCH64, network, gpu) + _of(_ARM, network, gpu))
-    return ""
+        return []
+    if _is_intel(machine):
+        return [_X86_64, _I386]
+    return [_AARCH64, _ARM] if _is_arm(machine) else []
 
 
-def _of(architecture, network, gpu, no_socketcall=False):
+def _of(architecture, network, gpu, no_socketcall):
     """Return the instructions for the calls of one architecture. Jumps count the instructions to skip."""
-    identity, socket, forbidden = architecture
-    rules = [(_LOAD, 0, 0, _NUMBER)]
+    _, socket, forbidden = architecture
+    rules = []
     if architecture is _X86_64:
         rules += [(_IF_AT_LEAST, 0, 1, _X32), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)]
     for number in forbidden:
@@ -108,13 +129,7 @@ def _of(architecture, network, gpu, no_socketcall=False):
         rules += [(_IF_EQUAL, 0, 1, number), (_RETURN, 0, 0, _FAIL | errno.ENOSYS)]
     if not network:
         if no_socketcall:
-            rules += [
-                (_IF_EQUAL, 0, 4, _SOCKETCALL),
-                (_LOAD, 0, 0, _FIRST),
-                (_IF_EQUAL, 0, 1, _CALLS_SOCKET),
-                (_RETURN, 0, 0, _FAIL | NO_NETWORK),
-                (_RETURN, 0, 0, _ALLOW),
-            ]
+            rules += _refusal(_SOCKETCALL, _FIRST, [_CALLS_SOCKET], NO_NETWORK)
         rules += [
             (_IF_EQUAL, 0, 6, socket),
             (_LOAD, 0, 0, _FIRST),
@@ -124,8 +139,34 @@ def _of(architecture, network, gpu, no_socketcall=False):
             (_IF_EQUAL, 1, 0, _STREAM),
             (_RETURN, 0, 0, _FAIL | NO_NETWORK),
         ]
-    rules.append((_RETURN, 0, 0, _ALLOW))
+    return _only_for(architecture, rules)
+
+
+def _only_for(architecture, rules):
+    """Return instructions that give `rules` the numbers of an architecture's calls, and allow the rest."""
+    identity = architecture[0]
+    rules = [(_LOAD, 0, 0, _NUMBER)] + rules + [(_RETURN, 0, 0, _ALLOW)]
     return [(_LOAD, 0, 0, _ARCHITECTURE), (_IF_EQUAL, 0, len(rules), identity)] + rules
+
+
+def _of_check(architecture):
+    """Return the instructions that refuse locks and connections."""
+    rules = [(_IF_EQUAL, 0, 1, _CONNECT[architecture]), (_RETURN, 0, 0, _FAIL | NO_NETWORK)]
+    rules += [(_IF_EQUAL, 0, 1, _FLOCK[architecture]), (_RETURN, 0, 0, _FAIL | NO_LOCKS)]
+    for number in _FCNTL[architecture]:
+        rules += _refusal(number, _SECOND, _LOCKING, NO_LOCKS)
+    if architecture is _I386:
+        rules += _refusal(_SOCKETCALL, _FIRST, [_CALLS_CONNECT], NO_NETWORK)
+    return _only_for(architecture, rules)
+
+
+def _refusal(number, argument, values, error):
+    """Return instructions that refuse a call if an argument has one of some values, and otherwise go on."""
+    rules = [(_LOAD, 0, 0, argument)]
+    for value in values:
+        rules += [(_IF_EQUAL, 0, 1, value), (_RETURN, 0, 0, _FAIL | error)]
+    rules.append((_LOAD, 0, 0, _NUMBER))
+    return [(_IF_EQUAL, 0, len(rules), number)] + rules
 
 
 def _packed(rules):

@@ -26,26 +26,21 @@ def held():
     return sum([int(line.split()[1], 16) for line in lines if line.startswith("CapPrm:")])
 
 
-def drop_all():
-    """Give up all capabilities; return whether that has worked."""
-    return _keep_only(0, 0)
-
-
 def drop(slot, readable):
     """Give up the capabilities for good, also for the programs that this process starts.
 
     Root may run a client in another user's private directory, where a task without capabilities could not
-    reach its own files. Only there it keeps the one that ignores file modes, which Landlock confines.
+    reach its own files. Only there it keeps the one that ignores file modes, but only in its sandbox.
     Returns whether the system has allowed all this.
 
     Args:
         slot: absolute path of the slot folder.
         readable: paths of files and folders that the task needs.
     """
-    fallback = held() & _IGNORE_FILE_MODES
+    fallback = held() & _IGNORE_FILE_MODES if os.geteuid() == 0 else 0
     if not _keep_only(fallback, 0):
         return False
-    needed = fallback if fallback and _is_locked_out(slot, readable) else 0
+    needed = fallback if fallback and is_locked_out(slot, readable) else 0
     import ctypes
 
     # Otherwise each program that root starts gets all capabilities again.
@@ -63,7 +58,7 @@ def _keep_only(permitted, effective):
     return ctypes.CDLL(None).capset(struct.pack("Ii", _VERSION_3, 0), sets) == 0
 
 
-def _is_locked_out(slot, readable):
+def is_locked_out(slot, readable):
     """Return whether file modes keep this process from writing in its slot, or from reading its inputs."""
 
     def read(path):

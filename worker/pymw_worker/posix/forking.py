@@ -19,8 +19,7 @@ _FOR_SANDBOX = (
     "ctypes",
     "_socket",
     "pymw_worker.posix.sandbox",
-    "pymw_worker.posix.landlock",
-    "pymw_worker.posix.call_filter",
+    "pymw_worker.posix.linux_sandbox",
 )
 
 

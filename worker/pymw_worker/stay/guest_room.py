@@ -44,6 +44,8 @@ class GuestSlot(Slot):
         inputs: paths by logical name.
     """
 
+    is_of_guest = True
+
     def __init__(self, folder, outer, inputs):
         self._outer = outer
         self._inputs = inputs

@@ -3,7 +3,8 @@
 The decoys are a file outside the slot and a port on the loopback. The file is empty, and stays in the
 project's folder, where all slots share it and the client deletes it with the project. The port is only
 reserved: nothing listens there, and so no other program can be reached by mistake. On Linux this
-process is a decoy, too: a task must not read its environment variables.
+process is a decoy, too: a task must not read its environment variables. Nor must it make a link in the
+client's slot.
 """
 
 import os
@@ -11,6 +12,7 @@ import re
 
 from pymw_worker import names
 from pymw_worker.system import durable
+from pymw_worker.task_process import self_check
 
 FILE = "pymw_decoy"
 DEMAND = "--full-sandbox"  # in the volunteer's app_config.xml
@@ -26,21 +28,24 @@ class Decoys(object):
 
     Args:
         folder: for the file; None if there is no folder outside the slot.
+        slot: the folder in which the client opens files.
 
     Attributes:
         path: of the file; "" if it cannot be made.
         port: 0 if there is none.
     """
 
-    def __init__(self, folder):
+    def __init__(self, folder, slot):
         self.folder = folder
+        self.slot = slot
         self.path = (_make_file(os.path.join(folder, FILE)) or "") if folder else ""
         self._socket = _reserve_port()
         self.port = self._socket.getsockname()[1] if self._socket else 0
 
     def variables(self, is_demanded=False):
         """Return the environment variables that lead a task's process to the decoys."""
-        return {names.DECOYS_VARIABLE: "%d %d %d %s" % (is_demanded, os.getpid(), self.port, self.path)}
+        paths = self.slot + self_check.BETWEEN_PATHS + self.path
+        return {names.DECOYS_VARIABLE: "%d %d %d %s" % (is_demanded, os.getpid(), self.port, paths)}
 
     def close(self):
         """Free the port."""
@@ -57,7 +62,7 @@ def of_job(slot, bundle):
     if not _of_job:
         folder = os.path.dirname(bundle)
         is_in_slot = os.path.join(folder, "").startswith(os.path.join(slot.folder, ""))
-        _of_job.append(Decoys(folder if folder and not is_in_slot else None))
+        _of_job.append(Decoys(folder if folder and not is_in_slot else None, slot.folder))
     return _of_job[0]
 
 

@@ -9,7 +9,6 @@ A sandbox is fixed when its process starts. So the inputs of later jobs are link
 import os
 
 from pymw_worker import names, text
-from pymw_worker.boinc import init_data
 from pymw_worker.formats import digests
 from pymw_worker.supervisor import workspace
 from pymw_worker.system import durable, paths
@@ -102,15 +101,6 @@ class KeptFolder(object):
         """Return whether the process may run a job of this map, as far as the files of its calls decide."""
         is_same_map = bool(map_name) and map_name == self.last_map
         return is_same_map or not os.path.lexists(self._path_of(keeping.LEFT_FILES))
-
-    def copy_settings(self, slot):
-        """Copy the files that a task itself reads in the Slot of its job. Raises EnvironmentError."""
-        for name in (init_data.NAME, names.SPLIT, names.JOURNAL):
-            workspace.remove(self._path_of(name))
-            if os.path.isfile(slot.path(name)):
-                data = durable.read_plain(slot.path(name), init_data.MAX_SIZE)
-                durable.write_in_place(self._path_of(name), data)
-        init_data.blank_secrets(self.path)
 
     def bring(self, sources, room):
         """Return the paths by which the process can read a job's inputs. Raises Mismatch, EnvironmentError.

@@ -78,7 +78,7 @@ class KeptRunner(PythonProcess):
         token = launch.variables[names.KEEP_VARIABLE] = kept_process.new_token()
         if folder.starter is not None and launch.may_fork:
             launch.start = folder.starter.start
-        readable = [os.path.realpath(path) for path in inputs[2:] + [folder.inputs]]
+        readable = inputs[2:] + [folder.inputs]
         tree = launch.begin(inputs[0], inputs[1], self._files, readable)
         folder.process = kept_process.KeptProcess(tree, token, folder.path)
         folder.surroundings = surroundings
@@ -98,7 +98,7 @@ class KeptRunner(PythonProcess):
         sources = [self._slot.resolve(source) for _, source in self._options.data]
         inputs = self._folder.bring([bundle, arguments] + sources, self._keeper.room)
         self._folder.place_data(list(zip([name for name, _ in self._options.data], inputs[2:])))
-        self._folder.copy_settings(self._slot)
+        self._files.copy_settings()
         return inputs
 
     def pause(self):

@@ -111,7 +111,8 @@ class PythonProcess(object):
         data = [(name, self._slot.resolve(source)) for name, source in self._options.data]
         for name, path in data:
             workspace.place(path, self._files.task_folder, name)
-        return launch.begin(bundle, arguments, self._files, [os.path.realpath(path) for _, path in data])
+        self._files.copy_settings()
+        return launch.begin(bundle, arguments, self._files, [path for _, path in data])
 
     def _variables(self, bundle, arguments, scratch):
         processors = self._client.processors
@@ -145,7 +146,7 @@ class PythonProcess(object):
         """Return the command of a Python that can load drivers; `python` (even None) if that one can."""
         from pymw_worker.gpu import system_libc
 
-        words, folder = python or [sys.executable], os.path.join(self._slot.path(names.SCRATCH), "pymw_bin")
+        words, folder = python or [sys.executable], os.path.join(self._files.scratch, "pymw_bin")
         variables[names.STARTER_VARIABLE] = starter = system_libc.write_starter(words[0], folder) or ""
         return [starter] + words[1:] if starter else python
 

@@ -9,10 +9,17 @@ import sys
 import time
 
 from pymw_worker import names
+from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import container, journal, outcome
-from pymw_worker.posix import seals
+from pymw_worker.posix import sandbox, seals
 from pymw_worker.system import durable, paths
+
+# The client opens files in its slot while the task runs, and follows links. If the sandbox cannot keep a task
+# from making any, the task gets this folder in the slot instead, as guests and kept processes get theirs.
+INNER = "pymw_inner"
+# The launcher waits longer for a job with a checkpoint, but looks for this extension only in the slot itself.
+_INNER_HAS_SAVED = INNER + ".sav"
 
 _FOLDERS = (names.TASK_FOLDER, names.SAVED)
 _FILES = (
@@ -33,7 +40,6 @@ _FILES = (
     names.FILE_REPORT,
     names.DISK_FULL,
     names.CHECKPOINT,
-    names.STATE,
 )
 # What a task leaves for the log and the result. The outcome is last, as it shows that the others are there.
 _OF_RUN = (names.PACKED, names.TRACEBACK, names.REPORTS, names.FILE_REPORT, names.CALL_TIME, names.OUTCOME)
@@ -51,7 +57,7 @@ _NO_FILE, _LINK_TO_FOLDER = -1, 0x410
 _MISSING = (errno.ENOENT, errno.ENOTDIR, errno.ELOOP)
 
 _NUMBERS = ("cpu", "elapsed", "starts", "kills", "started")
-_NEWER = ("reported", "memory", "checked")  # missing in the state of an older worker
+_NEWER = ("inner", "reported", "memory", "checked")  # missing in the state of an older worker
 
 
 class JobState(object):
@@ -68,6 +74,7 @@ class JobState(object):
         started: unix time of the first start.
         reported: number of the last report that was sent.
         checked: the position before which the failures in the journal are not those of a damaged computer.
+        inner: 1 if the folder INNER takes the place of the job's slot, otherwise 0.
         secret: the part of the checkpoint's name that no server can know; "" if it needs none.
         folder_stem: the same for the task's folder. It differs, because a traceback in a part may show it.
         kept: the name of the KeptFolder in which the task's files are; "" if they are in the job's slot.
@@ -83,6 +90,7 @@ class JobState(object):
         self.started = time.time()
         self.reported = 0
         self.checked = 0
+        self.inner = 0
         self.secret = new_secret() if sealed else ""
         self.folder_stem = new_secret() if sealed else ""
         self.kept = ""
@@ -177,7 +185,7 @@ class Workspace(object):
     Attributes:
         state: the record of earlier runs.
         has_checkpoint: whether the task can continue from one, or from its journal.
-        folder: path of the folder that the task has as its slot: the job's, or that of a kept process.
+        folder: path of the folder that the task has as its slot: the job's, INNER, or that of a kept process.
         task_folder, scratch, checkpoint, journal: paths of the task's current folder, its folder for
             temporary files, its checkpoint, and its journal.
         outbox: path of the folder in which the task writes its outcome and other files for the supervisor.
@@ -196,6 +204,10 @@ class Workspace(object):
         self._slot = slot
         self.state = read_state(slot.path(names.STATE), _job(bundle, arguments), sealed)
         self._kept_in = kept_in
+        if self.state.starts == 0 and not has_runtime:
+            self.state.inner = int(slot.has_client and not slot.is_of_guest and sandbox.allows_links())
+        self._home = slot.path(INNER) if self.state.inner else slot.folder
+        self._make_home()
         self._saved = None
         if has_runtime:
             secret = self.state.secret
@@ -206,7 +218,7 @@ class Workspace(object):
     def enter(self, kept):
         """From now on the task's files are in the KeptFolder of this name, or for "" in the job's slot."""
         self.state.kept, secret = kept, self.state.secret
-        self.folder = self.outbox = os.path.join(self._kept_in, kept) if kept else self._slot.folder
+        self.folder = self.outbox = os.path.join(self._kept_in, kept) if kept else self._home
         # Later jobs must find the task's folder, and the name of a KeptFolder is random already.
         stem = self.state.folder_stem
         self.task_folder = self._own(stem + _SECRET_FOLDER if stem and not kept else names.TASK_FOLDER)
@@ -224,15 +236,36 @@ class Workspace(object):
         for name in _OF_PROCESS:
             if os.path.isfile(self._own(name)):
                 data = durable.read_plain(self._own(name), _MOST_OF_PROCESS)
-                durable.write_in_place(self._slot.path(name), data)
+                durable.write_in_place(self._at_home(name), data)
         for name in _OF_RUN:
             if os.path.isfile(self._own(name)):
-                durable.replace(self._own(name), self._slot.path(name))
+                durable.replace(self._own(name), self._at_home(name))
         for path in (self.checkpoint, self._own(names.PROGRESS), self._own(names.CALL_NUMBER)):
             remove(path)
         self._remove_all(_BESIDE_CHECKPOINT)
         self.enter("")
         self.remember()  # before another job leaves its outcome there
+
+    def copy_settings(self):
+        """Copy the slot's files that the task reads into `folder`. Raises EnvironmentError."""
+        if self.folder == self._slot.folder:
+            return
+        for name in (init_data.NAME, names.SPLIT, names.JOURNAL):
+            remove(self._own(name))
+            if os.path.isfile(self._slot.path(name)):
+                data = durable.read_plain(self._slot.path(name), init_data.MAX_SIZE)
+                durable.write_in_place(self._own(name), data)
+        init_data.blank_secrets(self.folder)
+
+    def _make_home(self):
+        if self.state.inner and not os.path.isdir(self._home):
+            remove(self._home)
+            os.mkdir(self._home)
+
+    def _at_home(self, name):
+        """Return the path of a task's file while it is in no KeptFolder. Raises SlotLost."""
+        self._slot.check()
+        return os.path.join(self._home, name)
 
     def _own(self, name):
         """Return the path of a file in `folder`. Raises SlotLost."""
@@ -257,7 +290,7 @@ class Workspace(object):
         """
         if self.state.starts == 0:
             return False
-        has_left = self.state.kept and _is_outcome(self._slot.path(names.OUTCOME))
+        has_left = self.state.kept and _is_outcome(self._at_home(names.OUTCOME))
         if has_left or not may_exist(self.folder) or os.path.isfile(self.folder):
             self.enter("")
         if self.state.kept:  # an earlier worker may have been killed before it could do so
@@ -271,6 +304,7 @@ class Workspace(object):
             may_resume: whether the task may continue from a checkpoint. The files of another job are removed;
                 those of an earlier run of this job are kept if it has saved a checkpoint.
         """
+        self._make_home()
         durable.sweep(self.folder)
         if self.state.starts == 0 or not may_resume:
             self.clear()
@@ -280,7 +314,7 @@ class Workspace(object):
             self.state.cpu = self.state.elapsed = 0.0
             remove(self.task_folder)
             for name in (names.REPORTS, names.LACKS, names.FINDINGS, names.FILE_REPORT):
-                remove(self._slot.path(name))
+                remove(self._at_home(name))
             self._remove_all(_BESIDE_CHECKPOINT)
             self._empty_outbox()
         elif _size(self.checkpoint) is None:
@@ -307,11 +341,15 @@ class Workspace(object):
     def remember(self):
         """Save the job's state. Raises EnvironmentError."""
         self.state.write(self._slot.path(names.STATE))
+        if self.state.inner and os.path.exists(self.checkpoint):
+            durable.write_in_place(self._slot.path(_INNER_HAS_SAVED), "".encode("ascii"))
 
     def clear(self):
         """Remove all of the job's files; those in a KeptFolder are the Keeper's. Raises EnvironmentError."""
         self.enter("")
         for name in _FOLDERS + _FILES:
+            remove(self._at_home(name))
+        for name in (names.JOURNAL, _INNER_HAS_SAVED, names.STATE):
             remove(self._slot.path(name))
         self._remove_all(_SECRET, _BESIDE_CHECKPOINT)
         self._clear_scratch()
@@ -420,6 +458,10 @@ def remove_links(slot):
     with `durable.open_plain`.
     """
     remove_links_in(slot.folder)
+    inner = os.path.join(slot.folder, INNER)
+    if os.path.isdir(inner):
+        _allow(inner)
+        remove_links_in(inner)
 
 
 def remove_links_in(folder):

@@ -135,11 +135,25 @@ def _refusal(kind, error, slot):
     """Return a sentence with %s for the message, if an error is this computer's refusal; otherwise None."""
     number = issubclass(kind, EnvironmentError) and error.errno
     is_named = [words for each, words in _REFUSALS if kind is each and words in text.message_of(error)]
-    if number in _BROKEN or is_named:
+    if _is_broken(kind, error, slot) or is_named:
         return "this computer refused what the task needs: %s"
     if number and type(error.filename) is str:
         return _refusal_of_file(number, error.filename, slot)
     return None
+
+
+def _is_broken(kind, error, slot):
+    """Return whether an error is one of _BROKEN. Outside of the slot, all disks are read-only."""
+    if not issubclass(kind, EnvironmentError):
+        return False
+    if error.errno == errno.EROFS and slot and type(error.filename) is str:
+        return not _is_outside(error.filename, slot)
+    return error.errno in _BROKEN
+
+
+def _is_outside(path, slot):
+    own = [os.path.realpath(folder) for folder in (slot, os.environ.get("TMPDIR", slot))]
+    return not [folder for folder in own if _is_own(os.path.realpath(path), folder)]
 
 
 def _refusal_of_file(number, path, slot):
@@ -149,10 +163,9 @@ def _refusal_of_file(number, path, slot):
         return "this computer cannot run a program, which needs another C library or processor: %s"
     if number == errno.EACCES and _is_forbidden_program(path):
         return "this computer runs no programs from that disk: %s"
-    own = [os.path.realpath(folder) for folder in (slot, os.environ.get("TMPDIR", slot))]
     if _is_about_program(path):
         return None
-    if number == errno.EACCES and not [folder for folder in own if _is_own(os.path.realpath(path), folder)]:
+    if number in (errno.EACCES, errno.EROFS) and _is_outside(path, slot):
         return "this computer or its sandbox does not let tasks use a file outside of their folder: %s"
     return None
 
@@ -187,7 +200,7 @@ def _is_forbidden_program(path):
 
 def is_of_program(error):
     """Return whether the program's own code has raised the exception, as it would on any computer."""
-    if isinstance(error, EnvironmentError) and error.errno in _BROKEN:
+    if _is_broken(type(error), error, os.environ.get(names.SLOT_VARIABLE)):
         return False
     if isinstance(error, EnvironmentError) and _is_about_program(text.message_of(error)):
         return True

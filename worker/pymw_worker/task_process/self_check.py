@@ -7,7 +7,7 @@ import errno
 import os
 import sys
 
-from pymw_worker import names
+from pymw_worker import names, text
 from pymw_worker.errors import Unloadable
 from pymw_worker.system import durable
 
@@ -17,6 +17,7 @@ NOTHING = "nothing"
 
 FACT = "sandbox-stopped"  # of the log
 LINE = "pymw sandbox stopped: "  # of stderr, for the project
+BETWEEN_PATHS = " // "  # in names.DECOYS_VARIABLE; no normalized path has it
 
 _FILE_REFUSALS = (errno.EACCES, errno.EPERM, errno.EROFS)
 _WSAEACCES = 10013
@@ -32,8 +33,9 @@ def run(slot):
     decoys = os.environ.pop(names.DECOYS_VARIABLE, None)
     if decoys is None:
         return None
-    is_demanded, pid, port, path = decoys.split(" ", 3)
-    stopped = what_is_stopped(path, int(port), int(pid))
+    is_demanded, pid, port, paths = decoys.split(" ", 3)
+    slot_of_client, path = paths.split(BETWEEN_PATHS)
+    stopped = what_is_stopped(path, slot_of_client, int(port), int(pid))
     try:
         durable.write_in_place(os.path.join(slot, names.STOPPED), in_words(stopped).encode("ascii"))
     except EnvironmentError:
@@ -46,12 +48,15 @@ def run(slot):
     )
 
 
-def what_is_stopped(path, port, pid):
-    """Return the members of EVERYTHING that are refused to this process."""
+def what_is_stopped(path, slot, port, pid):
+    """Return the members of EVERYTHING that are refused to this process. The arguments are the decoys.
+
+    Modes and times are not tried: they stay open wherever there are no namespaces, and refuse no task.
+    """
     stopped = []
-    if path and _is_file_refused(path, os.O_RDONLY) and not _can_read_processes(pid):
+    if path and _is_refused(_read, path) and not _can_read_processes(pid):
         stopped.append(READING)
-    if path and _is_file_refused(path, os.O_WRONLY):
+    if path and _is_writing_refused(path, slot):
         stopped.append(WRITING)
     if port and _is_network_refused(port):
         stopped.append(NETWORK)
@@ -74,12 +79,52 @@ def abilities(stopped):
     return ", ".join(possible[:-2] + [" and ".join(possible[-2:])])
 
 
-def _is_file_refused(path, flags):
+def _is_writing_refused(path, slot):
+    attempts = [(_write, path)]
+    if (
+        os.name != "nt"
+    ):  # there, truncating needs a file that is open for writing, and a link needs a privilege
+        link = os.path.join(slot, "pymw_decoy_%d" % os.getpid())
+        attempts += [(_truncate, path), (_plant_link, link)]
+    return all(_is_refused(use, decoy) for use, decoy in attempts)
+
+
+def _is_refused(use, path):
+    """Return whether the sandbox refuses use(path), or hides the file."""
     try:
-        os.close(os.open(path, flags))
+        use(path)
     except EnvironmentError:
-        return sys.exc_info()[1].errno in _FILE_REFUSALS
+        number, folder = sys.exc_info()[1].errno, os.path.dirname(path)
+        if number == errno.ENOENT and folder != path:  # it proves nothing if it was only removed
+            return _is_refused(os.listdir, folder)
+        return number in _FILE_REFUSALS
     return False
+
+
+def _read(path):
+    os.close(os.open(path, os.O_RDONLY))
+
+
+def _write(path):
+    os.close(os.open(path, os.O_WRONLY))
+
+
+def _truncate(path):
+    if hasattr(os, "truncate"):
+        os.truncate(path, 0)  # novm
+        return
+    try:
+        import ctypes
+    except ImportError:  # so nothing has confined this Python
+        return
+    name = getattr(os, "fsencode", text.to_bytes)(path)
+    if ctypes.CDLL(None).truncate(name, ctypes.c_long(0)) != 0:
+        raise OSError(errno.EACCES, "refused")  # Python 2.5 cannot read errno
+
+
+def _plant_link(path):
+    os.symlink("nowhere", path)
+    os.remove(path)
 
 
 def _can_read_processes(pid):
@@ -89,7 +134,7 @@ def _can_read_processes(pid):
         return False
     from pymw_worker.posix import capabilities
 
-    return bool(capabilities.held()) or not _is_file_refused(variables, os.O_RDONLY)
+    return bool(capabilities.held()) or not _is_refused(_read, variables)
 
 
 def _is_network_refused(port):

@@ -33,7 +33,7 @@ from pymw.tasks.options import Options
 # Programs and compiled libraries name the file only in their message.
 _NOT_FOUND = re.compile(
     r"no such file|not found|no files? found|(not|n't) (find|load|read)|bad input file|not exist|non-existent"
-    r"|permission denied|(not|can't|unable to) (open|access)",
+    r"|permission denied|read-only file system|(not|can't|unable to) (open|access)",
     re.IGNORECASE,
 )
 _WORDS = re.compile(r"""['"\u2018]([^'"\u2019]+)['"\u2019]|([^\s'":,]+)""")

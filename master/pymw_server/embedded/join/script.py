@@ -9,7 +9,7 @@ from importlib import resources
 
 from pymw.boinc.protocol.markup import element
 from pymw_packager import client_process
-from pymw_worker.posix import landlock
+from pymw_worker.posix import allowed_paths
 from pymw_worker.supervisor import environment
 
 from pymw_server.embedded import private_client, signing_key
@@ -44,7 +44,7 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
         "@IDENTITY_PREFIX@": IDENTITY_PREFIX,
         "@ARGUMENTS@": shlex.join(private_client.ARGUMENTS),
         "@HIDDEN_PROGRAMS@": shlex.join(client_process.HIDDEN_PROGRAMS),
-        "@READABLE@": shlex.join(landlock.READABLE),
+        "@READABLE@": shlex.join(allowed_paths.READABLE),
         "@CERTIFICATES@": " ".join(environment.CERTIFICATES),
     }
     script = resources.files(__package__).joinpath("join.sh").read_text(encoding="utf-8")

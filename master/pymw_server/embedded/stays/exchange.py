@@ -31,7 +31,7 @@ from pymw_server.embedded.records import (
 )
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.stays import Carrier, HeldJob
-from pymw_server.embedded.scheduling import reports, volunteer_memory
+from pymw_server.embedded.scheduling import reports, splitting, volunteer_memory
 from pymw_server.embedded.scheduling.request import (
     STDERR_LENGTH,
     ReportedResult,
@@ -98,6 +98,7 @@ class Next:
     received: int | None = None
     pause: float | None = None
     length: float | None = None
+    splits: bool = False
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
         """Return it as a message, given its guest as one."""
@@ -106,6 +107,7 @@ class Next:
         answer.disk = self.disk
         answer.delivered, answer.received = self.delivered, self.received
         answer.pause, answer.length = self.pause, self.length
+        answer.splits = self.splits
         return answer
 
 
@@ -401,7 +403,14 @@ class Exchange:
         least = self._scheduler.crowd.least_beat(db, now)
         pause = heartbeats.pause(db, carrier, now - began, least, now)
         length = heartbeats.length(db, carrier, job.workunit)
-        return replace(step, delivered=job.delivered, received=received, pause=pause, length=length)
+        return replace(
+            step,
+            delivered=job.delivered,
+            received=received,
+            pause=pause,
+            length=length,
+            splits=splitting.is_marked(job.workunit),
+        )
 
 
 def _is_connected(carrier: Carrier, now: float) -> bool:

@@ -53,10 +53,18 @@ def bytes_of_inputs(carrier):
 
 
 def test_a_download_continues_where_it_broke_off_and_is_removed_for_the_next_guest(carrier, project):
-    job = large_job(project, lambda content, offset: rest_of(content, offset)[: (5 << 20) + 1000])
+    chance, sent = random.Random(7), [0]
+
+    def cut_reply(content, offset):
+        head, gap, body = rest_of(content, offset).partition(b"\r\n\r\n")
+        size = chance.choice([1, 700_000, chance.randrange(5 << 20)])
+        sent.append(sent[-1] + size)
+        return head + gap + body[:size]
+
+    job = large_job(project, cut_reply)
     ending = begin(carrier).ending_of(job)
     assert (value_in(ending), ending.has) == (MD5, [job.inputs[names.BUNDLE]])
-    assert project.offsets == [0, 5 << 20, 10 << 20]
+    assert project.offsets == sent[:-1]
     assert carrier.call(RETURN, 1) == (1,)
     assert bytes_of_inputs(carrier) < 10_000
 

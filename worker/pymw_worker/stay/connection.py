@@ -78,9 +78,9 @@ class Connection(object):
         """Begin to ask for a file from an offset on. When that Exchange is over, `read` brings the bytes."""
         return Exchange(lambda: self._attempt(self._get, route, offset))
 
-    def read(self, size):
-        """Return an Exchange whose reply has exactly this many further bytes of the file."""
-        return Exchange(lambda: self._attempt(self._read, size))
+    def read(self, size, write):
+        """Return an Exchange that passes this many further bytes of the file to `write`, as they arrive."""
+        return Exchange(lambda: self._attempt(self._read, size, write))
 
     def close(self):
         """End the connection, and a request that is under way."""
@@ -145,11 +145,14 @@ class Connection(object):
         self._file = self._request("GET", route, headers)
         return "".encode("ascii")
 
-    def _read(self, size):
-        data = self._file.read(size)
-        if len(data) != size:
-            raise Unreachable("the download was cut short")
-        return data
+    def _read(self, size, write):
+        while size:
+            data = self._file.read1(size)  # `read` would lose what has arrived before a reset or a timeout
+            if not data:
+                raise Unreachable("the download was cut short")
+            write(data)
+            size -= len(data)
+        return "".encode("ascii")
 
     def _post(self, route, body, size):
         headers = {"Content-Type": "application/octet-stream", "Content-Length": "%d" % size}

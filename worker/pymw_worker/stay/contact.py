@@ -119,12 +119,14 @@ class Contact(object):
         ask.stderr = message_of(error)
         self.say_last(ask)
 
-    def insist(self, attempt, patience, attend):
+    def insist(self, attempt, patience, attend, moved=lambda: 0):
         """Return what a function returns that calls `post`. Raises Broken, Forbidden.
 
         Args:
             patience: the seconds for which it is called again while the project cannot be reached.
             attend: a function to call ten times a second. It may raise an exception.
+            moved: a function that returns how many bytes of a transfer have arrived. They renew the patience,
+                unless they only trickle.
         """
         if self._connection is not None and self._connection.is_open():
             try:
@@ -133,12 +135,14 @@ class Contact(object):
                 self.outages += 1
         deadline = None
         while True:
+            moved_before = moved()
             try:
                 return attempt()
             except Unreachable:
                 self.outages += 1
-                if deadline is None:
-                    deadline = self._clock.now() + patience
+                latest = self._clock.now() + patience
+                earned = (moved() - moved_before) / SLOWEST
+                deadline = latest if deadline is None else min(latest, deadline + earned)
                 if self._clock.now() >= deadline:
                     raise
             next_attempt = self._clock.now() + _RETRY_PERIOD

@@ -45,18 +45,23 @@ class Downloader(object):
             raise Broken("the download of %s is damaged" % name)
 
     def _piece(self, name, offset, size):
+        import io  # novm
+
+        piece = io.BytesIO()  # novm
+
         def attempt():
             self._check()
             try:
                 if self._connection is None:
                     self._connection = Connection(self._contact.settings)
-                    self._await(self._connection.get(ROUTE + name, offset))
-                return self._await(self._connection.read(size))
+                    self._await(self._connection.get(ROUTE + name, offset + piece.tell()))
+                self._await(self._connection.read(size - piece.tell(), piece.write))
             except Unreachable:
                 self._close()
                 raise
 
-        return self._contact.insist(attempt, self._patience, self._attend)
+        self._contact.insist(attempt, self._patience, self._attend, piece.tell)
+        return piece.getvalue()
 
     def _await(self, exchange):
         deadline = self._clock.now() + _TIMEOUT
@@ -64,7 +69,7 @@ class Downloader(object):
             self._check()
             if self._clock.now() > deadline:
                 raise Broken("the download is too slow")
-        return exchange.reply()
+        exchange.reply()
 
     def _check(self):
         """Obey the client, the project and the volunteer's settings."""

@@ -24,18 +24,20 @@ def send(contact, path, output, patience, attend):
     Raises EnvironmentError, and what Contact.insist does, which explains the other arguments.
     """
     size, md5, outages = os.path.getsize(path), _md5(path, attend), contact.outages
+    offsets = [0]
 
     def attempt():
         offset = 0
         if contact.outages > outages:
             offset = min(size, _arrived(contact, output, attend))
+            offsets.append(offset)
         head = (_HEAD % (output.file, output.certificate, output.max_nbytes, size, md5, offset)).encode(
             "ascii"
         )
         return contact.post(ROUTE, lambda: _pieces(path, offset, head), len(head) + size - offset, attend)
 
     try:
-        reply = contact.insist(attempt, patience, attend)
+        reply = contact.insist(attempt, patience, attend, lambda: max(offsets))
     except Broken:
         error = sys.exc_info()[1]
         contact.report_failed_delivery(error)

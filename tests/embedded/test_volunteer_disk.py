@@ -326,3 +326,33 @@ def test_the_status_shows_the_server_s_layers_until_an_idle_server_removes_them(
     monkeypatch.setattr(app, "PRUNE_SECONDS", 0.1)
     with served(project):
         wait_for(lambda: not path.exists(), "the removal", 100, str)
+
+
+@pytest.mark.parametrize(
+    ("resource", "amounts"),
+    [("disk_free", [1, TASK - MB, TASK + MB]), ("memory", [MB, 2 * MB, 9000 * MB]), ("ncpus", [1, 2, 3])],
+)
+def test_a_computer_gets_a_task_that_it_has_skipped_as_soon_as_it_lends_enough(
+    new_client: NewClient, submit: Submit, resource: str, amounts: list[int]
+) -> None:
+    client = new_client(ncpus=3)
+    submit(disk_bound=TASK, memory_bound=1000 * MB, cores=3)
+    counts = []
+    for amount in amounts:
+        setattr(client, resource, amount)
+        counts.append(len(client.ask().tasks()))
+    assert counts == [0, 0, 1]
+
+
+def test_a_disk_that_slowly_empties_does_not_hide_the_end_of_a_long_queue(
+    new_client: NewClient, submit: Submit, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(work_choice, "_MAX_SKIPPED", 8)
+    client = new_client()
+    for number in range(20):
+        submit(f"large{number}", disk_bound=9 * TASK)
+    submit("small", disk_bound=TASK)
+    for number in range(3):
+        client.disk_free = 2 * TASK + number * MB
+        client.ask()
+    assert list(client.tasks) == ["small_0"]

@@ -8,6 +8,7 @@ queue is.
 from __future__ import annotations
 
 import heapq
+import math
 import sqlite3
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -17,6 +18,7 @@ from pymw.boinc.protocol.statuses import State
 
 from pymw_server.embedded.records.programs import Program
 from pymw_server.embedded.scheduling.last_tasks import Takeover
+from pymw_server.embedded.scheduling.request import Computer
 
 _FIRST_WINDOW, _MAX_WINDOW = 8, 64  # results that are read together; most requests need few
 # Results that a computer may skip because it is too busy, before it gives up on the program.
@@ -37,7 +39,7 @@ _LOWER_PRIORITY = f"{_UNSENT} AND result.priority < ? ORDER BY result.priority D
 
 
 class Position(NamedTuple):
-    """The last result that a computer has skipped for good.
+    """The last result that a computer has skipped, because it cannot run it.
 
     Attributes:
         overtaking: The program's at that time. If it changes, a new result may be before the position.
@@ -50,6 +52,34 @@ class Position(NamedTuple):
 
 Positions = dict[tuple[int, int], Position]  # of a computer's processors or cards, by program and retry
 _START = Position(2 * HIGHEST_PRIORITY, 0, 0)
+
+
+class Skips:
+    """What one computer has skipped. That holds only until its volunteer lends more.
+
+    Attributes:
+        positions: By type of card; "" for the processors.
+    """
+
+    def __init__(self) -> None:
+        self.positions: dict[str, Positions] = {}
+        self._memory = 0.0
+        self._processors = 0
+        self._awaited_disk = math.inf
+
+    def await_disk(self, lent_disk: float) -> None:
+        """Note that a skipped result would fit if the computer lent this many bytes."""
+        self._awaited_disk = min(self._awaited_disk, lent_disk)
+
+    def review(self, computer: Computer) -> None:
+        """Forget the positions if a skipped result may fit now."""
+        # Free space differs in each request. If every gain counted, a long queue's end would never be read.
+        has_room = computer.lent_disk >= self._awaited_disk
+        if has_room or computer.lent_memory > self._memory or computer.processors > self._processors:
+            self.positions.clear()
+            self._awaited_disk = math.inf
+        self._memory = computer.lent_memory
+        self._processors = computer.processors
 
 
 class Candidate(NamedTuple):

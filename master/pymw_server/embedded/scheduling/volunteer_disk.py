@@ -108,14 +108,16 @@ class VolunteerDisk:
         """Return whether a workunit must wait until files are deleted, which `deletions` then asks for."""
         if not self._files:
             return False
-        inputs = _files_of(workunit)
-        if self._damaged & inputs:
+        if self._damaged & _files_of(workunit):
             return True
-        removable = sum(each.disk for each in self._files if each.file not in inputs)
-        if not self._can_tidy or not 0 < self._shortage(workunit) <= removable:
+        if not 0 < self._shortage(workunit) <= self._removable(workunit):
             return False
         self._too_large = self._too_large or workunit
         return True
+
+    def lacking(self, workunit: Workunit) -> float:
+        """Return the bytes that a workunit would lack even without the project's other files."""
+        return max(0.0, self._shortage(workunit) - self._removable(workunit))
 
     def make_room(self, workunit: Workunit) -> None:
         """Choose the cached data that give way to a workunit which the computer gets."""
@@ -156,6 +158,13 @@ class VolunteerDisk:
             [(name, self._host, file) for file in gone],
         )
         return Workunit(name=name, inputs=(), outputs=(), command_line="--tidy", rsc_fpops_est=1e9)
+
+    def _removable(self, workunit: Workunit) -> float:
+        """Return the bytes of the layers that can give way to a workunit."""
+        if not self._can_tidy:
+            return 0.0
+        inputs = _files_of(workunit)
+        return sum(each.disk for each in self._files if each.file not in inputs)
 
     def _shortage(self, workunit: Workunit) -> float:
         """Return the bytes that a workunit needs beyond what the computer lends."""

@@ -34,7 +34,7 @@ from pymw_server.embedded.scheduling.cards import ANY, Cards
 from pymw_server.embedded.scheduling.forecast import Function, Projection
 from pymw_server.embedded.scheduling.last_tasks import Speculation, Takeover
 from pymw_server.embedded.scheduling.learning import Estimates
-from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, Positions, ProgramQueue
+from pymw_server.embedded.scheduling.program_queue import COLUMNS, JOINS, Candidate, ProgramQueue, Skips
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Reservations, Room
 from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, TurnOrder, Turns
@@ -49,7 +49,7 @@ _MAX_SKIPPED, _LEAST_PART = 2000, 8
 _UNKNOWN = 4
 _MAX_INPUT = 50e6  # bytes of the tasks' own input files that a computer gets in advance, for each processor
 _MAX_TAKEOVERS = 64  # other computers' results that are examined at once
-# After this time a computer looks at the whole queue again: it may have more memory now.
+# After this time a computer looks at the whole queue again: it may be faster now, or no longer barred.
 _REMEMBER_SECONDS = 600.0
 _HOSTS = 100_000  # whose position in the queue is remembered
 
@@ -191,6 +191,7 @@ class _Search:
 
     Attributes:
         wanted: what it is for.
+        skips: those of its computer.
         card: the type of the graphics cards that it is for; "" for the processors.
         queue: the value of `card` in the unsent results for them.
         kind: the kind of computer, for workunits whose results must come from alike ones.
@@ -201,8 +202,9 @@ class _Search:
         gap: the seconds within which further tasks must end, because a result waits for the processors.
     """
 
-    def __init__(self, wanted: WorkRequest, now: float) -> None:
+    def __init__(self, wanted: WorkRequest, skips: Skips, now: float) -> None:
         self.wanted = wanted
+        self.skips = skips
         self.card = wanted.cards.type if wanted.cards else ""
         self.queue = ANY if wanted.cards else ""
         native_version = wanted.versions[""].id if "" in wanted.versions else 0
@@ -323,12 +325,14 @@ class ResultQueue:
         self._turns = defaultdict[str, Turns](Turns)  # by queue
         self._reservations = Reservations()
         self._allocations = Allocations(one_result_per_account)
-        self._positions: dict[int, dict[str, Positions]] = {}  # by computer and type of card
+        self._skips = defaultdict[int, Skips](Skips)  # by computer
         self._cleared_at = time.monotonic()
 
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
-        search = _Search(wanted, now)
+        skips = self._skips_of(wanted.host.id)
+        skips.review(wanted.request.computer)
+        search = _Search(wanted, skips, now)
         self._take_in_turns(db, search, now)
         if not search.is_busy():
             late = wanted.speculation.late(wanted.host.id, bool(wanted.cards), wanted.latency)
@@ -352,7 +356,7 @@ class ResultQueue:
         waiting = programs.waiting(db, search.queue, now)
         waiting += programs.named(db, stuck.keys() - {program.name for program in waiting}, now)
         order = self._turns[search.queue].order(waiting, now)
-        positions = self._positions_of(wanted.host.id).setdefault(search.card, {})
+        positions = search.skips.positions.setdefault(search.card, {})
         part = max(_LEAST_PART, _MAX_SKIPPED // max(1, len(waiting)))
         queues: dict[int, ProgramQueue] = {}
         while order and not search.is_over():
@@ -454,13 +458,13 @@ class ResultQueue:
 
     def start_again(self, host: int) -> None:
         """Forget a computer's position in the queue, because its assignments were rolled back."""
-        self._positions.pop(host, None)
+        self._skips.pop(host, None)
 
-    def _positions_of(self, host: int) -> dict[str, Positions]:
-        if time.monotonic() - self._cleared_at > _REMEMBER_SECONDS or len(self._positions) > _HOSTS:
-            self._positions.clear()
+    def _skips_of(self, host: int) -> Skips:
+        if time.monotonic() - self._cleared_at > _REMEMBER_SECONDS or len(self._skips) > _HOSTS:
+            self._skips.clear()
             self._cleared_at = time.monotonic()
-        return self._positions.setdefault(host, {})
+        return self._skips[host]
 
     def _suits(self, db: sqlite3.Connection, row: sqlite3.Row, host: Host, kind: str, now: float) -> bool:
         if not homogeneous.suits(db, row["workunit"], row["kind"], kind):
@@ -529,8 +533,12 @@ def _obstacle(db: sqlite3.Connection, search: _Search, row: sqlite3.Row, offer: 
     if _waits_for_disk(wanted, wanted.receiver, workunit):
         return _Choice.LATER
     if _lacks(wanted, wanted.receiver, workunit):
-        may_fit_soon = wanted.receiver.may_gain_room and not _lacks_more_than_disk(wanted, workunit)
-        return _Choice.FOR_OTHERS if may_fit_soon else _Choice.UNSUITABLE
+        if _lacks_more_than_disk(wanted, workunit):
+            return _Choice.UNSUITABLE
+        if wanted.receiver.may_gain_room:
+            return _Choice.FOR_OTHERS
+        search.skips.await_disk(wanted.request.computer.lent_disk + wanted.receiver.lacking(workunit))
+        return _Choice.UNSUITABLE
     if _has_enough_input(db, wanted.workload, workunit):
         return _Choice.LATER
     # It could not be withdrawn for a task whose turn comes meanwhile (overtaken.py).

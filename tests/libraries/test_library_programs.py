@@ -63,3 +63,17 @@ def test_a_program_with_a_real_library(tmp_path: Path, name: str) -> None:
         check=False,
     )
     assert done.returncode == 0, done.stderr
+
+
+def test_the_libraries_of_a_warm_process_are_safe_to_fork(tmp_path: Path) -> None:
+    require((HOME / ".pymw-stamp").exists(), "the described libraries (scripts/libraries locked)")
+    threads = {"OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "2", "OMP_WAIT_POLICY": "passive"}
+    done = subprocess.run(
+        [HOME / "bin" / "python", Path(__file__).with_name("check_warm.py")],
+        cwd=tmp_path,
+        env={**os.environ, **threads, "HOME": str(tmp_path)},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr

@@ -1,11 +1,16 @@
 """A guest's result is the one that a new process under a client gives, whatever has run before it."""
 
 import random
+import shutil
 import sys
 
 import cloudpickle
+import pymw_platforms
 import pytest
+from pymw.tasks.options import HERE
 from pymw_packager import worker_archive
+from pymw_packager.layers import archives, store
+from pymw_packager.layers.plan import Environment, Plan
 from pymw_worker import names
 from pymw_worker.formats import bundle
 
@@ -270,3 +275,51 @@ def test_the_worker_s_modules_are_preloaded_only_for_tasks_that_replace_none(car
     carrier.begin()
     were_loaded = [carrier.call(REPLACING, replaces) for replaces in (True, False, False, True)]
     assert were_loaded == [False, False, True, False]
+
+
+# Stand-ins; tests/libraries/check_warm.py has the real libraries.
+LAYER = {
+    "lib/sklearn/__init__.py": b"import os\nSEEN = dict(os.environ)\n",
+    "lib/sklearn/plotting.py": b"import matplotlib\n",
+    "lib/matplotlib.py": b"",
+}
+FROM_LAYER = b"""
+import os, sys
+def task(module, variable, value=None):
+    was_loaded = "sklearn" in sys.modules
+    if value:
+        os.environ[variable] = value
+    return was_loaded, __import__(module).SEEN.get(variable), os.environ.get(variable)
+"""
+
+
+@pytest.fixture
+def call_with_layer(carrier, project, tmp_path, monkeypatch):
+    monkeypatch.setattr(store, "folder", lambda: tmp_path / "cache")
+    layer = archives.of_files(LAYER)
+    plan = Plan({pymw_platforms.this_host().name: Environment(HERE, None, [layer], {})})
+    code = plan.added_to(bundle.pack("source", "task", "3.8-", FROM_LAYER), {})
+    shutil.copy(layer.path, carrier.project / "archive")
+    carrier.begin()
+
+    def call(*arguments):
+        job = project.job("", *arguments, code=code)
+        job.inputs[layer.name] = "archive"
+        return value_in(carrier.ending_of(job))
+
+    return call
+
+
+@pytest.mark.parametrize(
+    ("variable", "ours"),
+    [("JE_ARROW_MALLOC_CONF", "background_thread:false"), ("SKLEARN_ASSUME_FINITE", None)],
+)
+def test_a_layer_s_library_is_preloaded_until_a_task_sets_its_variable(call_with_layer, variable, ours):
+    assert call_with_layer("sklearn", variable) == (False, None, None)
+    assert call_with_layer("sklearn", variable) == (True, ours, None)
+    assert call_with_layer("sklearn", variable, "own") == (False, "own", "own")
+
+
+def test_no_library_that_is_unfit_for_forks_comes_along_with_another(call_with_layer):
+    modules = ["sklearn", "sklearn.plotting", "sklearn.plotting"]
+    assert [call_with_layer(module, "MPLBACKEND")[0] for module in modules] == [False, True, False]

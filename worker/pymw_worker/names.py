@@ -56,8 +56,8 @@ UNFIT = "pymw_unfit"
 # The launcher's file that reserves disk space for the one that asks the client to wait.
 RESERVED = "pymw_reserved"
 
-# The libraries that a warm process imports for its forks.
-WARM_LIBRARIES = ("numpy", "scipy", "pandas")
+# The libraries that a warm process imports for its forks. tests/libraries/check_warm.py tries each one.
+WARM_LIBRARIES = ("numpy", "scipy", "pandas", "sklearn", "skimage", "networkx", "xarray")
 
 # In the task's folder: what a process started by multiprocessing's "spawn" runs as its __main__.
 MAIN = "pymw_main.py"

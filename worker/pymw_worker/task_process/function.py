@@ -46,6 +46,8 @@ def load(bundle_path, arguments_path, folder, preloaded=()):
     lookups.begin()
     path = write_main(folder, "pymw_worker.task_process.function", bundle_path, arguments_path)
     main = sys.modules["__main__"] = Main(lambda: path)
+    if "__mp_main__" in sys.modules:  # multiprocessing's name for it, if a warm process has imported that
+        sys.modules["__mp_main__"] = main
     loader = Loader(main.__dict__)
     _loaders[:] = [loader]
     function = _functions[code.digest] = load_function(code, loader, main.__dict__)

@@ -3,9 +3,10 @@
     PYTHON -c names.START ARCHIVE BUNDLE ARGUMENTS SLOT READABLE...
 
 It never runs or unpickles the program's code, so each fork loads the program anew, as a new process would,
-and nothing that a task does reaches the next. It only imports the worker, and the parts of numpy, scipy and
-pandas that earlier tasks with the same code have imported. Other libraries may draw random seeds or start
-threads when they are imported, and a fork would repeat the former and lack the latter.
+and nothing that a task does reaches the next. It only imports the worker, and the parts of the LIBRARIES
+that earlier tasks with the same code have imported. Other libraries may draw random seeds or start threads
+when they are imported, and a fork would repeat the former and lack the latter. For example, statsmodels
+imports polars if that is installed, which starts threads.
 
 When it finds that a fork would differ from a new process, it ends, and the supervisor starts new processes.
 If a task has set a library's environment variables, has turned warnings into errors or has redirected files,
@@ -39,8 +40,21 @@ LIBRARIES = names.WARM_LIBRARIES
 # The worker's modules that a bundle imports. A program of another release first replaces some modules that
 # these import, so they are only preloaded after a task that has replaced none.
 _FOR_BUNDLES = ("pymw_worker.files.", "pymw_worker.task_process.blobs", "pymw_worker.task_process.unsent")
-# The beginnings of the environment variables that these read when they are imported.
-_READ_AT_IMPORT = ("NPY_", "NUMPY_", "SCIPY_", "PANDAS_", "OMP_", "OPENBLAS_", "GOTO_", "MKL_", "NUMEXPR_")
+# Optional parts of the LIBRARIES import these, as pandas.plotting does matplotlib. At their import they seed
+# their own generators, or read files of settings that a task may have written.
+_UNFIT = frozenset(["matplotlib", "astropy", "sympy", "dask", "numba", "torch"])
+# The beginnings of the environment variables that the LIBRARIES and their dependencies read at their import.
+_READ_AT_IMPORT = tuple(
+    (
+        "NPY_ NUMPY_ SCIPY_ OMP_ GOMP_ OPENBLAS_ GOTO_ MKL_ "
+        "PANDAS_ NUMEXPR_ ARROW_ JE_ARROW_ MIMALLOC_ PYTHONTZPATH "
+        "SKLEARN_ JOBLIB_ LOKY_ PSUTIL_ "
+        "SKIMAGE_ EAGER_IMPORT IMAGEIO_ PILLOW_ "
+        "NETWORKX_ _NETWORKX_ XARRAY_"
+    ).split()
+)
+# pandas imports pyarrow, whose allocator would start a thread that only returns free memory to the system.
+_WITHOUT_THREADS = {"JE_ARROW_MALLOC_CONF": "background_thread:false"}
 _MOST_BYTES = 1 << 17  # of a request, and of a task's list of modules
 _STREAMS = 4  # stdin, stdout, stderr, and the pipe for the fork's id
 _SYSTEM_V = "/proc/sysvipc"
@@ -77,7 +91,7 @@ def main():
     preloaded = None
     while True:
         request, streams = _receive(requests)
-        wanted = _take_names(imported)
+        wanted = [name for name in _take_names(imported) if name.split(".")[0] not in own_names]
         if (was_clean and _has_shared_memory()) or not _import(wanted, own_names):
             os._exit(_FAILED)
         if wanted or preloaded is None:
@@ -138,17 +152,29 @@ def _import(modules, own_names):
     if not modules:
         return True
     before, files = set(sys.modules), _open_files()
+    _import_without_threads(modules)
+    gc.freeze()  # novm
+    new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
+    # Most of scipy makes importlib.metadata search the worker's archive, which then stays open.
+    _library_files[:] = _open_files() - files.difference(_library_files)
+    if new_names & own_names or new_names & _UNFIT:
+        return False
+    return all(map(_can_reopen, _library_files)) and _can_fork()
+
+
+def _import_without_threads(modules):
+    """Import modules with the variables _WITHOUT_THREADS. The user's own win, and no task sees ours."""
+    added = [variable for variable in _WITHOUT_THREADS if variable not in os.environ]
+    for variable in added:
+        os.environ[variable] = _WITHOUT_THREADS[variable]
     for name in modules:
         if name not in sys.modules:
             try:
                 __import__(name)
             except Exception:  # it is a name that a library gives to something else
                 pass
-    gc.freeze()  # novm
-    new_names = set([name.split(".")[0] for name in sys.modules if name not in before])
-    # Most of scipy makes importlib.metadata search the worker's archive, which then stays open.
-    _library_files[:] = _open_files() - files.difference(_library_files)
-    return all(map(_can_reopen, _library_files)) and not new_names & own_names and _can_fork()
+    for variable in added:
+        os.environ.pop(variable, None)
 
 
 def _can_fork():

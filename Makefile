@@ -12,7 +12,7 @@ run := .venv/bin/python -m
 side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 times = --durations=10 --times=build/$@-times.tsv
 
-.PHONY: help demo quick test test-all soak coverage fault-matrix reach figures check docs programs clean
+.PHONY: help demo quick test test-all soak coverage fault-matrix reach machines figures check docs programs clean
 .DEFAULT_GOAL := help
 
 help:
@@ -26,6 +26,7 @@ help:
 	@echo 'make coverage  run the tests, and list the lines that none reaches (Python 3.12 or newer)'
 	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/contributors/reach.md'
+	@echo 'make machines  boot whole computers in QEMU, cut their power, and write docs/contributors/reach.md'
 	@echo 'make figures  run the benchmarks, and write docs/contributors/figures.md (ARGS=starts: only that table)'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
 	@echo 'make docs    build the web site with the API reference, in build/site'
@@ -68,6 +69,11 @@ fault-matrix:
 reach:
 	@scripts/setup test-all
 	PYMW_SOAK=1 $(run) pytest $(side_by_side) --timeout=3600 --reach=docs/contributors/reach.md tests/reach $(ARGS)
+
+# Each guest keeps a processor busy, so only two files run at a time. Paths in ARGS take the place of `testpaths`.
+machines:
+	@scripts/setup machines
+	PYMW_MACHINES=1 $(run) pytest $(side_by_side) -n 2 $(times) -o testpaths=tests/machines --reach=docs/contributors/reach.md $(ARGS)
 
 figures:
 	@scripts/setup test-all

@@ -27,6 +27,14 @@ from. It attached to a `pymw project` and ran a task. *Found* means that the tas
 Python, and *embedded* that it ran in the Python that `pymw-package` puts into an app version. In the last
 row, the clients of all x86_64 systems ran the same task, and their results had to be equal.
 """
+MACHINES = """\
+These are whole computers in QEMU, each with Debian's own kernel, systemd and sshd, and with one emulated
+processor. The Pentium III has 32 bits and 768 MB, and the others have 64 bits and 2 GB. The projects and
+BOINC's service had their factory settings. [`make machines`](testing.md#whole-computers) repeats these runs.
+
+*The sandbox* works if an ordinary program runs in it, and a task can neither read nor change its user's
+files, nor use the network. Without user namespaces, a task can still change the modes and times of files.
+"""
 REAL = """\
 Neither Python 2.5.6 nor BOINC's Windows client is in a package index. Both were compiled from their sources,
 with mingw-w64 for Windows. [testing.md](testing.md#real-parts) explains how to run these tests. All tasks
@@ -94,6 +102,7 @@ not tried.
 # Each table: its heading, what it is about, and its columns.
 TABLES = {
     "clients": ("BOINC's clients", CLIENTS, ("system", "client", "python", "result", "date")),
+    "machines": ("Whole computers", MACHINES, ("system", "kernel", "tried", "result", "date")),
     "real": (
         "The Windows client, and Python 2.5",
         REAL,

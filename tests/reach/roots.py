@@ -82,6 +82,11 @@ def whole(suite: str, architecture: str) -> Chroot:
     return Chroot(_made("chroot", suite, architecture))
 
 
+def machine(suite: str, architecture: str, *packages: str) -> Path:
+    """Return the folder with the disk and the kernel of a Debian that QEMU can boot."""
+    return _made("machine-image", suite, architecture, *packages)
+
+
 def wine(suite: str, architecture: str) -> Chroot:
     """Return a root with the Wine of a release of Debian."""
     require(can_be_root(), "root, or a sudo that asks for no password, and private mounts")

@@ -8,7 +8,7 @@ ROOT = Path(__file__).parent.parent.parent
 
 # The tests of each part, by the beginnings of their paths.
 PARTS = {
-    "worker": ("tests/worker/", "tests/stay/", "tests/client/"),
+    "worker": ("tests/worker/", "tests/stay/", "tests/client/", "tests/machines/"),
     "launcher": ("tests/launcher/", "tests/mac32/"),
     "packager": ("tests/packager/", "tests/platforms/"),
     "layers": ("tests/layers/", "tests/reach/", "tests/libraries/"),

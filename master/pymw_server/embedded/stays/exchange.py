@@ -86,6 +86,7 @@ class Next:
 
     Attributes:
         held: The files that the guest can take from the client, so that the answer need not bring them.
+        prefers_downloads: Whether the worker has missed an answer with this guest, and can download files.
     """
 
     action: str
@@ -98,6 +99,7 @@ class Next:
     received: int | None = None
     pause: float | None = None
     length: float | None = None
+    prefers_downloads: bool = False
     splits: bool = False
 
     def answer(self, job: wire.Job | None = None) -> wire.Answer:
@@ -212,12 +214,14 @@ class Exchange:
         """Return the next step of a worker that has no job."""
         carrier = worker.carrier
         files = client_files.read(db, carrier, worker.request)
+        versions = self._scheduler.all_versions(db)
         if carrier.guest is not None:  # an answer was lost, or this ask is an old one
             held = stays.held(db, carrier)
             if held and held.is_needed:
-                return _admit(db, worker, files, _memory(db, worker), held, carrier.memory)
+                step = _admit(db, worker, files, _memory(db, worker), held, carrier.memory)
+                own = [version for version in versions if version.id == carrier.app_version]
+                return replace(step, prefers_downloads=any(map(self._scheduler.can_download, own)))
             guests.give_back(db, carrier, now)
-        versions = self._scheduler.all_versions(db)
         if not self._takes_more(worker, ask, now) or not _clear_queue(db, worker, versions, now):
             return self._leave(db, carrier, now)
         if client_queue.has_waiting_guest(db, carrier.host, now):

@@ -2,6 +2,8 @@
 
 The answer brings as many as fit into it. The worker downloads the others if only this job needs them. Large
 files that jobs share are left to the client, which keeps one copy for the whole computer (client_files.py).
+
+A download resumes where its line has dropped, but an answer begins again. So a repeated answer is short.
 """
 
 from __future__ import annotations
@@ -14,6 +16,7 @@ from typing import NamedTuple
 from pymw.boinc.protocol.jobs import Input
 from pymw_worker.stay import messages
 
+_SHORT_ANSWER = 64 << 10  # bytes of its files
 _FILES = "SELECT name, nbytes, md5 FROM input_file WHERE name IN (SELECT value FROM json_each(?))"
 
 
@@ -36,7 +39,12 @@ class Transfer(NamedTuple):
         return sum(download.nbytes for download in self.downloads.values())
 
 
-def plan(db: sqlite3.Connection, inputs: Iterable[Input], present: Collection[str] = ()) -> Transfer:
+def plan(
+    db: sqlite3.Connection,
+    inputs: Iterable[Input],
+    present: Collection[str] = (),
+    prefers_downloads: bool = False,
+) -> Transfer:
     """Return how these inputs come, given the files that the worker can find."""
     missing = [file for file in inputs if file.file not in present]
     shared = {file.file for file in missing if file.sticky}
@@ -47,8 +55,11 @@ def plan(db: sqlite3.Connection, inputs: Iterable[Input], present: Collection[st
     room = messages.MOST_FILES
     for name, nbytes, md5 in rows:
         if nbytes <= room:
-            transfer.in_answer.append(name)
             room -= nbytes
+            if prefers_downloads and messages.MOST_FILES - room > _SHORT_ANSWER:
+                transfer.downloads[name] = messages.Download(nbytes, md5)
+            else:
+                transfer.in_answer.append(name)
         elif name in shared:
             transfer.for_client.append(name)
         else:

@@ -101,7 +101,8 @@ class StayHandler:
             log.info("%s: outputs refused: %s", address, error)
             return request_limits.busy()
         if step.guest is not None:
-            files = guest_inputs.plan(self._files.reader, step.guest.workunit.inputs, {*step.held, *ask.has})
+            inputs, present = step.guest.workunit.inputs, {*step.held, *ask.has}
+            files = guest_inputs.plan(self._files.reader, inputs, present, step.prefers_downloads)
             return _response(await self._files.disk.run(partial(self._packed, step, step.guest, files)))
         answer = step.answer()
         answer.expects_work = exchange.wants_job(ask) and self._expects_work(carrier)

@@ -128,6 +128,7 @@ class Master(concurrent.futures.Executor):
         self._task_class = self.task_class or self._interface.task_class
         self._functions = UserFunctions(self._describe_workers())
         self._named_files = NamedFiles(self._interface)
+        self._checked_options: Options | None = None
         self._warnings = WarnOnce()
         self._latest_loop = LatestLoop()
         self._maps: set[Map] = set()  # those that have more to submit
@@ -280,11 +281,14 @@ class Master(concurrent.futures.Executor):
 
     def _check_support(self, options: Options) -> None:
         """Raise FunctionError if the interface refuses one of the options; warn once of those it ignores."""
+        if options is self._checked_options:  # as in a loop of submits
+            return
         kind = self._interface.kind
         if refusals := options.complaints(kind, Support.REFUSES):
             raise FunctionError(refusals[0])
         for warning in options.complaints(kind, Support.WARNS):
             self._warnings.warn(warning, show=warn)
+        self._checked_options = options
 
     def _add(self, task: Future[Any]) -> Future[Any]:
         """Submit a task; return it, or the unfinished task of an interrupted map that it repeats."""

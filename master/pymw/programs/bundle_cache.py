@@ -24,6 +24,7 @@ from pymw.files import data_files
 from pymw.programs import code_bundle
 from pymw.programs.bundles import several_calls
 from pymw.programs.bundles.several_calls import SeveralCalls
+from pymw.programs.changes import check_cost
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.command import Command, is_file
 from pymw.programs.graph.dependencies import NO_DEPENDENCIES, Dependencies, union
@@ -62,6 +63,7 @@ class CachedBundle:
         sources: The files of its modules, with the data of packages.
         size: The bundle's bytes before compression.
         with_more_modules: The same bundle with additional modules, by their names.
+        is_quick_to_check: Whether its checks are not worth timing.
     """
 
     bundle: CodeBundle
@@ -71,6 +73,7 @@ class CachedBundle:
     sources: Sources
     size: int
     with_more_modules: dict[frozenset[str], CodeBundle] = field(default_factory=dict)
+    is_quick_to_check: bool = field(default=False, init=False)
 
     @property
     def is_small(self) -> bool:
@@ -81,8 +84,9 @@ class CachedBundle:
         """Return whether it is certain that nothing has changed since it was built."""
         if self.files != files_now or not self.sources.are_unchanged():
             return False
-        if not all(larger.sources.are_unchanged() for larger in list(self.with_more_modules.values())):
-            return False
+        for larger in list(self.with_more_modules.values()):
+            if not larger.sources.are_unchanged():
+                return False
         if self.snapshot is not None and not self.snapshot.watch.is_unchanged():
             return False
         program = self.bundle.program
@@ -177,9 +181,12 @@ class BundleCache:
 
     def _may_use(self, cached: CachedBundle) -> bool:
         """Return whether a bundle that was built earlier is right for the next call."""
+        if cached.is_quick_to_check:  # each look at the thread's clock is a system call
+            return cached.matches_program(self._files_now())
         started = time.thread_time()
         if not cached.matches_program(self._files_now()):
             return False
+        cached.is_quick_to_check = check_cost.is_negligible(time.thread_time() - started)
         self._count_time(cached, started)
         return True
 

@@ -10,19 +10,25 @@ import ctypes
 import os
 from contextlib import suppress
 
-_Buffer = ctypes.c_char * 4096
+_SIZE = ctypes.c_size_t(4096)
+_Buffer = ctypes.c_char * _SIZE.value
 _getcwd = None
 if os.name == "posix":
     with suppress(OSError, AttributeError):  # a Python that is linked statically
         _getcwd = ctypes.PyDLL(None).getcwd
-        _getcwd.argtypes, _getcwd.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_char_p
+        _getcwd.restype = ctypes.c_char_p  # its arguments have C's types already, and `argtypes` is slow
 
 
 def read() -> str | None:
     """Return the current folder; None if it was removed."""
     buffer = _Buffer()
-    if _getcwd is not None and (path := _getcwd(buffer, len(buffer))):
+    if _getcwd is not None and (path := _getcwd(buffer, _SIZE)):
         return os.fsdecode(path)
+    return read_plainly()
+
+
+def read_plainly() -> str | None:
+    """Do the same, but let other threads run. That is quicker in a process whose other threads are idle."""
     try:
         return os.getcwd()  # noqa: PTH109  a Path takes ten times as long
     except OSError:

@@ -14,7 +14,7 @@ import tempfile
 import threading
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager
 from functools import cache, partial
 from pathlib import Path
 from types import FunctionType, ModuleType
@@ -99,8 +99,10 @@ class Code:
                 _in_place.enter(self._modules, self._main, self._loader)
         folder = variables.process.follows_folder and getattr(self._loader.state, "folder", None)
         if folder:  # Surroundings changes it back after the task
-            with suppress(OSError):  # it was removed
+            try:  # noqa: SIM105  `suppress` is slow, and this runs for every task
                 os.chdir(folder)
+            except OSError:  # it was removed
+                pass
 
     def __exit__(self, *error: object) -> None:
         self._call = b""

@@ -74,7 +74,7 @@ class Surroundings:
             self._restore()
 
     def _restore(self) -> None:
-        if current_folder.read() != self._folder and self._folder is not None:
+        if current_folder.read_plainly() != self._folder and self._folder is not None:
             with suppress(OSError):  # it was removed
                 os.chdir(self._folder)
         os.umask(self._umask)

@@ -37,6 +37,8 @@ class Bindings:
         self._empty_collections: list[Collection[Any]] = []  # such as the attributes of most functions
         self._functions_and_cells: list[Any] = []
         self._composites: list[tuple[Callable[[Any], Iterable[Any] | None], Any]] = []
+        self._function_batches: list[list[Any]] = []
+        self._collection_batches: list[list[Any]] = []
         self._sizes_at_start: list[int] = []  # or else an object could move to the next collection unnoticed
         self._objects_at_start: list[_Objects] = []
 
@@ -110,6 +112,8 @@ class Bindings:
 
     def start(self) -> None:
         """Note which objects the places have now."""
+        self._function_batches = list(_batches(self._functions_and_cells))
+        self._collection_batches = list(_batches(self._collections))
         self._sizes_at_start = list(map(len, self._collections))
         self._objects_at_start = list(map(_Objects, self._objects()))
 
@@ -124,10 +128,10 @@ class Bindings:
 
     def _objects(self) -> Iterator[list[Any]]:
         """Yield the objects in all places, always in the same number of lists."""
-        for functions_and_cells in _batches(self._functions_and_cells):
+        for functions_and_cells in self._function_batches:
             # The garbage collector knows every field of a function or cell, in every version of Python.
             yield gc.get_referents(*functions_and_cells)
-        for collections in _batches(self._collections):
+        for collections in self._collection_batches:
             yield list(chain.from_iterable(collections))
         objects = list(starmap(dict.get, self._names))
         for parts_of, obj in self._composites:

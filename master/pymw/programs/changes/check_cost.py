@@ -30,6 +30,11 @@ class _SlowChecks:
     seconds: float = 0.0
 
 
+def is_negligible(seconds: float) -> bool:
+    """Return whether a check was so quick that it will never count, however often it is repeated."""
+    return seconds < _SLOW_CHECK / 5
+
+
 class CheckCost:
     """Adds up the time that one master takes to read the program's variables for single calls."""
 

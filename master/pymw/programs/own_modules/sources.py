@@ -25,7 +25,7 @@ class Sources:
 
     def are_unchanged(self) -> bool:
         """Return whether that is certain."""
-        return all(_stamp(path) == stamp for path, stamp in self._stamps.items())
+        return not self._stamps or all(_stamp(path) == stamp for path, stamp in self._stamps.items())
 
 
 def _stamp(path: str) -> object:

@@ -83,7 +83,9 @@ class _Reading:
             return False
         try:
             peeked = [peek() for peek in self._peeks]
-            return peeked == self._peeked and all(check() for check in self._checks)
+            if peeked != self._peeked:
+                return False
+            return not self._checks or all(check() for check in self._checks)
         except Exception:
             return False
 

@@ -173,7 +173,7 @@ def active_filters(warnings):
     In free-threaded builds, and with -X context_aware_warnings, `catch_warnings` keeps its filters in a
     context variable. Python has no public way to read them.
     """
-    if hasattr(warnings, "_get_filters"):
+    if "_get_filters" in warnings.__dict__:  # hasattr is slow for a name that a module lacks
         return warnings._get_filters()
     return warnings.filters
 

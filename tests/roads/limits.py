@@ -38,6 +38,7 @@ SEES_ALL_FILES = Limit("files.md#files", lambda road: road.place.name == "multic
 SEES_SHARED_FILES = Limit(
     "guide-cluster.md#calls-on-the-shared-disk", lambda road: road.place.has_shared_disk
 )
+SAVES_NOTHING = Limit("runs.md#files-after-a-power-failure", lambda road: road.keeping == "plain")
 HAS_FINISHED = Limit("runs.md#runs-continue-after-a-crash", lambda road: road.keeping == "again")
 RETRIES_NEED_PROGRAM = Limit("runs.md#what-needs-the-program", lambda road: road.keeping == "away")
 KEEPS_PROMISED_CALLS = Limit(

@@ -4,6 +4,7 @@ A program defines `call(number)`, which reports to the witness with `begin(numbe
 `driver.run` with its options. A check may depend on the road only through a limit of limits.py.
 """
 
+import shutil
 from collections.abc import Callable
 from decimal import Context
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from tests.roads.labs import NARROW, WIDE
 from tests.roads.limits import Limit
 from tests.roads.trip import Trip
 from tests.roads.witness import Execution
+from tests.support import sync_marks
 from tests.support.waiting import wait_for
 
 ONCE_EACH = [1, 1, 1, 1]
@@ -365,3 +367,33 @@ def overflow(trip: Trip) -> None:
     else:
         trip.expect([0, 1, 2, 3])
         assert trip.counts[1] >= 2
+
+
+@promise(
+    "runs.md#files-after-a-power-failure",
+    unless=(limits.SAVES_NOTHING, limits.IS_NOT_CHECKED, limits.GETS_NEW_PROCESS),
+)
+def synced_files(trip: Trip) -> None:
+    returns_files = not (
+        limits.SEES_ALL_FILES.applies(trip.road) or limits.SEES_SHARED_FILES.applies(trip.road)
+    )
+    if returns_files:
+        trip.may_group, trip.holds = False, holds_none
+    options = {"files": True} if returns_files else {}
+    shutil.copy(sync_marks.__file__, trip.folder)
+    trip.run(f"""
+        import sync_marks
+
+        def call(number):
+            begin(number)
+            sync_marks.begin()
+            with open(f"{{number}}.txt", "w") as file:
+                file.write("result")
+            return number
+
+        sync_marks.begin()
+        report = driver.report
+        driver.report = lambda number: report(sync_marks.is_synced(f"{{number}}.txt"))
+        driver.run(call, **{options})
+    """)
+    trip.expect([True] * len(NUMBERS))

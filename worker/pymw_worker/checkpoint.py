@@ -20,7 +20,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError, Unreadable
 from pymw_worker.formats import container, outcome
 from pymw_worker.system import durable
-from pymw_worker.task_api import reports
+from pymw_worker.task_api import reports, task_files
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
 COST = 20  # `every` waits for at least this many times the duration of the last `save`
@@ -41,7 +41,7 @@ _STATE, _BUFFERS = "state", "buffers"
 
 
 def save(state, name=""):
-    """Save the state. When this returns, the state is on the disk, and the task may be stopped without loss.
+    """Save the state. When this returns, it is on the disk, with the files that the task has closed.
 
     Raises OSError, IOError or whatever pickle raises; the previous state then stays.
 
@@ -276,6 +276,8 @@ def _write_members(path, facts, members, buffers=()):
     if buffers:
         pieces[_BUFFERS] = buffers
     durable.resume_sync()  # a guest's files are not synced until now
+    task_files.sync_written()
+    task_files.sync_own_folder(os.environ[names.SLOT_VARIABLE])
     container.write_pieces(path, KIND, facts, pieces)
 
 

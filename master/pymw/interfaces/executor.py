@@ -271,7 +271,7 @@ class ExecutorInterface(Interface):
         self._numbered[number] = attempt
         try:
             future = self.executor.submit(
-                here.run, self._key, number, code.digest, data, task.call, files, wanted
+                here.run, self._key, number, code.digest, data, task.call, files, wanted, self.has_run
             )
         except BaseException:
             del self._numbered[number]

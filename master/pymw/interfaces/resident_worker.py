@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import subprocess
 import threading
 from collections.abc import Callable
@@ -11,7 +12,7 @@ from pathlib import Path
 from pymw_worker import names
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process, workspace
-from pymw_worker.task_api import progress_file, reports
+from pymw_worker.task_api import progress_file, reports, task_files
 
 from pymw.boinc.protocol import task_messages
 from pymw.system import forks
@@ -29,8 +30,10 @@ class ResidentWorker:
     `died HOW` if the process ends unexpectedly.
     """
 
-    def __init__(self, python: str, archive: Path, folder: Path, answered: Answered) -> None:
-        """Start it. Raises OSError."""
+    def __init__(
+        self, python: str, archive: Path, folder: Path, answered: Answered, has_run: bool = False
+    ) -> None:
+        """Start it. With `has_run`, its tasks sync what they write outside of the slot. Raises OSError."""
         self.folder = folder
         self._answered = answered
         self._ending = False
@@ -46,6 +49,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
+                env={**os.environ, task_files.RUN_VARIABLE: "1"} if has_run else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

@@ -83,6 +83,8 @@ class Again(RunDispatcher):
     def __init__(self, interface: Interface, folder: Path) -> None:
         store.open_to_read(folder).close()  # otherwise a missing run would be created
         self._folder = folder
+        if not interface.on_volunteers:
+            interface.has_run = True  # so that its workers sync their files
         super().__init__(interface, None, folder)
 
     def submit_failed(self) -> list[Future[Any]]:

@@ -41,6 +41,11 @@ def resume_sync():
     _syncs[0] = _syncs[0] or _syncs_later[0]
 
 
+def is_syncing():
+    """Return whether this process syncs the files that it writes."""
+    return _syncs[0]
+
+
 def sync(path):
     """Return when a plain file, or the names in a folder, are on the disk. Raises OSError or IOError."""
     if os.path.isdir(path):
@@ -48,7 +53,7 @@ def sync(path):
         return
     stream = open_plain(path, "r+b")  # Windows syncs only a file that is open for writing
     try:
-        _sync(stream.fileno())
+        sync_descriptor(stream.fileno())
     finally:
         stream.close()
 
@@ -144,7 +149,7 @@ def write_stream(path, fill):
             fill(stream)
             stream.flush()
             if _syncs[0]:
-                _sync(stream.fileno())
+                sync_descriptor(stream.fileno())
         finally:
             stream.close()
         replace(temporary, path)
@@ -163,7 +168,7 @@ def write_reserved(reserved, path, data):
         stream.write(data)
         stream.truncate()
         stream.flush()
-        _sync(stream.fileno())
+        sync_descriptor(stream.fileno())
     finally:
         stream.close()
     replace(reserved, path)
@@ -222,7 +227,7 @@ def _wide(path):
     return path.decode("mbcs")
 
 
-def _sync(descriptor):
+def sync_descriptor(descriptor):
     """Return when a file is on the disk. On macOS, fsync leaves it in the drive's cache (fsync(2))."""
     if sys.platform == "darwin":
         import fcntl

@@ -15,6 +15,7 @@ import sys
 
 from pymw_worker import text
 from pymw_worker.formats import digests
+from pymw_worker.system import durable
 
 _FILE = re.compile("([0-9a-f]+)\\.([0-9]+)\\.[0-9a-f]+\\Z")  # a temporary name is longer
 _MOST_TRIES = 100
@@ -38,6 +39,8 @@ class CallCheckpoints(object):
         earlier = self._files(folder, state)
         number = earlier[0][0] + 1 if earlier else 1
         write(os.path.join(folder, "%s.%d.%s" % (state, number, self._attempt)))
+        if not earlier:
+            durable.sync(self._directory)  # the call's folder is new
         for _, path in earlier:
             if path.endswith(self._attempt):
                 _ignoring(errno.ENOENT, os.remove, path)

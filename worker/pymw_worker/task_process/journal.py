@@ -17,6 +17,7 @@ from pymw_worker.errors import Unreturnable
 from pymw_worker.formats import journal, outcome, parts
 from pymw_worker.pickling import values
 from pymw_worker.system import disk_space, durable
+from pymw_worker.task_api import task_files
 
 # For these the standard pickler does the same as ours, in a tenth of the time.
 _PLAIN = (type(None), bool, int, float, text.BYTES, text.TEXT)
@@ -104,6 +105,10 @@ class Journal(object):
             return
         for check in checks:
             check(position == self._first_new)
+        try:
+            task_files.sync_written()
+        except EnvironmentError:  # the call's files may be lost, so it must run again
+            os._exit(outcome.UNWRITABLE)
         try:
             pickled = pickled or _pickle_of(value)
             if len(pickled) > self._limit:

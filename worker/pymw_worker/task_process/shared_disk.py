@@ -13,6 +13,7 @@ from pymw_worker.errors import Unloadable, Untrusted
 from pymw_worker.formats import arguments, container, program_environment
 from pymw_worker.formats import shared_disk as wishes
 from pymw_worker.system import durable, paths
+from pymw_worker.task_api import task_files
 from pymw_worker.task_process import lookups
 
 _KEY = os.environ.get(names.UNCONFINED_VARIABLE)  # taken now: a task may change its variables
@@ -47,6 +48,7 @@ def begin_job(wish):
         raise Unloadable(paths.to_text(lack), Unloadable.UNSHARED)
     if wish.checkpoints:
         checkpoint.use_shared_disk(CallCheckpoints(_ROOT + wish.checkpoints, wish.calls))
+        task_files.watch(_ROOT + wish.checkpoints)
 
 
 def _lack(wish):

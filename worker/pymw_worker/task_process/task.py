@@ -14,7 +14,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import FormatError, Unloadable, Unreturnable
 from pymw_worker.formats import arguments, outcome
 from pymw_worker.system import durable
-from pymw_worker.task_api import progress_file
+from pymw_worker.task_api import progress_file, task_files
 from pymw_worker.task_process import confinement, disk_use, findings, leaving, self_check
 
 MAX_TRACEBACK = 1 << 18  # bytes
@@ -83,6 +83,8 @@ def run(preloaded, card=None, after_job=None):
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     if refusal:
         return _write_outcome(slot, _unloadable, refusal)
+    if os.environ.pop(task_files.RUN_VARIABLE, None):
+        task_files.watch()
     kept = None
     if names.KEEP_VARIABLE in os.environ:
         from pymw_worker.task_process import keeping
@@ -109,7 +111,9 @@ def run(preloaded, card=None, after_job=None):
 def _write_outcome(slot, produce, *values):
     """Write the outcome whose keyword arguments produce(*values) returns; return the exit status."""
     try:
-        outcome.write(os.path.join(slot, names.OUTCOME), **produce(*values))
+        fields = produce(*values)
+        task_files.sync_written()
+        outcome.write(os.path.join(slot, names.OUTCOME), **fields)
     except EnvironmentError:
         disk_use.note_if_full([sys.exc_info()[1]])
         why = text.reason(sys.exc_info()[1])

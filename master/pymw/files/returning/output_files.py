@@ -125,15 +125,15 @@ class OutputFiles:
                 for path in (place / "files").rglob("*")
                 if not path.is_dir()
             )
-            if self._number is not None:  # survives a power failure, so the files that it names must too
-                for name in names:
-                    sync(place / "files" / name)
             if task.options.in_place:
                 arrived = {name: place / "files" / name for name in names}
+                self._sync_in_run(arrived)  # so that the program's folder never has an empty one
                 new_folder = partial(self._folder_to_keep, task)
-                return self.in_place.put(task, end, report, arrived, self._homes[task], new_folder)
-            folder = self._rename(place / "files", task) if names else self.folder
-            end.files = {name: folder / name for name in names}
+                end = self.in_place.put(task, end, report, arrived, self._homes[task], new_folder)
+            else:
+                folder = self._rename(place / "files", task) if names else self.folder
+                end.files = {name: folder / name for name in names}
+            self._sync_in_run(end.files)
         except OSError as error:
             message = f"the task's output files cannot be kept: {error.strerror or error}"
             return Ending(ending.LOST, message=message, is_local=True)
@@ -141,6 +141,11 @@ class OutputFiles:
             if place is not None:
                 shutil.rmtree(place, ignore_errors=True)
         return end
+
+    def _sync_in_run(self, paths: dict[str, Path] | None) -> None:
+        """Sync files if there is a run, which counts on them after a power failure. Raises OSError."""
+        if paths and self._number is not None:
+            sync(*paths.values())
 
     def _folder_to_keep(self, task: Task) -> Path:
         """Create a folder for files that must not be lost. Nothing ever removes it. Raises OSError."""

@@ -103,7 +103,7 @@ class MulticoreInterface(Interface):
         """
         self._workers = workers
         self._pool.settings = ProcessOptions(
-            True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1
+            True, max_tasks, warns_of_leaks=True, is_single=self.num_workers == 1, has_run=self.has_run
         )
         self._first = initializer, tuple(initargs), context
 
@@ -195,6 +195,7 @@ class MulticoreInterface(Interface):
             raise InterfaceError("this interface has been closed: make a new one")
         super().open(listener)
         self._environment.update(_environment(self.num_workers, self.hash_seed))
+        self._pool.settings.has_run = self.has_run
         self._loop = Loop(self._pool, listener, self._environment)
         _open.add(self)
 

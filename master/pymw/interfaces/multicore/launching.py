@@ -37,6 +37,7 @@ class ProcessOptions:
         initializer: The function that each process calls first.
         warns_of_leaks: Whether to warn when the next process is replaced because it has grown.
         is_single: Whether there is one worker, whose tasks hand on variables.
+        has_run: Whether a run saves the values, so that tasks must sync their files.
     """
 
     shows_output: bool = False
@@ -44,6 +45,7 @@ class ProcessOptions:
     initializer: Initializer | None = None
     warns_of_leaks: bool = False
     is_single: bool = False
+    has_run: bool = False
 
 
 def start(
@@ -87,6 +89,7 @@ def _setup(settings: ProcessOptions) -> dict[str, Any]:
         "number": next(_numbers),
         "master": os.getpid(),
         "is_single": settings.is_single,
+        "has_run": settings.has_run,
         "shown": logged.levels() if settings.shows_output else None,
     }
     multiprocessing = shared_tables.imported_module("multiprocessing")

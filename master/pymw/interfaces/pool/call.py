@@ -18,6 +18,7 @@ from pymw_worker.files import file_watch
 from pymw_worker.formats import outcome
 from pymw_worker.pickling import values
 from pymw_worker.system import durable
+from pymw_worker.task_api import written_files
 from pymw_worker.task_process import function
 
 from pymw.interfaces.pool import code as codes
@@ -78,6 +79,10 @@ def run(
     finally:
         if wanted is not None:
             output_files.remove(wanted)
+    try:
+        written_files.sync(scratch, wanted and wanted.place)  # the master syncs the files that it is given
+    except OSError as error:
+        report = _not_run(FormatError(f"the task's files cannot be put on the disk: {text.reason(error)}"))
     stdout, stderr = streams.take()
     finished = time.time()
     if stdout or stderr or left or live.records or len(report) > 2:
@@ -215,6 +220,7 @@ def run_alone(
     call: bytes,
     heard: str | None = None,
     wanted: OutputRequest | None = None,
+    has_run: bool = False,
 ) -> tuple[dict[str, str], Report]:
     """Run one task in another library's process, which is left unchanged.
 
@@ -224,6 +230,7 @@ def run_alone(
         call: The pickled arguments.
         heard: The path of files for progress and reports, if the master is on this computer.
         wanted: The files to return.
+        has_run: Whether a run saves the value, so that the task's files must be on the disk first.
     """
     live = TaskFeedback(Files(heard) if heard else None)
     with _alone:
@@ -232,6 +239,8 @@ def run_alone(
             _streams.append(Streams())
             durable.do_without_sync()  # files written here are deleted with the master
         is_only_task = len(_before) == 1 and threading.current_thread() is threading.main_thread()
+    if has_run:
+        written_files.begin()
     try:
         with live.accepting_reports():
             if not is_only_task:  # otherwise other tasks would lose their changes
@@ -241,6 +250,8 @@ def run_alone(
             _surroundings[0].note()  # the process is not ours, and may have changed since the last task
             return facts(), _surroundings[0].call(run, digest, data, call, _streams[0], live, None, wanted)
     finally:
+        if has_run:
+            written_files.end()
         with _alone:
             before = _before.pop()
             if not _before:

@@ -40,6 +40,7 @@ def run(
     call: bytes,
     heard: str | None = None,
     wanted: OutputRequest | None = None,
+    has_run: bool = False,
 ) -> Any:
     """Run a task. Return its Ending in the master's process, elsewhere the result of call.run_alone."""
     run_here = _masters.get(key)
@@ -47,4 +48,4 @@ def run(
         return run_here(number)
     from pymw.interfaces.pool import call as pool_call  # noqa: PLC0415  a master needs it only for results
 
-    return pool_call.run_alone(digest, data, call, heard, wanted)
+    return pool_call.run_alone(digest, data, call, heard, wanted, has_run)

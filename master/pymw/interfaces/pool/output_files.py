@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import atexit
-import builtins
 import functools
-import io
 import os
 import platform
 import shutil
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw_worker import outputs, text
 from pymw_worker.errors import Unloadable
+from pymw_worker.task_api import watched_functions
 from pymw_worker.task_process import program_end
 
 from pymw.future import Future
@@ -28,7 +27,6 @@ _MAX_FUNCTIONS = 10_000  # functions that are remembered
 _files: dict[str, str] = {}  # absolute paths by the names that the task has used
 _watched: set[str] = set()  # functions whose first task has been watched
 _states = {"watches": False, "is installed": False}
-_open: Callable[..., Any] = io.open
 _chdir = os.chdir
 _CREATING = frozenset("wax")
 
@@ -118,39 +116,14 @@ def remove(wanted: OutputRequest) -> None:
 
 # Finds the files that a task creates in its current folder, even if other programs write there, too.
 #
-# It sees the files that Python's `open` creates, and therefore those of most libraries. To do so, it replaces
-# `open`, but only during the first task of each function: the program gets only one warning anyway. An audit
-# hook could not be removed, and makes id() four times slower.
-
-
-class _Open:
-    """Does the same as `open`. Like it, it is pickled by name, and does not become a method of a class."""
-
-    def __call__(self, file: Any, mode: Any = "r", *args: Any, **kwargs: Any) -> Any:
-        opened = _open(file, mode, *args, **kwargs)
-        if _states["watches"] and not _CREATING.isdisjoint(mode):
-            _note(file)
-        return opened
-
-    def __reduce__(self) -> str:
-        return "open"
-
-
-_noting_open = functools.update_wrapper(_Open(), _open)
+# It sees the files that Python's `open` creates, and therefore those of most libraries. It watches only the
+# first task of each function: the program gets only one warning anyway.
 
 
 @functools.wraps(_chdir)
 def _noting_chdir(path: Any) -> None:
     _chdir(path)
     _states["watches"] = False  # in another folder, names have another meaning
-
-
-_REPLACED: tuple[tuple[Any, str, Any, Any], ...] = (
-    (builtins, "open", _open, _noting_open),
-    (io, "open", _open, _noting_open),
-    (sys.modules[io.open.__module__], "open", _open, _noting_open),  # where pickle looks for it
-    (os, "chdir", _chdir, _noting_chdir),
-)
 
 
 def watch(function: str) -> None:
@@ -175,13 +148,13 @@ def stop_watching() -> list[str]:
 
 
 def hide(error: BaseException | None) -> None:
-    """Remove the frames of this module from the tracebacks of an exception and its causes."""
+    """Remove the frames of our replacements from the tracebacks of an exception and its causes."""
     seen: list[BaseException] = []
     while error is not None and not any(error is other for other in seen):
         seen.append(error)
         frames = error.__traceback__
         while frames is not None and (following := frames.tb_next) is not None:
-            if following.tb_frame.f_globals is globals():
+            if following.tb_frame.f_globals.get("__name__") in (__name__, watched_functions.__name__):
                 frames.tb_next = following.tb_next
             else:
                 frames = following
@@ -191,13 +164,17 @@ def hide(error: BaseException | None) -> None:
 def _install(is_wanted: bool) -> None:
     """Replace Python's functions with ours, or restore them, unless other code has replaced them."""
     _states["watches"] = _states["is installed"] = is_wanted
-    for module, name, plain, noting in _REPLACED:
-        before, after = (plain, noting) if is_wanted else (noting, plain)
-        if getattr(module, name) is before:
-            setattr(module, name, after)
+    if is_wanted:
+        watched_functions.OPEN.listen(_note)
+    else:
+        watched_functions.OPEN.forget(_note)
+    if os.chdir in (_chdir, _noting_chdir):
+        vars(os)["chdir"] = _noting_chdir if is_wanted else _chdir
 
 
-def _note(file: Any) -> None:
+def _note(file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> None:
+    if not _states["watches"] or _CREATING.isdisjoint(mode):
+        return
     if type(file) is not str and not isinstance(file, Path):  # such as a descriptor
         return
     name = os.path.normpath(file).replace(os.sep, "/")

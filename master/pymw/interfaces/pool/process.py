@@ -16,6 +16,7 @@ from typing import IO, Any
 
 from pymw_worker import names
 from pymw_worker.system import durable
+from pymw_worker.task_api import written_files
 
 from pymw.interfaces.pool import batch, frames, variables
 from pymw.interfaces.pool.live import TaskFeedback
@@ -60,6 +61,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
             shared objects: The objects that a fork shares with the program, by id.
             variables: The variables with such objects that cannot be sent, which a fork keeps whole.
             is_single: Whether it is the only worker of an Executor.
+            has_run: Whether a run saves the values, so that tasks must sync their files.
         initargs: The initializer's arguments, if they are inherited.
     """
     import_hook.end()
@@ -95,6 +97,8 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
     if hasattr(os, "register_at_fork"):
         os.register_at_fork(after_in_child=runner.is_copied)
     _inherit_variables(setup)
+    if setup["has_run"]:
+        written_files.begin()
     if "initializer" in setup and not runner.initialize(initargs, *setup["initializer"]):
         connection.close()  # the master then waits only a moment for threads of the initializer
         return

@@ -1,0 +1,149 @@
+"""A checkpoint is written only after the files that it counts on are on the disk."""
+
+import errno
+import fcntl
+import os
+import random
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from pymw_worker import checkpoint, names
+from pymw_worker.system import durable, syncing
+from pymw_worker.task_api import task_files, written_files
+from pymw_worker.task_api.call_checkpoints import CallCheckpoints
+
+from tests.worker.job import Jobs
+
+
+def contents(path: Path) -> object:
+    return {each.name: each.lstat().st_ino for each in path.iterdir()} if path.is_dir() else path.read_bytes()
+
+
+@pytest.fixture
+def disk(monkeypatch, tmp_path):
+    """What a power failure would leave of each inode. The test is a task, and `tmp_path/slot` its slot."""
+    synced = {}
+
+    def fsync(descriptor):
+        path = Path(f"/proc/self/fd/{descriptor}")
+        if path.readlink().is_relative_to(tmp_path):
+            synced[path.stat().st_ino] = contents(path)
+
+    (tmp_path / "slot" / names.TASK_FOLDER).mkdir(parents=True)
+    monkeypatch.chdir(tmp_path / "slot" / names.TASK_FOLDER)
+    monkeypatch.setenv(names.SLOT_VARIABLE, str(tmp_path / "slot"))
+    monkeypatch.setattr(os, "fsync", fsync)
+    monkeypatch.setattr(durable, "_syncs", [True])
+    return synced
+
+
+def lost(disk, folder=Path()) -> list[Path]:
+    return [path for path in (folder, *folder.rglob("*")) if disk.get(path.stat().st_ino) != contents(path)]
+
+
+def change_something(chance: random.Random, new_name: str) -> None:
+    entries = sorted(Path().rglob("*"))
+    folder = chance.choice([Path(), *filter(Path.is_dir, entries)])
+    file = chance.choice([folder / new_name, *filter(Path.is_file, entries)])
+    action = chance.choice(["write", "write", "backdate", "folder", "rename", "remove"])
+    if action == "folder":
+        (folder / new_name).mkdir()
+    elif action == "rename" and entries:
+        chance.choice(entries).rename(new_name)
+    elif action == "remove":
+        file.unlink(missing_ok=True)
+    else:
+        file.write_bytes(chance.randbytes(4))
+        if action == "backdate":
+            os.utime(file, (1, 1))
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_checkpoint_leaves_nothing_of_the_tasks_folder_to_lose(disk, seed):
+    chance = random.Random(seed)
+    for step in range(60):
+        change_something(chance, str(step))
+        if step % 20 == 10:
+            time.sleep(1.2 * syncing._TICK)  # only files of some age are skipped later
+        checkpoint.save(step, name=chance.choice(["", "grid"]))
+        assert not lost(disk), step
+
+
+def test_unchanged_files_links_and_pipes_are_left_alone(disk, tmp_path, monkeypatch):
+    Path("old").write_text("1")
+    Path("link").symlink_to(tmp_path)
+    os.mkfifo("pipe")
+    later = time.time() + 10
+    monkeypatch.setattr(time, "time", lambda: later)
+    checkpoint.save(1)
+    assert disk.pop(Path("old").stat().st_ino) and tmp_path.stat().st_ino not in disk
+    checkpoint.save(2)
+    assert Path("old").stat().st_ino not in disk
+
+
+def test_the_earlier_state_stays_if_a_file_cannot_be_synced(disk, monkeypatch):
+    def fsync(descriptor):
+        if os.path.samestat(os.fstat(descriptor), Path("table").stat()):
+            raise OSError(errno.ENOSPC, "full")
+
+    checkpoint.save(1)
+    Path("table").write_text("1")
+    monkeypatch.setattr(os, "fsync", fsync)
+    with pytest.raises(OSError, match="full"):
+        checkpoint.save(2)
+    assert checkpoint.load() == 1
+
+
+def test_the_task_keeps_its_locks(tmp_path):
+    rival = "import fcntl; fcntl.lockf(open('locked', 'a'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
+    with (tmp_path / "locked").open("w") as file:
+        fcntl.lockf(file, fcntl.LOCK_EX)
+        syncing.Syncer().sync_files([file.name])
+        done = subprocess.run(
+            [sys.executable, "-S", "-c", rival], cwd=tmp_path, capture_output=True, check=False
+        )
+    assert b"BlockingIOError" in done.stderr
+
+
+def test_on_a_shared_disk_only_opened_files_are_synced_until_they_are_closed(disk, tmp_path, monkeypatch):
+    study, saved = tmp_path / "study", tmp_path / "saved"
+    (study / "new").mkdir(parents=True)
+    saved.mkdir()
+    (study / "input").write_text("1")
+    monkeypatch.setattr(checkpoint, "_on_shared_disk", [CallCheckpoints(str(saved), ["call"])])
+    monkeypatch.setattr(task_files, "_unwatched", [])
+    task_files.watch(str(saved))
+    try:
+        with (study / "new" / "log").open("w") as log:
+            checkpoint.save(1)
+            assert not lost(disk, saved)
+            log.write((study / "input").read_text())
+        checkpoint.save(2)
+    finally:
+        written_files.end()
+    assert lost(disk, study) == [study / "input"]
+
+
+IN_SANDBOX = """
+import os
+from pymw_worker import checkpoint
+def task():
+    synced, fsync = [], os.fsync
+    os.fsync = lambda descriptor: fsync(descriptor) or synced.append(os.fstat(descriptor).st_ino)
+    os.system("mkdir steps; echo 1 > steps/1")
+    wanted = [os.stat(path).st_ino for path in ("steps/1", "steps", ".")]
+    os.chdir("steps")
+    checkpoint.save(1)
+    return [inode in synced[:-2] for inode in wanted]  # the last two are the checkpoint and its name
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["2.7", "3.13"])
+def test_a_tools_files_are_synced_in_the_sandbox(jobs: Jobs, find_python, version):
+    job = jobs(IN_SANDBOX, python=str(find_python(version)))
+    assert job.run() == 0
+    assert job.value() == [True] * 3

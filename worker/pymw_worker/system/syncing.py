@@ -1,0 +1,169 @@
+"""Puts on the disk the files that a task has written, before a checkpoint or a run counts on them.
+
+The system writes a closed file only after about half a minute. A power failure until then leaves it empty.
+"""
+
+import errno
+import os
+import stat
+import sys
+import time
+
+from pymw_worker.system import durable, paths
+
+_WINDOWS = os.name == "nt"
+_REPARSE_POINT = 0x400  # the attribute of a junction, which may lead anywhere
+# Windows syncs only a file that is open for writing.
+_FLAGS = (os.O_RDWR if _WINDOWS else os.O_RDONLY) | getattr(os, "O_NONBLOCK", 0)
+# The file is gone or closed to us, or its file system cannot sync. No later try would do better.
+_HARMLESS_NAMES = "ENOENT ENOTDIR ELOOP ESTALE ENAMETOOLONG EACCES EPERM EBADF EINVAL ENOSYS ENOTSUP EROFS"
+_HARMLESS = [getattr(errno, name) for name in _HARMLESS_NAMES.split() if hasattr(errno, name)]
+# Two changes within this many seconds may leave the same times. The second is for FAT, ext3 and the like.
+_TICK, _COARSE_TICK = 0.05, 2.0
+_DESCRIPTORS = "/proc/self/fd" if sys.platform.startswith("linux") else "/dev/fd"
+_USUAL_DESCRIPTORS = 256  # these are tried where the system cannot list the open ones
+_MOST_FOLDERS = 10000  # that a Syncer remembers
+
+
+def _plain(function):
+    """Return Python's own function. files/ would take our calls of its replacement for the task's."""
+    return getattr(function, "original", function)
+
+
+_listdir, _lstat, _open, _stat = map(_plain, (os.listdir, os.lstat, os.open, os.stat))
+
+
+class Syncer(object):
+    """Syncs files and their names, and skips what has not changed since its last call.
+
+    Its methods raise EnvironmentError if the disk fails or is full.
+    """
+
+    def __init__(self):
+        self._stamps = {}  # by path: what the last call has left on the disk
+        self._named = set()  # the path and inode of each folder whose own name is on the disk
+
+    def sync_trees(self, parent, is_wanted):
+        """Sync a folder's entries with is_wanted(name), and all that is in them. Links are not followed."""
+        parent = paths.whole(parent)
+        statuses = {}
+        waiting = [os.path.join(parent, name) for name in _listdir(parent) if is_wanted(name)]
+        while waiting:
+            path = waiting.pop()
+            status = _tried(_lstat, path)
+            if not _is_plain(status) or getattr(status, "st_file_attributes", 0) & _REPARSE_POINT:
+                continue
+            statuses[path] = status, _stamp(status)
+            if stat.S_ISDIR(status.st_mode):
+                waiting += [os.path.join(path, name) for name in _tried(_listdir, path) or ()]
+        self._sync_changed(statuses, _own_descriptors())
+
+    def sync_files(self, files):
+        """Sync files with the names that lead to them; return those that this process still has open.
+
+        Args:
+            files: absolute paths. Missing ones, pipes and devices are skipped.
+        """
+        descriptors = _own_descriptors()  # first: a file that is closed later may have grown
+        statuses = _statuses(files)
+        still_open = [path for path, (status, _) in statuses.items() if _identity(status) in descriptors]
+        folders = set(map(os.path.dirname, statuses))
+        statuses.update(_statuses(folders))
+        self._sync_changed(statuses, descriptors)
+        for folder in folders:
+            self._sync_name(folder)
+        return still_open
+
+    def _sync_changed(self, statuses, descriptors):
+        stamps = {}
+        for path in sorted(statuses, reverse=True):  # a folder comes after its files
+            status, stamp = statuses[path]
+            if stamp is None or stamp != self._stamps.get(path):
+                _sync(path, status, descriptors.get(_identity(status)))
+            stamps[path] = stamp
+        self._stamps = stamps
+
+    def _sync_name(self, folder):
+        """Sync the folders above one, as far as they are on its disk: any of them may be new."""
+        parent = os.path.dirname(folder)
+        status = _tried(_stat, folder)
+        if status is None or parent == folder or (folder, status.st_ino) in self._named:
+            return
+        above = _tried(_stat, parent)
+        if above is not None and above.st_dev == status.st_dev:
+            _sync(parent, above, None)
+            self._sync_name(parent)
+        if len(self._named) >= _MOST_FOLDERS:
+            self._named.clear()
+        self._named.add((folder, status.st_ino))
+
+
+def _statuses(files):
+    """Return the status and the stamp of each plain file or folder, by its path."""
+    statuses = {}
+    for path in files:
+        status = _tried(_stat, path)
+        if _is_plain(status):
+            statuses[path] = status, _stamp(status)
+    return statuses
+
+
+def _is_plain(status):
+    return status is not None and (stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode))
+
+
+def _stamp(status):
+    """Return a value that the file's next change will alter; None if the file is too new for that."""
+    changed = status.st_mtime if _WINDOWS else status.st_ctime  # a task can set st_mtime back
+    tick = _TICK if changed % 1 else _COARSE_TICK
+    if time.time() - changed <= tick:
+        return None
+    return status.st_ino, status.st_size, status.st_mtime, status.st_ctime
+
+
+def _identity(status):
+    return status and (status.st_dev, status.st_ino)
+
+
+def _own_descriptors():
+    """Return a descriptor for each plain file that this process has open, by its identity."""
+    descriptors = {}
+    if _WINDOWS and sys.version_info < (3, 5):  # it has no inodes, and a wrong descriptor may crash it
+        return descriptors
+    for descriptor in map(int, _tried(_listdir, _DESCRIPTORS) or range(_USUAL_DESCRIPTORS)):
+        status = _status_of(descriptor)
+        if status is not None and stat.S_ISREG(status.st_mode):
+            descriptors[_identity(status)] = descriptor
+    return descriptors
+
+
+def _status_of(descriptor):
+    try:
+        return os.fstat(descriptor)
+    except EnvironmentError:
+        return None
+
+
+def _sync(path, status, own_descriptor):
+    """Sync one file or folder. Windows cannot open a folder, but NTFS has a journal of names."""
+    if own_descriptor is not None and not _WINDOWS:
+        # Closing another descriptor would release this process's locks on the file, such as SQLite's.
+        _tried(durable.sync_descriptor, own_descriptor)
+        if _identity(_status_of(own_descriptor)) == _identity(status):  # no thread has closed it meanwhile
+            return
+    descriptor = _tried(_open, path, _FLAGS)
+    if descriptor is not None:
+        try:
+            _tried(durable.sync_descriptor, descriptor)
+        finally:
+            os.close(descriptor)
+
+
+def _tried(function, *arguments):
+    """Return function(*arguments); None after a harmless error."""
+    try:
+        return function(*arguments)
+    except EnvironmentError:
+        if sys.exc_info()[1].errno not in _HARMLESS:
+            raise
+    return None

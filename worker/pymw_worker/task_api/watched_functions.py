@@ -1,0 +1,83 @@
+"""Tells listeners when Python opens or names a file. It needs Python 3.
+
+The functions are replaced, and only while they have a listener. An audit hook would also see io.FileIO, but
+it cannot be removed, and makes id() four times slower, which slows down calls that write nothing.
+"""
+
+import functools
+import io  # novm
+import os
+import sys
+
+
+class Watched(object):
+    """Does the same as one of Python's functions. Like it, it is pickled by name, and becomes no method.
+
+    Args:
+        places: the dotted names under which modules keep the function.
+    """
+
+    def __init__(self, function, places):
+        self._function = getattr(function, "original", function)  # files/ may have replaced it for a task
+        self._places = places
+        self._listeners = {}
+        functools.update_wrapper(self, self._function)
+
+    def __call__(self, *args, **kwargs):
+        try:
+            result = self._function(*args, **kwargs)
+        except Exception:
+            sys.exc_info()[1].__traceback__ = sys.exc_info()[2].tb_next  # hides this frame since Python 3.11
+            raise
+        for listener in list(self._listeners):
+            listener(*args, **kwargs)
+        return result
+
+    def __reduce__(self):
+        return self.__name__
+
+    def __eq__(self, other):  # shutil and others look for it in os.supports_dir_fd
+        return other is self or other is self._function
+
+    def __hash__(self):
+        return hash(self._function)
+
+    def listen(self, listener):
+        """Call a function with the arguments of each call that has succeeded."""
+        self._listeners[listener] = None
+        self._install()
+
+    def forget(self, listener):
+        """Undo `listen`."""
+        self._listeners.pop(listener, None)
+        self._install()
+
+    def _install(self):
+        for place in self._places:
+            holder, name = _resolve(place)
+            if self == getattr(holder, name, None):  # other code's replacement stays
+                setattr(holder, name, self if self._listeners else self._function)
+
+
+def _resolve(place):
+    """Return the object that has a dotted name's last part, or None, and that part."""
+    parts = place.split(".")
+    holder = sys.modules.get(parts[0])
+    for part in parts[1:-1]:
+        holder = getattr(holder, part, None)
+    return holder, parts[-1]
+
+
+def _of_os(name):
+    # Before Python 3.11, pathlib has its own references.
+    watched = Watched(getattr(os, name), ["os." + name, "pathlib._normal_accessor." + name])
+    watched.__module__ = "os"  # where pickle finds it; the original stays in the module os.name
+    return watched
+
+
+_PLACES_OF_OPEN = "builtins.open io.open _io.open bz2._builtin_open tarfile.bltn_open"
+OPEN = Watched(io.open, _PLACES_OF_OPEN.split() + ["pathlib._normal_accessor.open"])
+OS_OPEN = _of_os("open")
+RENAME = _of_os("rename")
+REPLACE = _of_os("replace")
+LINK = _of_os("link")

@@ -267,6 +267,37 @@ def test_packing_and_uploading_are_in_the_task_s_account_with_their_megabytes(
     assert any(state.startswith("waiting: uploading: packages and files, 0.3 of 0.") for state in states)
 
 
+def test_a_second_master_says_only_what_is_new(
+    project: Project,  # noqa: F811
+    http: httpx.Client,  # noqa: F811
+    index: Index,
+    site: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    monkeypatch.setattr(Layout, "is_served", lambda self: True)
+    monkeypatch.chdir(site.parent)
+    install(site, index.add("fitter", files=BALLAST))
+    stages = []
+    stage = preparation.Preparation.stage
+
+    def note_stage(self, text, **options):
+        stages.append(text)
+        return stage(self, text, **options)
+
+    monkeypatch.setattr(preparation.Preparation, "stage", note_stage)
+    announcements = []
+    for name in ("wood.txt", "wood.txt", "stone.txt"):
+        Path(name).write_text(name)
+        with pymw.Master("boinc", project=project.folder, packages="fitter", files=[name]) as master:
+            future = master.submit(abs, -1)
+            wait_for(lambda: project.counts().results_unsent, "the job", SOON, str)
+            future.cancel()
+        announcements.append(capsys.readouterr().err.count(f"files: {name}"))
+    assert announcements == [1, 0, 1]
+    assert stages.count("uploading") == 1
+
+
 def test_a_project_keeps_a_layer_for_two_weeks_after_its_last_job(
     project: Project,  # noqa: F811
     monkeypatch: pytest.MonkeyPatch,

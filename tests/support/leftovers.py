@@ -4,14 +4,15 @@ Timing decides which files share one of pytest's processes. So whatever one of t
 one fail only now and then, and far from the cause. A verdict compares only the beginning and the end of one
 test, so that it depends neither on their order nor on the garbage collector.
 
-Two things remain by design until their process ends, and are ended here without a verdict: the settings of a
-task that a test has run in this process, and open masters.
+Three things remain by design until their process ends, and are ended here without a verdict: the settings of
+a task that a test has run in this process, what the user has heard about published files, and open masters.
 """
 
 import logging
 from collections.abc import Iterator
 
 import pytest
+from pymw.files import publishing
 from pymw.system import program_end, unread
 from pymw_worker.task_process import library_settings
 from pymw_worker.task_process.library_settings import loggers
@@ -25,6 +26,7 @@ def _leaves_nothing() -> Iterator[None]:
     handlers, level = set(logging.root.handlers), logging.root.level
     yield
     library_settings.leave()
+    publishing._announcers.clear()
     left = [f"a handler for {name}" for name in signals.reset()]
     left += _restore_root_logger(handlers, level)
     if left:

@@ -31,6 +31,7 @@ from pymw.files import companions, data_files
 from pymw.files.public_list import ListFile, say
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin
+from pymw.system import current_folder
 from pymw.tasks.options import ListedFiles, Options
 
 _SHOWN = 6  # names in a line
@@ -265,6 +266,17 @@ class Announcer:
         if has_series:
             lines.append("  later calls may add files with other numbers to the list, without a message")
         return lines
+
+
+_announcers: dict[tuple[str | None, str | None], Announcer] = {}  # by project and current folder
+if hasattr(os, "register_at_fork"):  # another thread may hold their locks
+    os.register_at_fork(after_in_child=_announcers.clear)
+
+
+def announcer_for(project: str | None) -> Announcer:
+    """Return the Announcer of all masters that use a project; None stands for a rehearsal."""
+    key = project, current_folder.read()  # elsewhere, the same names mean other files
+    return _announcers.setdefault(key, Announcer(is_rehearsal=project is None))
 
 
 def _shown(name: str) -> str:

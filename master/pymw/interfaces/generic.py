@@ -139,7 +139,7 @@ class GenericInterface(Interface):
         self._shared: set[Path] = set()  # files of bundles to which calls have added something
         self._blob_paths: dict[int, set[Path]] = {}  # the data files of each worker's last task
         self._last_functions: dict[int, str] = {}  # the name of each worker's last function
-        self._announcer = publishing.Announcer(is_rehearsal=True)
+        self._announcer = publishing.announcer_for(project=None)
         self._written: dict[str, _Written] = {}  # by the unbound digest of the task's bundle
         self._started_tasks = 0
         self._environments = environments.Environments(

@@ -94,6 +94,9 @@ class EmbeddedBackend(Backend):
     def stage(self, data: bytes | Path, batch: str) -> str:
         return self._project.stage(data, "large" if isinstance(data, Path) else "bundle")
 
+    def has_staged(self, path: Path) -> bool:
+        return input_files.is_stored(Layout(self._project.folder), path, "large")
+
     def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
         return self._project.stage(path, "bundle")  # unlike a large file, it is not kept for other programs
 

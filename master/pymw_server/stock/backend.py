@@ -81,6 +81,9 @@ class ServerBackend(DescribedBackend):
         self._bundles[staged.name] = staged
         return staged.name
 
+    def has_staged(self, path: Path) -> bool:
+        return self._staging.has_bundle(path)
+
     def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
         self._staging.release(names, batch)
         for name in names:

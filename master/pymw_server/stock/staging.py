@@ -47,7 +47,7 @@ class Staging:
     def bundle(self, data: bytes | Path, batch: str) -> StagedFile:
         """Stage a code bundle for a batch, or a data file: its content or its path."""
         nbytes, md5, sha256 = hashing.hashes(data)
-        name = f"{APP}_bundle_{sha256[:_DIGITS]}"
+        name = _bundle_name(sha256)
         path = self._home.in_download(name)
         with self._folder.locked(), error_context(path, "written"):
             if not self._folder.batch(batch).exists():
@@ -59,6 +59,10 @@ class Staging:
                 files.write(path, hashing.pieces(data), files.PUBLIC)
                 files.sync_folder(path.parent)
         return StagedFile(name, self._home.url_of(name), nbytes, md5)
+
+    def has_bundle(self, path: Path) -> bool:
+        """Return whether `bundle` has staged a file with this content. Raises OSError."""
+        return self._home.in_download(_bundle_name(hashing.sha256(path))).is_file()
 
     def arguments(self, jobs: Sequence[Job], batch: str) -> None:
         """Stage the arguments of jobs. They survive a power failure, like the jobs' rows in the database.
@@ -142,3 +146,7 @@ class Staging:
                 folder.chmod(self._home.download_dir.stat().st_mode & 0o7777)
             if sync:
                 files.sync_folder(folder.parent)
+
+
+def _bundle_name(sha256: str) -> str:
+    return f"{APP}_bundle_{sha256[:_DIGITS]}"

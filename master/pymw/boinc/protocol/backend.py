@@ -281,12 +281,16 @@ class Backend(
         """
         return names
 
+    def has_staged(self, path: Path) -> bool:
+        """Return whether the project is known to have a large file already. Raises OSError."""
+        return False
+
     def stage_files(self, paths: Sequence[Path], batch: str) -> list[str]:
         """Stage several large files with one progress bar, and return their names."""
         sizes = []
         for path in paths:
             with error_context(path, "read"):
-                sizes.append(path.stat().st_size)
+                sizes.append(0 if self.has_staged(path) else path.stat().st_size)
         staged = []
         with self.progress.bar(UPLOAD_TITLE, sum(sizes)) as advance:
             for path, size in zip(paths, sizes, strict=True):

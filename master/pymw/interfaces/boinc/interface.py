@@ -109,7 +109,8 @@ class BOINCInterface(Interface):
             self._backend.close()
             raise
         self._batch = f"pymw_{uuid.uuid4().hex[:12]}"
-        self._jobs = JobMaker(self._backend, task_key, " ".join(custom_args), self.preparation)
+        arguments = " ".join(custom_args)
+        self._jobs = JobMaker(self._backend, task_key, arguments, self.preparation, str(project_home))
         self._held = HeldTasks(self._start_held)
         self._table = self.job_table
         self._submitter = Submitter(self, self._backend, self._jobs, self._held, self._live, self._note_name)

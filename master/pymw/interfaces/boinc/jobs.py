@@ -231,7 +231,12 @@ class JobMaker:
     """
 
     def __init__(
-        self, backend: Backend, key: task_keys.TaskKey | None, arguments: str, preparation: Preparation
+        self,
+        backend: Backend,
+        key: task_keys.TaskKey | None,
+        arguments: str,
+        preparation: Preparation,
+        project: str,
     ) -> None:
         """Prepare jobs whose command lines end with `arguments`; report long steps to `preparation`."""
         self.demand = backend.demand()
@@ -239,7 +244,7 @@ class JobMaker:
         self.combines_calls = False
         self.run_times = RunTimes()
         self.blobs = StagedBlobs(backend)
-        self.announcer = publishing.Announcer()
+        self.announcer = publishing.announcer_for(project)
         self.key = key
         self.is_transient = False
         self._backend = backend

@@ -83,6 +83,11 @@ def store(layout: Layout, data: bytes | Path, kind: str, reserve: float = 0) -> 
     return staged
 
 
+def is_stored(layout: Layout, path: Path, kind: str) -> bool:
+    """Return whether `store` has stored a file with this content. Raises OSError."""
+    return layout.download(f"{kind}_{hashing.sha256(path)[:_DIGITS]}").is_file()
+
+
 def _described(data: bytes | Path, kind: str) -> Staged:
     """Return the name, the size and the MD5 that a file has when it is staged. Raises OSError."""
     if kind == BLOBS and isinstance(data, bytes):

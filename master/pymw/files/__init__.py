@@ -27,6 +27,7 @@ call's job, and names a place in `areas` for its output. Six rules hold:
 Sending; start reading at named_files.py, which does these steps for each task with `files=True`:
 
 uses/             rule 1: reads the source, to learn which paths a call reads and writes; frozen
+alike_calls.py    reads a function only once if its arguments choose no path
 used_paths.py     rules 1 and 5: turns these into inputs and the places of outputs
 search.py         rule 1: the files that a task's paths name
 companions.py     rules 1 and 4: the files that libraries read together with these

@@ -15,20 +15,24 @@ import itertools
 import os
 import re
 import threading
+import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 from pymw_packager import private_files
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import bundle
 
 from pymw import terminal
 from pymw.errors import ArgumentError, FunctionError
 from pymw.files import data_files, parcels, strings, used_paths
+from pymw.files.alike_calls import AlikeCalls
 from pymw.files.file_names import last_link
 from pymw.files.guesses import Consent
 from pymw.files.input_versions import InputVersions
@@ -54,6 +58,9 @@ from pymw.tasks.options import Options
 Task = Future[Any]
 
 _INPUT_VERSION = f"{bundle.FILES}__pycache__/pymw_input_version"  # a member that only tells bundles apart
+_SLOW_READING = 0.01  # processor seconds; a quicker one costs less than the call's job
+_SECONDS_BEFORE_ADVICE = 5.0  # in all slow readings of one function
+_ADVISED_FILES = 10
 
 
 class Interface(Protocol):
@@ -143,6 +150,7 @@ class _Function:
         modules: The program's modules that they name.
         in_objects: The strings in the libraries' objects that it has, with the class of each object.
         uses: What it does with paths, whatever its arguments are.
+        calls: What its calls do with them.
         shared: The files that its latest calls have in common with others, by the uses that name them.
         with_modules: The bundle with more modules, by their names.
         bundles: The bundle with such files, by their keys and those of the calls' large files.
@@ -155,6 +163,7 @@ class _Function:
     modules: frozenset[str]
     in_objects: dict[str, str]
     uses: FunctionUses
+    calls: AlikeCalls = field(default_factory=AlikeCalls)
     shared: dict[tuple[frozenset[Use], bool], _Shared] = field(default_factory=dict)
     with_modules: dict[tuple[str, frozenset[str]], CodeBundle] = field(default_factory=dict)
     bundles: dict[tuple[Any, ...], CodeBundle] = field(default_factory=dict)
@@ -184,6 +193,8 @@ class NamedFiles:
         self._interface = interface
         self._lock = threading.RLock()
         self._warnings = doubts.Doubts()
+        self._advice = WarnOnce()
+        self._reading_seconds: defaultdict[str, float] = defaultdict(float)  # by the function's name
         self._consent = Consent()
         self._reader = used_paths.Reader()
         self._parcel_memory = parcels.Memory()
@@ -234,7 +245,8 @@ class NamedFiles:
         texts = set(strings.in_values(arguments))
         with self._lock, doubts.Collecting(task.work.doubts):
             function = self._function(task.work, plain)
-            uses = self._reader.of_call(task.work.function, args, kwargs, function.uses)
+            read = partial(self._read_call, task.work, function.uses, search)
+            uses = function.calls.uses_of(task.work.function, code, args, kwargs, read)
             search = search.with_old_outputs() if uses.is_complete else search
             shared = self._shared(function, uses, search, in_place)
             named = _own_paths(uses, function, arguments, texts, search)
@@ -259,6 +271,33 @@ class NamedFiles:
                     task, held, search, [shared.names, *task.carried, *(each.large for each in of_call)]
                 )
         return fingerprint.of_parts(keys) if keys else b""
+
+    def _read_call(
+        self,
+        work: UserFunction,
+        general: FunctionUses,
+        search: Search,
+        args: tuple[Any, ...],
+        kwargs: Mapping[str, Any],
+    ) -> CallUses:
+        """Return the uses of one call, and advise a list of files if such readings have taken long."""
+        start = time.thread_time()
+        uses = self._reader.of_call(work.function, args, kwargs, general)
+        seconds = time.thread_time() - start
+        if seconds < _SLOW_READING or self._advice.has_warned(work.name):
+            return uses
+        self._reading_seconds[work.name] += seconds
+        total = self._reading_seconds[work.name]
+        if total >= _SECONDS_BEFORE_ADVICE:
+            inputs = used_paths.inputs(uses.shared | uses.own, search, are_of_function=False)
+            names = sorted({each.name for each in inputs})[:_ADVISED_FILES]
+            message = (
+                f"files=True has taken {total:.0f} s, because it reads the source of {work.name} for each "
+                f"call. List the input files of all calls instead, as in files={names!r}, and any output "
+                "files in outputs="
+            )
+            self._advice.warn(terminal.visible(message), topic=work.name)
+        return uses
 
     def _warn_of_objects(
         self, task: Task, held: Mapping[str, str], search: Search, sent: list[Iterable[str]]

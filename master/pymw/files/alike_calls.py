@@ -1,0 +1,132 @@
+"""Reads a function once for all calls that differ only in numbers, if these numbers choose no path.
+
+    def render(row):
+        texture = Image.open("wood.png")
+        ...                                 # hundreds of lines, which take a fifth of a second to read
+
+    master.map(render, range(800))
+
+The function is read once more, with unknown numbers. If that finds the same uses as the reading of a real
+call, later calls get that call's uses. So no file leaves the computer that a real call has not sent.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import pickle
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass
+from numbers import Real
+from types import FunctionType
+from typing import Any
+
+from pymw_packager import process_environment
+
+from pymw.files.uses.reading import CallUses
+from pymw.files.uses.record import Kind
+from pymw.files.uses.values import NUMBER
+from pymw.programs.code_bundle import CodeBundle
+from pymw.system import current_folder
+
+Read = Callable[[tuple[Any, ...], Mapping[str, Any]], CallUses]
+
+_MAX_FORMS = 64
+# Larger arguments would take longer to compare than most functions take to read.
+_MAX_BYTES = 200_000
+_MAX_ELEMENTS = 32
+_MAX_DEPTH = 3
+_OF_LISTINGS = (Kind.LIST, Kind.SKIP, Kind.FOLDER)  # an empty listing is only the last
+_FOLLOW_LINKS = frozenset(["resolve", "realpath"])
+
+
+@dataclass
+class _Form:
+    """The calls that are equal except for their numbers.
+
+    Attributes:
+        with_any_numbers: Their reading with unknown numbers, once there is a second call.
+        uses: Those of all further calls, once a real call has had the same.
+    """
+
+    with_any_numbers: CallUses | None = None
+    uses: CallUses | None = None
+
+
+class AlikeCalls:
+    """The readings of one function's calls."""
+
+    def __init__(self) -> None:
+        self._forms: dict[Hashable, _Form] = {}
+
+    def uses_of(
+        self, function: object, code: CodeBundle, args: tuple[Any, ...], kwargs: Mapping[str, Any], read: Read
+    ) -> CallUses:
+        """Return the uses of a call, for which `read` reads the function if necessary."""
+        any_args, any_kwargs = _without_numbers(args), _without_numbers(dict(kwargs))
+        key = _key(function, code, (any_args, any_kwargs))
+        if key is None:
+            return read(args, kwargs)
+        form = self._forms.get(key)
+        if form is None:
+            if len(self._forms) >= _MAX_FORMS:
+                self._forms.clear()
+            self._forms[key] = _Form()
+            return read(args, kwargs)
+        if form.uses is not None:
+            return form.uses
+        if form.with_any_numbers is None:
+            form.with_any_numbers = read(any_args, any_kwargs)
+        uses = read(args, kwargs)
+        if _are_equal(uses, form.with_any_numbers) and not _depends_on_disk(uses, code):
+            form.uses = uses
+        return uses
+
+
+def _without_numbers(value: Any, depth: int = 0) -> Any:
+    """Return a value with NUMBER in the place of each number, also within small containers."""
+    kind = type(value)
+    if issubclass(kind, Real) and kind.__module__ in ("builtins", "numpy") and kind is not bool:
+        return NUMBER
+    if kind not in (tuple, list, dict) or len(value) > _MAX_ELEMENTS or depth >= _MAX_DEPTH:
+        return value
+    if kind is dict:
+        return {key: _without_numbers(element, depth + 1) for key, element in value.items()}
+    return kind(_without_numbers(element, depth + 1) for element in value)
+
+
+def _key(function: object, code: CodeBundle, arguments: object) -> Hashable | None:
+    """Return all that a reading depends on, except for the disk; None if that is not quick to tell."""
+    # The bundle has a function's variables, but the values of a partial may travel beside it.
+    held = None if type(function) is FunctionType else function
+    digest = _LimitedDigest()
+    try:
+        pickle.dump((held, arguments), digest, protocol=5)
+    except Exception:
+        return None
+    environment = frozenset(process_environment.copy().items())
+    return code.digest, digest.hash.digest(), current_folder.read(), environment
+
+
+class _LimitedDigest:
+    """A file that hashes what is written to it, and raises OverflowError if that is too much."""
+
+    def __init__(self) -> None:
+        self.hash = hashlib.sha256()
+        self._nbytes = 0
+
+    def write(self, data: bytes) -> None:
+        self._nbytes += memoryview(data).nbytes
+        if self._nbytes > _MAX_BYTES:
+            raise OverflowError
+        self.hash.update(data)
+
+
+def _are_equal(one: CallUses, other: CallUses) -> bool:
+    return (one.shared, one.own, one.is_complete) == (other.shared, other.own, other.is_complete)
+
+
+def _depends_on_disk(uses: CallUses, code: CodeBundle) -> bool:
+    """Return whether the reading may have listed a directory or followed a link, which can change."""
+    if code.program is None or not _FOLLOW_LINKS.isdisjoint(code.program.snapshot.code.names):
+        return True
+    return any(use.found_by or use.kind in _OF_LISTINGS for use in uses.shared | uses.own)

@@ -1,0 +1,107 @@
+"""With files=True, a function is read once if its arguments choose no path."""
+
+import random
+import runpy
+from functools import partial
+from pathlib import Path
+
+import pymw
+import pytest
+from pymw.files import named_files, used_paths
+from pymw.files.alike_calls import AlikeCalls
+from pymw.files.search import Search
+from pymw.files.uses import reading
+from pymw.programs import code_bundle
+
+pytestmark = pytest.mark.moderate
+
+PROGRAM = """
+import os, random
+NAMES = ["0.txt", "1.txt", "2.txt", "3.txt"]
+SOME = {{3: "3.txt"}}
+def task(n, name):
+    {}
+"""
+PATHS = ["'wood.txt'", "name", "f'{n}.txt'", "NAMES[n]", "str(n // 3) + '.txt'", "'0123'[n] + '.txt'"]
+PATHS += ["SOME.get(n, 'wood.txt')", "'%d.txt' % max(n, 2)", "random.choice(NAMES[:n + 1])"]
+GUARDS = ["", "", "if n > 2: ", "if random.random() < 0.5: ", "if n and random.random(): ", "if n in SOME: "]
+GUARDS += ["for _ in range(n): ", "if name == '1.txt': "]
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name in ("0", "1", "2", "3", "wood"):
+        Path(f"{name}.txt").write_text(name)
+
+
+class Function:
+    """A function with this body, whose calls are read with the shortcut and without it."""
+
+    def __init__(self, body, name="source"):
+        source = Path(f"{name}.py").absolute()
+        source.write_text(PROGRAM.format(body))
+        self.function = runpy.run_path(str(source), run_name="__main__")["task"]
+        self.code = code_bundle.pickled(self.function)
+        general = reading.of_function(self.function, self.code)
+        self.read = partial(reading.of_call, self.function, general=general)
+        self.calls = AlikeCalls()
+
+    def quickly(self, *args):
+        return files_of(self.calls.uses_of(self.function, self.code, args, {}, self.read))
+
+    def plainly(self, *args):
+        return files_of(self.read(args, {}))
+
+
+def files_of(uses):
+    search = Search()
+    named = used_paths.inputs(uses.shared | uses.own, search, are_of_function=False)
+    return {name for each in named for name in search.files_of(each)}
+
+
+def test_no_call_lacks_a_file_and_no_further_file_leaves():
+    chance = random.Random(5)
+    for number in range(120):
+        lines = [f"{chance.choice(GUARDS)}open({chance.choice(PATHS)})" for _ in range(chance.randint(1, 2))]
+        function = Function("\n    ".join(lines), f"source{number}")
+        sent = set()
+        for _ in range(12):
+            args = chance.randrange(4), chance.choice(["0.txt", "1.txt"])
+            needed = function.plainly(*args)
+            sent |= needed
+            assert needed <= function.quickly(*args) <= sent, (lines, args)
+
+
+def test_a_directory_is_listed_for_each_call():
+    Path("data").mkdir()
+    function = Function("for entry in os.listdir('data'):\n        if 'a' in entry: open('data/' + entry)")
+    assert [function.quickly(n, "") for n in range(3)] == [set()] * 3
+    Path("data/a.txt").write_text("a")
+    assert function.quickly(3, "") == {"data/a.txt"}
+
+
+def shade(pixel, scene):
+    return Path(scene["texture"]).read_text() * pixel[0]
+
+
+def count(number):
+    return Path(f"{number}.txt").read_text()
+
+
+def test_many_calls_take_few_readings(monkeypatch):
+    readings = []
+    of_call = reading.of_call
+    monkeypatch.setattr(reading, "of_call", lambda *args: readings.append(args) or of_call(*args))
+    with pymw.Master("multicore", max_workers=1, files=True, run="rays") as master:
+        futures = [master.submit(shade, (x, 0.5), {"texture": "wood.txt"}) for x in range(20)]
+        assert [future.result() for future in futures] == ["wood" * x for x in range(20)]
+    assert len(readings) == 3
+
+
+def test_slow_readings_lead_to_the_list(monkeypatch, caplog):
+    monkeypatch.setattr(named_files, "_SLOW_READING", 0)
+    monkeypatch.setattr(named_files, "_SECONDS_BEFORE_ADVICE", 0)
+    with pymw.Master("multicore", max_workers=1, files=True, run="counts") as master:
+        assert list(master.map(count, range(4))) == list("0123")
+    assert caplog.text.count("files=['0.txt']") == 1

@@ -34,6 +34,7 @@ from pymw.programs.large_data import mapped_data
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade, is_of_master
 from pymw.programs.own_modules.module_origin import is_own
 from pymw.programs.pickles import (
+    added_attributes,
     class_numbers,
     cloudpickle_layout,
     ctypes_objects,
@@ -81,6 +82,7 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         self.references = References()
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}  # dispatch_table itself is slow
+        self._omitting_types: set[type] = set()  # those of _reducers whose pickles omit attributes
         self._allowed_lock_ids: set[int] = set()
         storing = mapped_data.current()
         self._large_data = mapped_data.Reducer(storing, self.references.stored) if storing else None
@@ -216,15 +218,19 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         return NotImplemented
 
     def _default_reduction(self, obj: Any) -> Any:
-        """Return what pickle would use if this pickler had no reducer_override."""
+        """Return what pickle would use without reducer_override, and the attributes that it would omit."""
         kind = type(obj)
         if kind not in self._reducers:
             is_pipe = module_name_of(kind) == "multiprocessing.connection"
             self._reducers[kind] = self._reduce_pipe if is_pipe else self.dispatch_table.get(kind)
+            if self._reducers[kind] is None and added_attributes.are_omitted_by(kind):
+                self._omitting_types.add(kind)
         reducer = self._reducers[kind]
         if self._large_data is not None:
-            return self._large_data.reduced(obj, self._protocol, reducer)
-        return reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
+            reduction = self._large_data.reduced(obj, self._protocol, reducer)
+        else:
+            reduction = reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
+        return added_attributes.completed(obj, reduction) if kind in self._omitting_types else reduction
 
     def _reduce_pipe(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""

@@ -1,0 +1,79 @@
+"""Tasks get the attributes that numpy and pandas leave out of their pickles."""
+
+import pickle
+import threading
+
+import numpy as np
+import pandas as pd
+import pymw
+import pytest
+from pymw.programs.pickles import pickling
+
+pytestmark = pytest.mark.moderate
+
+
+class Signal(np.ndarray):
+    unit = "m"
+
+
+class Selective(np.ndarray):
+    def __reduce_ex__(self, protocol):
+        return super().__reduce_ex__(protocol)
+
+
+MAKERS = {
+    "frame": lambda: pd.DataFrame({"a": [1, 2]}),
+    "series": lambda: pd.Series(["x", "y"], name="a"),
+    "index": lambda: pd.Index([3, 4]),
+    "dates": lambda: pd.date_range("2020", periods=2),
+    "subclass": lambda: np.arange(3).view(Signal),
+    "large": lambda: np.arange(500_000).view(Signal),
+    "masked": lambda: np.ma.array([1, 2], mask=[0, 1]),
+}
+
+
+@pytest.fixture(scope="module")
+def master():
+    with pymw.Master("multicore", max_workers=1) as opened:
+        yield opened
+
+
+@pytest.mark.parametrize("kind", MAKERS)
+def test_an_argument_and_a_variable_have_their_present_attributes(master, kind):
+    value = MAKERS[kind]()
+
+    def look(argument=None):
+        seen = value if argument is None else argument
+        return getattr(seen, "origin", None), repr(seen)
+
+    for origin in (None, "lab", "field"):
+        if origin:
+            value.origin = origin
+        assert master.submit(look).result() == look()
+        assert master.submit(lambda each: getattr(each, "origin", None), value).result() == origin
+
+
+@pytest.mark.parametrize("kind", MAKERS)
+def test_the_pickle_of_an_object_without_any_has_no_further_steps(kind):
+    value = MAKERS[kind]()
+    getattr(value, "str", None)
+    assert b"operator" not in pickling.dumps(value)[0]
+
+
+def test_a_group_has_its_name(master):
+    groups = pd.DataFrame({"site": ["a", "b"], "x": [1, 2]}).groupby("site")[["x"]]
+    assert list(groups.apply(lambda group: master.submit(getattr, group, "name").result())) == ["a", "b"]
+
+
+def test_private_attributes_and_cycles_arrive_and_a_lock_is_named(caplog):
+    signal = np.arange(3).view(Signal)
+    vars(signal).update(unit="mm", _rate=50, whole=signal, guard=threading.Lock())
+    copy = pickle.loads(pickling.dumps(signal)[0])
+    assert (copy.unit, copy._rate, copy.whole is copy) == ("mm", 50, True)
+    assert "the attribute guard of a Signal" in caplog.text
+
+
+def test_a_class_with_its_own_pickling_decides():
+    value = np.arange(3).view(Selective)
+    value.cache = 1
+    assert not vars(pickle.loads(pickling.dumps(value)[0]))

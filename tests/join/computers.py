@@ -137,10 +137,10 @@ class Command:
         return self._process.returncode
 
 
-def packages_folder(*more: str) -> Path:
+def packages_folder(*more: str, suite: str = "bookworm") -> Path:
     """Return the folder in which PACKAGES are unpacked."""
     require(os.geteuid() == 0 and can_be_root(), "root, and private mounts")
-    return debian("bookworm", "amd64", *PACKAGES, *more).path
+    return debian(suite, "amd64", *PACKAGES, *more).path
 
 
 @contextmanager
@@ -157,17 +157,20 @@ def with_busybox(root: Path, name: str = "small", noexec: Sequence[str] = ()) ->
 
 
 @contextmanager
-def with_debian(root: Path, name: str = "node1", more: Sequence[str] = ()) -> Iterator[Computer]:
+def with_debian(
+    root: Path, name: str = "node1", more: Sequence[str] = (), suite: str = "bookworm"
+) -> Iterator[Computer]:
     """Yield a computer with PACKAGES and `more`, whose user is called ada."""
-    source, mounts = packages_folder(*more), []
+    source, mounts = packages_folder(*more, suite=suite), []
     for folder in ("bin", "lib", "lib64", "share"):
         (root / "usr" / folder).mkdir(parents=True)
         (root / folder).symlink_to(f"usr/{folder}")
         mounts.append(f"--bind -o ro {shlex.quote(str(source / 'usr' / folder))} usr/{folder}")
     # The packages' scripts would make the usual names of Slurm's daemons, and of awk.
     (root / "usr/sbin").mkdir()
-    for daemon in ("munged", "sshd", "slurmctld-wlm", "slurmd-wlm", "slurmstepd-wlm"):
-        shutil.copy(source / "usr/sbin" / daemon, root / "usr/sbin" / daemon.removesuffix("-wlm"))
+    for daemon in ("munged", "sshd", "slurmctld", "slurmd", "slurmstepd"):
+        program = min(source.glob(f"usr/sbin/{daemon}*"))
+        shutil.copy(program, root / "usr/sbin" / daemon)
     (root / "usr/local/bin").mkdir(parents=True)
     (root / "usr/local/bin/awk").symlink_to("/usr/bin/mawk")
     with _running(root, name, mounts) as computer:

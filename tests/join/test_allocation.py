@@ -203,7 +203,11 @@ def test_only_slurm_s_words_about_this_job_show_an_end_for_memory(node: Node, jo
     node.computer.put("lends.sh", join_script.replace(b'main "$@" </dev/null', ending))
     node.let_slurm_say("JobId=1 StdErr=/ada/output")
     for job, kind in ((1, "memory"), (11, "other")):
-        line = f"slurmstepd-node1: error: StepId={job}.batch exceeded memory limit (9 > 5), being killed\n"
-        node.computer.put("output", line.encode())
-        assert node.lends(SLURM) == kind
+        for words in (
+            f"StepId={job}.batch exceeded memory limit (9 > 5), being killed",
+            f"Detected 1 oom_kill event in StepId={job}.batch.",
+            f"Detected 1 oom-kill event(s) in step {job}.batch cgroup.",
+        ):
+            node.computer.put("output", f"slurmstepd-node1: error: {words}\n".encode())
+            assert node.lends(SLURM) == kind
     assert (node.lends(), node.lends("PBS_JOBID=1")) == ("other", "")

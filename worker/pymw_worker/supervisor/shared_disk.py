@@ -36,6 +36,8 @@ _BINDING = ("OMPI_MCA_hwloc_base_", "PRTE_MCA_hwloc_")
 _MAPPING = ("OMPI_MCA_rmaps_", "PRTE_MCA_rmaps_")
 _LAUNCHER_DEFAULTS = (
     ("SLURM_OVERLAP", "1", ("SLURM_OVERLAP", "SLURM_EXCLUSIVE")),
+    # A newer srun asks for the job's SLURM_CPUS_PER_TASK for each process. Programs may need that variable.
+    ("SLURM_OVERCOMMIT", "1", ("SLURM_OVERCOMMIT", "SLURM_EXCLUSIVE")),
     ("SLURM_CPU_BIND", "none", ("SLURM_CPU_BIND",)),
     ("OMPI_MCA_hwloc_base_binding_policy", "none", _BINDING),
     ("OMPI_MCA_rmaps_base_oversubscribe", "1", _MAPPING),  # with --cpus-per-task, a job has one slot

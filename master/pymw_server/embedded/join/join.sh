@@ -424,7 +424,8 @@ kind_of_end() {
     read -r job_id output <job
     ending=$(timeout -s KILL 2 tail -n 50 "$output" 2>/dev/null) || return 0
     words="[ =]${job_id}[. ].*exceeded memory limit"
-    if printf '%s\n' "$ending" | grep -q "$words"; then echo memory; else echo other; fi
+    words="$words|oom.kill event.*[ =]${job_id}[. ]"  # with cgroups
+    if printf '%s\n' "$ending" | grep -qE "$words"; then echo memory; else echo other; fi
 }
 
 # A second process leaves as soon as this one closes a pipe, so that even signal 9 cleans up.

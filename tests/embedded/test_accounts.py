@@ -75,3 +75,13 @@ def test_accounts_can_be_closed(tmp_path: object, project: Project, http: httpx.
     object.__setattr__(project.settings, "create_accounts", False)
     assert create(http).value("error_num") == "-208"
     assert "account_creation_disabled" in http.get("/pymw/get_project_config.php").text
+
+
+def test_only_the_volunteers_key_works_as_a_password(project: Project, http: httpx.Client) -> None:
+    def log_in(password: str) -> str:
+        typed = hashlib.md5(f"{password}ada@example.org".encode(), usedforsecurity=False).hexdigest()
+        return call(http, "lookup", email_addr="Ada@example.org", passwd_hash=typed).value("authenticator")
+
+    object.__setattr__(project.settings, "create_accounts", False)
+    assert log_in(project.volunteer_key()) == project.volunteer_key()
+    assert [log_in(other) for other in (project.owner_key(), project.volunteer_key()[:-1], "")] == [""] * 3

@@ -94,6 +94,17 @@ def test_a_person_sees_the_key_for_volunteers_and_not_the_owner_s(
     with Project.open(tmp_path / "lab") as project:
         assert f"--project_attach http://192.0.2.7/ {project.volunteer_key()}\n" in output
         assert project.owner_key() not in output
+        assert "in PowerShell" in output and "that key as the password" in output
+
+
+@pytest.mark.parametrize(
+    ("kernel", "warns"), [("5.15.167.4-microsoft-standard-WSL2", True), ("6.1.0", False)]
+)
+def test_create_warns_of_the_private_network_of_wsl(tmp_path, monkeypatch, capsys, kernel, warns) -> None:
+    monkeypatch.setattr("platform.release", lambda: kernel)
+    options = {"folder": tmp_path / "lab", "url": "", "name": "", "key": None, "description": ""}
+    project_commands.create(argparse.Namespace(**options, unsigned=False, no_accounts=False))
+    assert ("other computers may not reach" in capsys.readouterr().err) == warns
 
 
 def test_keys_are_printed_and_the_owner_s_replaced(tmp_path: Path) -> None:

@@ -155,6 +155,8 @@ def test_a_client_attaches_with_the_weak_key_that_create_prints(lab: Lab) -> Non
     client = Volunteer(lab.folder / "client", url, "")
     lab.clients.append(client)
     client.start()
+    as_the_manager = client.answer("--lookup_account", url, "Ada+mac@Example.org", project.volunteer_key())
+    assert f"account key: {project.volunteer_key()}" in as_the_manager
     assert client.answer("--project_attach", url, project.volunteer_key()) is not None
     finished = work.outcome(project, "one", SECONDS, lab.tell)
     assert isinstance(finished.outcome, Success)

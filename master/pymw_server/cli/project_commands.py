@@ -14,6 +14,7 @@ from pymw.terminal import typed
 from pymw_packager.command import OK
 from pymw_packager.plurals import counted
 
+from pymw_server.cli import attaching
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.project import Project, existing_project
@@ -33,6 +34,8 @@ def create(options: argparse.Namespace) -> int:
             _say_next_step(project, options.folder)
         else:
             _print_for_scripts(project)
+    if not options.url and (warning := attaching.warning_for_own_address(url)):
+        print(warning, file=sys.stderr)
     return OK
 
 
@@ -40,10 +43,12 @@ def _say_next_step(project: Project, folder: Path) -> None:
     """Tell a person what to do with a new project."""
     print(f"Start the server of the new project {project.settings.name}, with this computer as a volunteer:")
     print(f"\n    pymw project serve {typed(folder)} --compute\n")
-    print("Any Linux computer that you can log into joins with the script that this command writes:")
-    print(f"\n    pymw project join-script {typed(folder)} --output join.sh\n")
+    if sys.platform != "win32":  # it cannot pack the script's client
+        print("Any Linux computer that you can log into joins with the script that this command writes:")
+        print(f"\n    pymw project join-script {typed(folder)} --output join.sh\n")
     print("While the server runs, other computers that have BOINC attach with:")
     print(f"\n    boinccmd --project_attach {project.settings.url} {project.volunteer_key()}\n")
+    print(attaching.on_other_systems(project.settings.url, project.volunteer_key()))
 
 
 def _print_for_scripts(project: Project) -> None:

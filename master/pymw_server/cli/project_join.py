@@ -50,7 +50,10 @@ def join_script(options: argparse.Namespace) -> int:
     with files.error_context(output, "written"):
         files.write(output, [content], _MODE)
     print(f"{output}: a script with the volunteers' key. While the server runs, computers join with:\n")
-    print(f"    ssh COMPUTER sh < {typed(output)}")
+    ssh = f"ssh COMPUTER sh < {typed(output)}"
+    if sys.platform == "win32":  # PowerShell has no <, and its pipes change the line endings
+        ssh = f"cmd /c '{ssh}'    # in PowerShell"
+    print(f"    {ssh}")
     print(f"    sbatch --cpus-per-task=8 --time=2:00:00 {typed(output)}")
     return OK
 

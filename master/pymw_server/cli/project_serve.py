@@ -28,6 +28,7 @@ from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError
 from pymw_packager.names import BROWSER_PAGE
 
+from pymw_server.cli import attaching
 from pymw_server.cli.project_commands import own_address
 from pymw_server.embedded import on_demand, own_client, systemd_unit
 from pymw_server.embedded.administration import Administration
@@ -194,11 +195,13 @@ def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[No
 
 def _say_how_to_attach(layout: Layout, url: str, computes: bool) -> None:
     with suppress(ProjectError):  # the key's file may be lost
-        command = f"boinccmd --project_attach {url} {layout.read_key('volunteer_key')}"
+        key = layout.read_key("volunteer_key")
+        command = f"boinccmd --project_attach {url} {key}"
         if is_loopback(url):
             print(f"a BOINC client on this computer attaches with: {command}", flush=True)
         else:
             print(f"other computers install BOINC, and attach with: {command}", flush=True)
+        print(attaching.on_other_systems(url, key), flush=True)
     if not computes:
         print("to let this computer run tasks too, start the server with --compute", flush=True)
 

@@ -323,6 +323,11 @@ class Application:
     async def _look_up_account(self, http: Request) -> Response:
         form = await _form(http)
         email, password = form.get("email_addr", ""), form.get("passwd_hash", "")
+        with contextlib.suppress(ProjectError):  # the key's file may be lost
+            # The BOINC Manager takes no key, and a Mac has no other way to attach.
+            key = self._layout.read_key("volunteer_key")
+            if key and accounts.is_password(key, email, password):
+                return await self._account(http, lambda db: key)
         return await self._account(http, partial(accounts.look_up, email=email, passwd_hash=password))
 
     async def _account(self, http: Request, work: Callable[[sqlite3.Connection], str]) -> Response:

@@ -103,6 +103,13 @@ def look_up(db: sqlite3.Connection, email: str, passwd_hash: str) -> str:
     return _key(db, row, passwd_hash, BAD_PASSWORD) if passwd_hash else ""
 
 
+def is_password(password: str, email: str, passwd_hash: str) -> bool:
+    """Return whether a client's user has typed this password, with any e-mail address."""
+    typed = password.encode() + email.encode().lower()  # clients lower only ASCII letters
+    expected = hashlib.md5(typed, usedforsecurity=False).hexdigest()
+    return hmac.compare_digest(expected.encode(), passwd_hash.encode())
+
+
 def authenticate(db: sqlite3.Connection, authenticator: str) -> Account | None:
     """Return the account of a key, whole or weak; None if no account has it.
 

@@ -50,6 +50,8 @@ class Pool(multiprocessing.pool.Pool):
 
     # The base class is for isinstance. Its threads and queues do not exist, so its __init__ is not called.
 
+    _is_leaving_block = False
+
     def __init__(
         self,
         processes: int | None = None,
@@ -239,7 +241,10 @@ class Pool(multiprocessing.pool.Pool):
         if self._state != TERMINATE:
             self._state = TERMINATE
             self._handler.stop()
-            self._executor.kill_workers()
+            if self._is_leaving_block:  # that is a pool's usual end, so it waits for the first spot checks
+                self._executor._withdraw_and_close()
+            else:
+                self._executor.kill_workers()
 
     def join(self) -> None:
         """Wait until the processes have ended. Raises ValueError unless the pool is closed or terminated."""
@@ -264,6 +269,7 @@ class Pool(multiprocessing.pool.Pool):
                 self._executor.detach()
             else:
                 self._executor.__exit__(kind, error, frames)
+        self._is_leaving_block = not is_leaving
         self.terminate()
 
     def __repr__(self) -> str:

@@ -288,6 +288,7 @@ class Executor(Master, ProcessPoolExecutor):
         tasks that no worker has begun are cancelled.
         """
         if cancel_futures:
+            self._stop_spot_checks()
             for mapping in list(self._maps):
                 mapping.stop()
             # The first ones belong to free workers, even if these have not taken them yet.
@@ -305,6 +306,12 @@ class Executor(Master, ProcessPoolExecutor):
 
         Volunteers still finish the calls of a run once the program has said that you may stop it.
         """
+        self._stop_spot_checks()
+        self._withdraw_and_close()
+
+    terminate_workers = kill_workers
+
+    def _withdraw_and_close(self) -> None:
         for mapping in list(self._maps):
             mapping.end_submission()
         error = broken_pool.InterfaceError("the program has killed the executor's workers")
@@ -312,8 +319,6 @@ class Executor(Master, ProcessPoolExecutor):
             self._dispatcher.withdraw(task, error, Ending(ending.REFUSED, finished=time.time()))
         unread.dismiss(error)  # the program has asked for it
         self._close()
-
-    terminate_workers = kill_workers
 
     def detach(self) -> None:
         """Close the interface without waiting, as Master does: running tasks are stopped."""

@@ -33,7 +33,7 @@ def fallback(_):
     return "curses"
 
 def right(x):
-    return math.sin(x) ** 2 + math.cos(x) ** 2 - 1
+    return math.sin(x) ** 2 + math.cos(x) ** 2
 
 with pymw.Master("boinc", project=sys.argv[1], spot_check=True) as master:
     master.submit(plugins, "lab_plugin_")
@@ -104,19 +104,15 @@ def test_a_later_start_checks_the_values_that_it_collects(lab, caplog, number):
     assert "1 value agreed (1 from x86_64-pc-linux-gnu), 0 differed" in caplog.text
 
 
-@pytest.mark.parametrize("function", more("square"))
-def test_a_computer_that_falsifies_every_value_is_found(lab, function):
+def test_a_computer_that_falsifies_every_value_is_found(lab):
     lab.add_client()
     lab.add_client(prefix=["env", "PYMW_FALSIFIES=1"])
     assert (
-        len(re.findall(r"square\(\d+\) differs on computer", messages_of(lab, AMONG_OTHERS, function))) == 1
+        len(re.findall(r"square\(\d+\) differs on computer", messages_of(lab, AMONG_OTHERS, "square"))) == 1
     )
 
 
-@pytest.mark.parametrize("function", more("total"))
-def test_an_overflow_on_one_32_bit_client_is_found(
-    boinc_client, packages, chroot, chroot_folder, tmp_path, function
-):
+def test_an_overflow_on_one_32_bit_client_is_found(boinc_client, packages, chroot, chroot_folder, tmp_path):
     def with_numpy(name):
         return packages.get(name, prefer="embedded", requirements=("numpy",))
 
@@ -125,7 +121,7 @@ def test_an_overflow_on_one_32_bit_client_is_found(
         folder = chroot_folder / "client"
         lab.add_client()
         lab.add_client(folder=folder, prefix=[*chroot.prefix(folder), "setarch", "i686"])
-        messages = messages_of(lab, AMONG_OTHERS, function)
+        messages = messages_of(lab, AMONG_OTHERS, "total")
     (doubt,) = [line for line in messages.splitlines() if "differs on" in line]
     assert "(i686-pc-linux-gnu, Python" in doubt and "dtype=numpy.int64" in doubt
     assert 'value["total"] is -1724114088 there, and 333283335000 here' in doubt

@@ -5,14 +5,13 @@ A quorum compares two volunteers' values with it, and a spot check a volunteer's
 
 from __future__ import annotations
 
-import cmath
-import math
-from array import array
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any, NamedTuple
 
+from pymw.results import close_numbers
+from pymw.results.close_numbers import Match
 from pymw.results.untrusted.nesting import FROZENDICT
 from pymw.results.untrusted.numpy_values import numpy
 from pymw.results.untrusted.stand_ins import NamedThing, StandIn
@@ -24,17 +23,19 @@ _CONTAINERS = (*_SEQUENCES, *_MAPPINGS, set, frozenset, slice, StandIn, SimpleNa
 _ARRAYS = () if numpy is None else (numpy.ndarray, numpy.generic)
 _FRAME, _SERIES = "pymw_worker.tables.frame", "pymw_worker.tables.series"
 
-# What counts as rounding, by the bytes of a float. An hour is 2e-6 of a timestamp, and must not pass.
-_ROUNDING = {2: Close(1e-2, 1e-3), 4: Close(1e-4, 1e-5), 8: Close(1e-7, 1e-9)}
-_SMALLEST_EXACT_STEP = 1 / 8
 _BRACKETS: dict[type, Iterable[str]] = {tuple: "()", list: "[]", deque: "[]"}
 _SORTED_BY = 10_000  # characters of an element of a set
 
 # Formats for the steps from a value to its parts.
 _ITEM, _ATTRIBUTE, _ROW, _UNNAMED = "[{}]", ".{}", ".iloc[{}]", ""
+_OF_RECORDS = "[{!s}]"  # a field of a structured array
 
 # A step's format and key, and the two parts to which it leads.
-_Parts = Iterable[tuple[str, Any, Any, Any]]
+_Step = tuple[str, Any, Any, Any]
+_Parts = Iterable[_Step]
+
+# The names on the way to a part. It has no indexes, so a field is the same in all records of a list.
+Field = tuple[str, ...]
 
 
 class Difference(NamedTuple):
@@ -51,55 +52,114 @@ class _Column(NamedTuple):
     contents: Any
 
 
-def first_difference(first: Any, second: Any, close: Close | None, steps: int) -> Difference | None:
-    """Return the first place in which two values differ; None if they agree.
-
-    Raises any exception for a damaged value.
+class Comparison:
+    """The comparison of two values, up to their first difference.
 
     Args:
         close: None accepts what honest computers differ in: rounding, and the width of an equal integer.
-            The size of a rounding error is then taken from `second`, which must be the trusted value.
-        steps: The most pairs of parts to compare. An honest value has no more than its pickle has bytes.
+            The size of a rounding error is then taken from the second value, which must be the trusted one.
+        varying: The fields to leave out.
+
+    Attributes:
+        left_out: Those of these fields that the values have.
+        is_undecided: Whether a pair of numbers is Match.UNDECIDED.
+        has_evidence: Whether anything other than containers and None was compared.
     """
-    # An iterator for each level, and the step that it has come to.
-    levels = [iter([(_UNNAMED, None, first, second)])]
-    path: list[tuple[str, Any]] = []
-    met = set[tuple[int, int]]()  # containers, which may contain themselves
-    while levels:
-        pair = next(levels[-1], None)
-        if pair is None:
-            levels.pop()
-            continue
-        form, key, a, b = pair
-        path[len(levels) - 1 :] = [(form, key)]
-        steps -= 1
-        index_form = _ITEM
-        if type(a) is _Column:
-            a, b, index_form = a.contents, b.contents, _ROW
-        parts: _Parts | None
-        if steps < 0:
-            parts = None
-        elif type(a) is not type(b):
-            parts = () if close is None and _are_equal_integers(a, b) else None
-        elif isinstance(a, _CONTAINERS):
-            parts = () if (id(a), id(b)) in met else _parts(a, b, close, index_form)
+
+    def __init__(self, close: Close | None, varying: Collection[Field] = ()) -> None:
+        self._close, self._varying = close, varying
+        self._path: list[_Step] = []
+        self.difference: Difference | None = None
+        self.left_out: set[Field] = set()
+        self.is_undecided = self.has_evidence = False
+
+    def run(self, first: Any, second: Any, steps: int) -> None:
+        """Compare two values. Raises any exception for a damaged one.
+
+        Args:
+            steps: The most pairs of parts to compare. An honest value has no more than its pickle has bytes.
+        """
+        levels = [iter([(_UNNAMED, None, first, second)])]
+        met = set[tuple[int, int]]()  # containers, which may contain themselves
+        while levels and self.difference is None:
+            step = next(levels[-1], None)
+            if step is None:
+                levels.pop()
+                continue
+            self._path[len(levels) - 1 :] = [step]
+            form, key, a, b = step
+            if self._varying and isinstance(key, str) and self.field() in self._varying:
+                self.left_out.add(self.field())
+                continue
+            if form != _OF_RECORDS:  # many arrays may share the few bytes of one dtype
+                steps -= 1
+            index_form = _ITEM
+            if type(a) is _Column:
+                a, b, index_form = a.contents, b.contents, _ROW
+            parts = self._compare(a, b, index_form, met) if steps >= 0 else None
+            if parts is None:
+                self._note_difference("", a, b)
+            elif parts:
+                levels.append(iter(parts))
+
+    def field(self) -> Field:
+        """Return the innermost named field that has the difference; () if there is none."""
+        return tuple(key for _, key, _, _ in self._path if isinstance(key, str))
+
+    def enclosing(self) -> list[tuple[Any, Any]]:
+        """Return the pairs of parts that have the difference, from the innermost to the whole values."""
+        pairs = [(a, b) for _, _, a, b in reversed(self._path)]
+        return [(a.contents, b.contents) if type(a) is _Column else (a, b) for a, b in pairs]
+
+    def _note_difference(self, last_step: str, a: Any, b: Any) -> None:
+        self.difference = Difference(_place(self._path) + last_step, a, b)
+
+    def _compare(self, a: Any, b: Any, index_form: str, met: set[tuple[int, int]]) -> _Parts | None:
+        """Return the parts of two values that remain to be compared; None if the values differ as a whole."""
+        if b is not None and not isinstance(b, _CONTAINERS):
+            self.has_evidence = True
+        if type(a) is not type(b):
+            return () if self._close is None and _are_equal_integers(a, b) else None
+        if isinstance(a, _CONTAINERS):
+            if (id(a), id(b)) in met:
+                return ()
             met.add((id(a), id(b)))
-        elif isinstance(a, _ARRAYS):
-            if inner := _array_difference(numpy.asanyarray(a), numpy.asanyarray(b), close, index_form):
-                return inner._replace(place=_place(path) + inner.place)
-            parts = _objects(a, b, index_form)
-        else:
-            parts = () if _are_equal(a, b, close) else None
-        if parts is None:
-            return Difference(_place(path), a, b)
-        if parts:
-            levels.append(iter(parts))
-    return None
+            return _parts(a, b, self._close, index_form)
+        if isinstance(a, _ARRAYS):
+            return self._compare_arrays(numpy.asanyarray(a), numpy.asanyarray(b), index_form)
+        return () if self._passes(_match(a, b, self._close)) else None
+
+    def _compare_arrays(self, a: Any, b: Any, index_form: str) -> _Parts:
+        if outer := _difference_of_forms(a, b):
+            self._note_difference(*outer)
+            return ()
+        if a.dtype.names is not None:
+            return ((_OF_RECORDS, name, a[name], b[name]) for name in a.dtype.names)
+        if a.dtype.kind == "O":
+            return _numbered(index_form if a.ndim == 1 else ".flat[{}]", a.flat, b.flat)
+        match, position = close_numbers.of_arrays(a, b, self._close)
+        if not self._passes(match):
+            index = numpy.unravel_index(position, a.shape)
+            last_step = index_form.format(", ".join(map(str, index))) if index else ""
+            self._note_difference(last_step, numpy.asarray(a)[index], numpy.asarray(b)[index])
+        return ()
+
+    def _passes(self, match: Match) -> bool:
+        if match is Match.UNDECIDED:
+            self.is_undecided = True
+        return match is not Match.DIFFERENT
 
 
-def _place(path: Iterable[tuple[str, Any]]) -> str:
+def first_difference(first: Any, second: Any, close: Close | None, steps: int) -> Difference | None:
+    """Return the first place in which two values differ; None if there is none. See Comparison."""
+    comparison = Comparison(close)
+    comparison.run(first, second, steps)
+    return comparison.difference
+
+
+def _place(path: _Parts) -> str:
     steps = []
-    for form, key in path:
+    for form, key, _, _ in path:
         text = shown(key, 40)
         if type(key) is str:
             text = text.strip("'") if form == _ATTRIBUTE else text.replace("'", '"')
@@ -178,17 +238,8 @@ def _sorted(elements: Iterable[Any]) -> list[Any]:
         return sorted(elements, key=lambda element: shown(element, _SORTED_BY))
 
 
-def _objects(a: Any, b: Any, index_form: str) -> _Parts:
-    if a.dtype.kind != "O":
-        return ()
-    return _numbered(index_form if a.ndim == 1 else ".flat[{}]", a.flat, b.flat)
-
-
-def _array_difference(a: Any, b: Any, close: Close | None, index_form: str) -> Difference | None:
-    """Compare two arrays of one class, not counting the elements of object arrays.
-
-    Their elements may differ in size: an integer has 4 bytes on Windows and 8 elsewhere.
-    """
+def _difference_of_forms(a: Any, b: Any) -> Difference | None:
+    """Compare two arrays of one class, not counting their elements."""
     if a.shape != b.shape:
         return Difference(".shape", a.shape, b.shape)
     if a.dtype.kind != b.dtype.kind or a.dtype.names != b.dtype.names:
@@ -197,50 +248,7 @@ def _array_difference(a: Any, b: Any, close: Close | None, index_form: str) -> D
         masks = numpy.ma.getmaskarray(a), numpy.ma.getmaskarray(b)
         if not numpy.array_equal(*masks):
             return Difference(".mask", *masks)
-        a, b = a.filled(a.fill_value), b.filled(a.fill_value)  # ignores the values behind the mask
-    for name in a.dtype.names or ():
-        if inner := _array_difference(a[name], b[name], close, index_form):
-            return inner._replace(place=_place([(_ITEM, name)]) + inner.place)
-    if a.dtype.names is not None or a.dtype.kind == "O":
-        return None
-    agreeing = _agreeing(a, b, close)
-    if numpy.all(agreeing):
-        return None
-    index = numpy.unravel_index(numpy.argmin(agreeing), a.shape)
-    place = index_form.format(", ".join(map(str, index))) if index else ""
-    return Difference(place, a[index], b[index])
-
-
-def _agreeing(a: Any, b: Any, close: Close | None) -> Any:
-    """Return for each element of two arrays whether it agrees."""
-    if a.dtype.kind in "fc":
-        is_same = _same(a.real, b.real) & _same(a.imag, b.imag)
-        return is_same | _near(a, b, close or _rounding_of_array(b))
-    if a.dtype.kind in "mM":
-        return (a == b) | (numpy.isnat(a) & numpy.isnat(b))
-    return a == b
-
-
-def _rounding_of_array(trusted: Any) -> Close:
-    """Return the tolerance for an array. Its zeros have the errors of its large elements, as after an FFT."""
-    real = numpy.asarray(trusted.real)
-    usual = _ROUNDING[min(real.itemsize, 8)]
-    largest = float(abs(real[numpy.isfinite(real)]).max(initial=0))
-    last_digits = 16 * float(numpy.finfo(real.dtype).eps) * largest
-    return Close(usual.rel, max(usual.abs, last_digits))
-
-
-def _near(a: Any, b: Any, close: Close) -> Any:
-    """Return for each element whether both are finite numbers within the tolerance."""
-    wide = numpy.result_type(a.dtype, b.dtype, "f8")  # half or single precision would round the tolerance
-    a, b = a.astype(wide), b.astype(wide)
-    with numpy.errstate(all="ignore"):
-        size = numpy.maximum(abs(a), abs(b))
-        return numpy.isfinite(size) & (abs(a - b) <= numpy.maximum(close.rel * size, close.abs))
-
-
-def _same(a: Any, b: Any) -> Any:
-    return (a == b) | (numpy.isnan(a) & numpy.isnan(b))
+    return None
 
 
 def _are_equal_integers(a: Any, b: Any) -> bool:
@@ -251,25 +259,16 @@ def _are_equal_integers(a: Any, b: Any) -> bool:
     return is_integer(a) and is_integer(b) and int(a) == int(b)
 
 
-def _rounding_of_floats(a: float, b: float) -> Close:
-    """Return the tolerance for two floats. They may come from single precision, as a tensor's `item()`."""
-    fit_single = array("f", [a, b]).tolist() == [a, b]
-    # Counts and Julian dates such as 2460000.5 fit, too. But they are exact, and differ by large steps.
-    return _ROUNDING[4 if fit_single and abs(a - b) < _SMALLEST_EXACT_STEP else 8]
-
-
-def _are_equal(a: Any, b: Any, close: Close | None) -> bool:
+def _match(a: Any, b: Any, close: Close | None) -> Match:
     """Compare two values of a type that does not contain others."""
     if type(a) is float:
-        if a == b or (math.isnan(a) and math.isnan(b)):
-            return True
-        close = close or _rounding_of_floats(a, b)
-        return math.isclose(a, b, rel_tol=close.rel, abs_tol=close.abs)
+        return close_numbers.of_floats(a, b, close)
     if type(a) is complex:
-        close = close or _ROUNDING[8]
-        if cmath.isfinite(a) and cmath.isfinite(b):
-            return cmath.isclose(a, b, rel_tol=close.rel, abs_tol=close.abs)
-        return _are_equal(a.real, b.real, close) and _are_equal(a.imag, b.imag, close)
+        return close_numbers.of_complex(a, b, close)
+    return Match.AGREED if _are_equal(a, b) else Match.DIFFERENT
+
+
+def _are_equal(a: Any, b: Any) -> bool:
     if isinstance(a, NamedThing):
         return bool(a.key == b.key)
     if isinstance(a, int | str | bytes):

@@ -16,7 +16,9 @@ from pymw.dispatching.dispatcher import Dispatcher, Settled
 from pymw.errors import RunError
 from pymw.interfaces.base import Interface, Task
 from pymw.runs.store import SPOT_CHECKS
-from pymw.spot_checks.repeating import Repeater, UncheckedError
+from pymw.spot_checks import reasons
+from pymw.spot_checks.reasons import UncheckedError
+from pymw.spot_checks.repeating import Repeater
 from pymw.spot_checks.report import FINAL_REASONS, Report
 from pymw.spot_checks.sampling import Rank, Sample, Sampler, Source
 from pymw.spot_checks.verdicts import Check
@@ -26,6 +28,7 @@ log = logging.getLogger("pymw")
 
 _QUIET_WAIT = 3.0  # seconds for which closing waits without a word, and also for unchecked computers
 _END_TIMEOUT = 2.0  # seconds for the thread to remove its files
+_LONG_CALL = 60.0  # seconds here, after which closing waits for no further run of that function
 _MAX_NAMED = 3  # computers for a function and platform: if all differ, further messages add nothing
 
 
@@ -45,6 +48,7 @@ class Checker:
         self._lock = threading.RLock()
         self._change = interrupts.Condition(self._lock)
         self._running: Rank | None = None
+        self._unconfirmed: tuple[Sample, Check] | None = None  # while a call that differs is repeated
         self._is_stopped = self._has_reported = False
         self._thread = threading.Thread(target=self._work, name="pymw spot checks", daemon=True)
         self._thread.start()
@@ -78,6 +82,7 @@ class Checker:
         """Wait for the first checks, unless an exception is on its way; then report. May be called twice."""
         has_crashed = hasattr(sys, "last_type") and not hasattr(sys, "ps1")  # a prompt survives exceptions
         try:
+            self._repeater.stop_optional()
             if (
                 sys.exc_info()[1] is None
                 and not has_crashed
@@ -92,6 +97,7 @@ class Checker:
         finally:
             self.stop()
             self._thread.join(_END_TIMEOUT)
+            self._report_unconfirmed()
             self._report_once()
 
     def _wait(self, rank: Rank, timeout: float | None) -> bool:
@@ -114,6 +120,24 @@ class Checker:
                 doubts.log(self._save_summary())
             else:  # the run keeps the line of the start that has collected its values
                 doubts.log("Spot checks: no new value has arrived, so none was checked.")
+
+    def _report_unconfirmed(self) -> None:
+        """Show the difference whose repetitions were stopped, if there is one."""
+        with self._lock:
+            if self._unconfirmed is None:
+                return
+            sample, check = self._unconfirmed
+            self._unconfirmed = None
+            if check.reply.has_drawn:
+                self._sampler.reasons[sample.source.function] = reasons.UNSEEDED
+                return
+            message = self._report.unconfirmed(sample, check)
+            if not message:
+                return
+            self._sampler.reasons[sample.source.function] = reasons.UNCONFIRMED
+            doubts.log(message)
+        with suppress(RunError):
+            self._dispatcher.keep_doubt(sample.record, message)
 
     def _save_summary(self) -> str:
         with self._lock:
@@ -155,13 +179,14 @@ class Checker:
         agreement = sample.options.agreement or self._interface.default_agreement
         check = Check(sample, self._repeater, self._read, agreement)
         named = self._named[sample.source]
-        if check.differences:
+        if check.differences():
             if not named:  # closing must not drop the only sign of wrong values
                 self._running = Rank.FIRST
-            check.confirm()
+            if not self._confirm(sample, check):
+                return
         with self._lock:
             self._report.count(sample, check)
-        if not check.differences:
+        if not check.differences():
             return
         if sample.computer not in named and len(named) < _MAX_NAMED:
             named[sample.computer] = self._report.doubt(sample, check)
@@ -171,12 +196,30 @@ class Checker:
         with suppress(RunError):
             self._dispatcher.keep_doubt(sample.record, message)
 
+    def _confirm(self, sample: Sample, check: Check) -> bool:
+        """Repeat a call that differs; return False if that is stopped. Raises UncheckedError."""
+        if not self._named[sample.source]:  # beside a confirmed difference, it would add nothing
+            self._unconfirmed = sample, check
+        try:
+            check.confirm(is_optional=self._repeater.seconds > _LONG_CALL)
+        except UncheckedError as error:
+            if str(error) != reasons.STOPPED:
+                raise
+            self._report_unconfirmed()
+            return False
+        finally:
+            with self._lock:
+                self._unconfirmed = None
+        return True
+
     def _note_unchecked(self, sample: Sample, rank: Rank, reason: str) -> None:
         function = sample.source.function
         with self._lock:
             if self._is_stopped:
                 return
             if reason not in FINAL_REASONS:
+                if self._repeater.seconds > _LONG_CALL:  # closing would wait for a substitute, too
+                    rank = Rank.RANDOM
                 self._sampler.note_unchecked(sample, rank, reason)
                 return
             self._sampler.give_up(function, reason)

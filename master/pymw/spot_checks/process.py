@@ -5,16 +5,12 @@ It starts in its slot, and loads the call as a worker does with the option share
 
 from __future__ import annotations
 
-import errno
 import json
 import os
+import pickle
 import reprlib
-import signal
-import stat
 import sys
-import threading
 import time
-import traceback
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,23 +20,14 @@ from pymw_worker.pickling import values
 from pymw_worker.task_process import function
 from pymw_worker.wrappers import calls
 
+from pymw.spot_checks import chance, reasons, uses
+
 # Names in the slot.
-FOLDER, REPLY, VALUE = "task", "reply.json", "value"
+FOLDER, REPLY, VALUE, USES = "task", "reply.json", "value", "uses"
 
-# The forms of a task: one call, the calls of `chunksize=`, or a batch of joblib.
-SINGLE, CHUNK, BATCH = "single", "chunk", "batch"
+# The forms of a task: one call, the calls of `chunksize=`, a batch of joblib, or a script of `submit_task`.
+SINGLE, CHUNK, BATCH, SCRIPT = "single", "chunk", "batch", "script"
 
-# Why a call is unchecked.
-NO_SANDBOX = "this computer has no sandbox that would protect your files"
-WRITES = "it writes files"
-CHANGED = "its input files have changed"
-
-# Audit events that change a file. Their first argument is its path, and most end with a dir_fd.
-_CHANGES = frozenset(["os.mkdir", "os.remove", "os.rename", "os.rmdir"])
-_CHANGES_OF_METADATA = frozenset(["os.chmod", "os.chown", "os.utime", "os.setxattr", "os.removexattr"])
-_LISTINGS = frozenset(["os.listdir", "os.scandir"])
-_MODULE_FINDERS = ("importlib", "_frozen_importlib", "pkgutil")
-_NOT_FILES = ("/dev/", "/proc/", "/sys/")
 _MAX_ARGUMENTS = 120  # characters
 
 
@@ -50,16 +37,14 @@ class Request(NamedTuple):
     Attributes:
         bundle, arguments: Paths of the worker's files.
         directory: The program's.
-        submitted: The unix time of the call. A younger file is not the one that its worker had.
-        probes_writing: Whether the call is made with copies of its files, to see whether it writes there.
+        is_in_place: Whether the call is made there, and not with copies of its files.
     """
 
     bundle: str
     arguments: str
     directory: str
     form: str
-    submitted: float
-    probes_writing: bool
+    is_in_place: bool
 
 
 @dataclass
@@ -69,73 +54,55 @@ class Reply:
     Attributes:
         arguments: Those of each call, for messages.
         failure: Why there is no value.
-        obstacle: Why another value than the volunteer's proves nothing.
+        has_drawn: Whether the call has used unseeded random numbers.
+        writes: Whether the sandbox has refused it a write. The program finds that in the file USES.
     """
 
     arguments: list[str] = field(default_factory=list)
     seconds: float = 0.0
     failure: str = ""
-    obstacle: str = ""
+    has_drawn: bool = False
+    writes: bool = False
 
 
 def main() -> None:
     """Serve the Request in the command line."""
-    from pymw_worker.posix import sandbox  # noqa: PLC0415  programs on Windows import this module, too
+    from pymw.spot_checks import guard, protection  # noqa: PLC0415  programs on Windows import this module
 
     request = Request(*json.loads(sys.argv[1]))
     del sys.argv[1:]
     slot, reply = Path.cwd(), Reply()
-    _leave_guard_behind()
+    journal = uses.Journal(slot / USES)
+    channel = guard.leave_behind(journal)
     with suppress(OSError):  # if memory runs out, Linux must end this process and not the program
         Path("/proc/self/oom_score_adj").write_bytes(b"1000")
     try:
-        if sandbox.enter_read_only(str(slot), [request.directory, *sys.path]):
-            _call(request, slot, reply)
-        else:
-            reply.failure = NO_SANDBOX
+        if not protection.enter(str(slot), [request.directory, *sys.path]):
+            raise reasons.UncheckedError(reasons.NO_SANDBOX)
+        has_listener = guard.show_system_calls(channel)
+        if not (has_listener or request.is_in_place):
+            raise reasons.UncheckedError(reasons.UNWATCHED)
+        sys.addaudithook(uses.AuditHook(journal, has_listener).note)
+        _call(request, slot, reply)
+    except reasons.UncheckedError as error:
+        reply.failure = str(error)
     except BaseException as error:
-        reply.failure = reply.obstacle or f"it raises {type(error).__name__} here"
+        reply.failure = f"it raises {type(error).__name__} here"
     (slot / REPLY).write_text(json.dumps(vars(reply)), "ascii")
     os._exit(0)  # without waiting for the call's threads
-
-
-def _leave_guard_behind() -> None:
-    """Continue in a fork. This process kills its whole group when that fork or the program has ended."""
-    child = os.fork()
-    if not child:
-        os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-        return
-
-    def end_with_program() -> None:
-        os.read(0, 1)
-        os.killpg(os.getpid(), signal.SIGKILL)
-
-    try:
-        threading.Thread(target=end_with_program).start()
-        os.waitpid(child, 0)
-    finally:
-        os.killpg(os.getpid(), signal.SIGKILL)
 
 
 def _call(request: Request, slot: Path, reply: Reply) -> None:
     os.chdir(slot / FOLDER)
     sys.path[0] = str(slot)  # the worker's archive has this place in a task
-    watch = _FileWatch(slot.parent, request.submitted, reply)
-    sys.addaudithook(watch.note)
+    generators = chance.Watch()
     called, args, kwargs = function.load(request.bundle, request.arguments, str(slot / FOLDER))
     with suppress(Exception):  # from the user's __repr__
         reply.arguments = [_shown(*call) for call in _calls_in(request.form, args, kwargs)]
-    probed = [slot / FOLDER, *(slot / FOLDER).rglob("*")] if request.probes_writing else []
-    for path in probed:
-        os.utime(path, (0, 0), follow_symlinks=False)
     began = time.monotonic()
-    try:
-        value = function.call(called, args, kwargs)
-    finally:
-        if any(not os.path.lexists(path) or path.lstat().st_mtime for path in probed):
-            reply.obstacle = WRITES
+    value = function.call(called, args, kwargs)
     reply.seconds = time.monotonic() - began
-    watch.examine_listings()
+    reply.has_drawn = generators.has_drawn()
     (slot / VALUE).write_bytes(values.dumps(value))
 
 
@@ -145,6 +112,8 @@ def _calls_in(form: str, args: Any, kwargs: Any) -> Any:
         return map(calls.load, args[0])
     if form == BATCH:
         return [call for _, *call in args[0].items]
+    if form == SCRIPT:
+        return [([pickle.loads(args[1])], {})]
     return [(args, kwargs)]
 
 
@@ -152,60 +121,3 @@ def _shown(args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:
     keywords = [f"{name}={reprlib.repr(value)}" for name, value in kwargs.items()]
     text = ", ".join([*map(reprlib.repr, args), *keywords])
     return text if len(text) <= _MAX_ARGUMENTS else text[:_MAX_ARGUMENTS] + "..."
-
-
-def _is_finding_modules() -> bool:
-    """Return whether this thread looks for modules, which lists the directory of the program's results."""
-    frames = traceback.walk_stack(sys._getframe())
-    return any(str(frame.f_globals.get("__name__")).startswith(_MODULE_FINDERS) for frame, _ in frames)
-
-
-class _FileWatch:
-    """Notices refused writes, which the call may catch, and files that are younger than the call."""
-
-    def __init__(self, own_folder: Path, submitted: float, reply: Reply) -> None:
-        self._ignored = (f"{own_folder}/", *_NOT_FILES)
-        self._submitted = submitted
-        self._reply = reply
-        self._listed: set[Path] = set()
-
-    def note(self, event: str, arguments: tuple[Any, ...]) -> None:
-        """Look at an audit event. Raises PermissionError for the changes that Landlock does not stop."""
-        if event == "open":
-            name, _, flags = arguments
-            if path := self._users_path(name):
-                self._note_opening(path, flags)
-        elif event in _LISTINGS:
-            path = self._users_path(arguments[0] or os.curdir)
-            if path and not _is_finding_modules():
-                self._listed.add(path)
-        elif event in _CHANGES:
-            path = arguments[-1] == -1 and self._users_path(arguments[0])
-            if path and not (event == "os.mkdir" and path.exists()):
-                self._reply.obstacle = WRITES
-        elif event in _CHANGES_OF_METADATA and self._users_path(arguments[0]):
-            self._reply.obstacle = WRITES
-            raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
-
-    def examine_listings(self) -> None:
-        """Treat the files of each listed directory as inputs, if it has changed since the call."""
-        for directory in list(self._listed):
-            with suppress(OSError, ValueError):
-                if not self._reply.obstacle and directory.stat().st_mtime > self._submitted:
-                    for path in directory.iterdir():
-                        self._note_opening(path, os.O_RDONLY)
-
-    def _users_path(self, name: Any) -> Path | None:
-        with suppress(OSError, TypeError, ValueError):  # such as a descriptor
-            path = Path(os.fsdecode(name)).absolute()
-            return None if str(path).startswith(self._ignored) else path
-        return None
-
-    def _note_opening(self, path: Path, flags: int) -> None:
-        if flags & (os.O_WRONLY | os.O_RDWR):
-            self._reply.obstacle = WRITES
-        elif path.suffix != ".pyc":  # the program writes these when it imports
-            with suppress(OSError, ValueError):
-                status = path.stat()
-                if stat.S_ISREG(status.st_mode) and status.st_mtime > self._submitted:
-                    self._reply.obstacle = CHANGED

@@ -5,14 +5,13 @@ A kept process would be faster. But a generator that a module creates at its imp
 
 from __future__ import annotations
 
-import copy
 import json
 import os
 import shutil
-import signal
 import subprocess
 import tempfile
 import threading
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -24,19 +23,17 @@ from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.supervisor import environment
 
 from pymw.errors import ArgumentError
-from pymw.files import data_files, file_names, parcels
+from pymw.files import parcels
 from pymw.programs.large_data import blob_files
-from pymw.spot_checks import process
+from pymw.spot_checks import process, reasons, uses
+from pymw.spot_checks.inputs import Inputs
 from pymw.spot_checks.process import Reply, Request
+from pymw.spot_checks.reasons import UncheckedError
 from pymw.spot_checks.sampling import Sample
 from pymw.system import files, forks
 
 _START = "import sys;sys.path[1:]=sys.argv[2:];from pymw.spot_checks import process;process.main()"
-STOPPED = "no check has finished"
-
-
-class UncheckedError(Exception):
-    """A call cannot be checked. The message is the reason, as a clause."""
+_END_TIMEOUT = 10.0  # seconds for the guard to end a call's processes
 
 
 class Repetition(NamedTuple):
@@ -47,37 +44,37 @@ class Repetition(NamedTuple):
 
 
 class Repeater:
-    """Runs one process at a time. Only `stop` is for other threads."""
+    """Runs one process at a time. Only the methods that stop it are for other threads.
+
+    Attributes:
+        seconds: How long the last process has run.
+    """
 
     def __init__(self) -> None:
         self._folder = TemporaryFolder()
         self._blobs: set[Path] = set()  # those of the last call, which the next one usually needs, too
         self._lock = threading.Lock()
         self._process: subprocess.Popen[bytes] | None = None
-        self._is_stopped = False
+        self._is_stopped = self._is_optional = self._stops_optional = False
+        self.seconds = 0.0
 
-    def repeat(self, sample: Sample, probes_writing: bool = False) -> Repetition:
-        """Make a sample's call. Raises UncheckedError, OSError."""
+    def repeat(self, sample: Sample, is_optional: bool = False) -> Repetition:
+        """Make a sample's call; `stop_optional` ends an optional one. Raises UncheckedError, OSError."""
         if os.name != "posix":
-            raise UncheckedError(process.NO_SANDBOX)
-        _check_inputs(sample)
-        if probes_writing:
-            sample = copy.copy(sample)
-            sample.is_in_place = False
+            raise UncheckedError(reasons.NO_SANDBOX)
+        with self._lock:
+            self._is_optional, self.seconds = is_optional, 0.0
         # A TemporaryDirectory would vanish at the program's exit, which may still wait for this check.
         slot = Path(tempfile.mkdtemp(dir=self._folder.path.resolve(), prefix=""))
         try:
-            request = self._write_call(sample, slot, probes_writing)
-            self._run(sample, slot, request)
-            if not (slot / process.REPLY).exists():
-                raise UncheckedError(STOPPED if self._is_stopped else "its process dies here")
-            _check_inputs(sample)
-            reply = Reply(**json.loads((slot / process.REPLY).read_bytes()))
-            if reply.failure:
-                raise UncheckedError(reply.failure)
-            return Repetition(reply, (slot / process.VALUE).read_bytes())
+            inputs = Inputs(sample, slot)
+            inputs.check_sent()
+            status = self._run(sample, slot, self._write_call(sample, slot))
+            if self._must_stop():
+                raise UncheckedError(reasons.STOPPED)
+            return Repetition(_read_reply(slot, status, inputs), (slot / process.VALUE).read_bytes())
         except ArgumentError:
-            raise UncheckedError(process.CHANGED) from None
+            raise UncheckedError(reasons.CHANGED) from None
         finally:
             shutil.rmtree(slot, ignore_errors=True)
 
@@ -85,17 +82,28 @@ class Repeater:
         """End the running call, and refuse later ones."""
         with self._lock:
             self._is_stopped = True
-            self._kill()
+            self._end_call()
+
+    def stop_optional(self) -> None:
+        """Do what `stop` does, but only to optional calls."""
+        with self._lock:
+            self._stops_optional = True
+            if self._is_optional:
+                self._end_call()
+
+    def _must_stop(self) -> bool:
+        return self._is_stopped or (self._is_optional and self._stops_optional)
 
     def close(self) -> None:
         """Remove the temporary files."""
         self._folder.remove()
 
-    def _write_call(self, sample: Sample, slot: Path, probes_writing: bool) -> Request:
+    def _write_call(self, sample: Sample, slot: Path) -> Request:
         """Fill a slot. Raises OSError; ArgumentError if a file has changed."""
         code, call, place = sample.bundle, sample.call, sample.surroundings.place
         (slot / names.SCRATCH).mkdir()
         (slot / process.FOLDER).mkdir()
+        (slot / process.USES).touch()
         data = self._write_blobs(sample) | {file.name: file.path for file in code.beside}
         if sample.is_in_place:
             call = parcels.left_out(call)
@@ -113,9 +121,7 @@ class Repeater:
         wish = Wish(**place._asdict(), calls=[""], data=[], is_in_place=sample.is_in_place)
         options = arguments.WorkerOptions(wish=wish)
         of_call.write_bytes(arguments.write(digest, "check", blob_files.completed(code, call), options))
-        return Request(
-            str(bundle), str(of_call), place.directory, sample.form, sample.submitted, probes_writing
-        )
+        return Request(str(bundle), str(of_call), place.directory, sample.form, sample.is_in_place)
 
     def _write_blobs(self, sample: Sample) -> dict[str, Path]:
         """Write a call's large data in place of the last one's; return the paths by their names in a task."""
@@ -129,13 +135,15 @@ class Repeater:
         self._blobs = set(paths.values())
         return paths
 
-    def _run(self, sample: Sample, slot: Path, request: Request) -> None:
+    def _run(self, sample: Sample, slot: Path, request: Request) -> int:
+        """Run the process; return the exit status of its guard."""
         place = sample.surroundings.place
         with self._lock, forks.delayed:
-            if self._is_stopped:
-                raise UncheckedError(STOPPED)
-            self._process = subprocess.Popen(
+            if self._must_stop():
+                raise UncheckedError(reasons.STOPPED)
+            guard = self._process = subprocess.Popen(
                 [place.python, "-c", _START, json.dumps(request), *place.path],
+                bufsize=0,
                 stdin=subprocess.PIPE,  # it ends with the program
                 stdout=subprocess.DEVNULL,
                 stderr=subprocess.DEVNULL,
@@ -143,28 +151,43 @@ class Repeater:
                 env=_variables(sample, slot),
                 start_new_session=True,
             )
-        with self._process:
+        began = time.monotonic()
+        with guard:
             try:
-                self._process.wait(sample.time_limit)
+                return guard.wait(sample.time_limit)
             except subprocess.TimeoutExpired:
-                self._kill()
+                self._end_call()
+                with suppress(subprocess.TimeoutExpired):
+                    guard.wait(_END_TIMEOUT)
+                guard.kill()
                 raise UncheckedError("it takes too long here") from None
+            finally:
+                self.seconds = time.monotonic() - began
+                with self._lock:  # no other thread may write to the pipe while it is closed
+                    self._process = None
 
-    def _kill(self) -> None:
-        if self._process is not None and self._process.poll() is None:
+    def _end_call(self) -> None:
+        """Ask the guard to end all processes. Closing its pipe is not enough: the program's forks have it."""
+        if self._process is not None and self._process.stdin and self._process.poll() is None:
             with suppress(OSError):  # it has ended just now
-                os.killpg(self._process.pid, signal.SIGKILL)
+                self._process.stdin.write(b"\n")
 
 
-def _check_inputs(sample: Sample) -> None:
-    """Raise UncheckedError if the call would read a file that is not the one that was sent."""
-    directory = Path(sample.surroundings.place.directory)
-    digests = {file_names.path_of(name, directory): digest for name, digest in sample.inputs.items()}
-    digests |= {directory / file.path: file.sha256 for file in sample.bundle.beside}
-    with suppress(OSError):
-        if all(data_files.sha256(path) == digest for path, digest in digests.items()):
-            return
-    raise UncheckedError(process.CHANGED)
+def _read_reply(slot: Path, status: int, inputs: Inputs) -> Reply:
+    """Return the reply of a process that has ended. Raises UncheckedError unless its value counts."""
+    used = uses.read(slot / process.USES)
+    if used[uses.REFUSED]:
+        raise UncheckedError(used[uses.REFUSED][0])
+    if status or not (slot / process.REPLY).exists():
+        raise UncheckedError("its process dies here")
+    reply = Reply(**json.loads((slot / process.REPLY).read_bytes()))
+    reply.writes = inputs.has_refused_writes(used)
+    if reply.failure and reply.writes:
+        raise UncheckedError(reasons.WRITES)
+    inputs.check_used(used)
+    if reply.failure:
+        raise UncheckedError(reply.failure)
+    return reply
 
 
 def _variables(sample: Sample, slot: Path) -> dict[str, str]:

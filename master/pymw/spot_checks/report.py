@@ -4,28 +4,31 @@ from __future__ import annotations
 
 import math
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from numbers import Integral
+from typing import Any
 
 from pymw_packager.plurals import counted
 
 from pymw import terminal
-from pymw.results.closeness import Difference, shown
-from pymw.spot_checks.process import NO_SANDBOX
-from pymw.spot_checks.repeating import STOPPED
+from pymw.results.closeness import Comparison, Difference, shown
+from pymw.results.untrusted.numpy_values import numpy
+from pymw.spot_checks.reasons import NO_SANDBOX, NO_VALUE, STOPPED, UNSTEADY
 from pymw.spot_checks.sampling import Function, Sample, Sampler, Source
-from pymw.spot_checks.verdicts import UNSTEADY, Check
+from pymw.spot_checks.verdicts import Check
 
 _MAX_VALUE, _MAX_PLACE, _MAX_NAME = 80, 200, 64  # characters
 _MAX_LISTED = 8
+_MAX_REORDERED, _MAX_LEVELS, _MAX_ITEM = 100_000, 6, 300  # items, containers and characters to look at
 _VERSION = re.compile(r"\d{1,2}\.\d{1,2}(\.\d{1,3})?")  # the rest of that fact is a volunteer's text
 
 # What is said at once, for the reasons that end all checks of a function.
 FINAL_REASONS = {
     UNSTEADY: f"{{function}} cannot be spot-checked, because {UNSTEADY} on this computer: pass each call a "
     "seed for its random numbers, and return no times",
-    NO_SANDBOX: f"spot_check checks nothing, because {NO_SANDBOX}: it needs Linux 6.2 with Landlock",
+    NO_SANDBOX: f"spot_check checks nothing, because {NO_SANDBOX}: it needs a Linux that allows user "
+    "namespaces, or Linux 6.2 with Landlock",
 }
 
 
@@ -36,30 +39,52 @@ class Report:
         self._sampler = sampler
         self._agreed = Counter[Source]()
         self._differed = Counter[Source]()
+        self._partly = Counter[Source]()
+        self._left_out: defaultdict[Function, set[str]] = defaultdict(set)  # the names of varying fields
+        self._undecided: set[Function] = set()
         self._agreeing: dict[Source, str] = {}  # the last computer with a right value
 
     def count(self, sample: Sample, check: Check) -> None:
         """Count the values of a finished check."""
-        self._agreed[sample.source] += check.agreed
-        self._differed[sample.source] += len(check.differences)
-        if not check.differences:
-            self._agreeing[sample.source] = sample.computer
+        source, has_differences = sample.source, bool(check.differences())
+        for outcome in check.outcomes.values():
+            if outcome.difference:
+                self._differed[source] += 1
+            elif outcome.left_out or outcome.is_undecided:
+                self._partly[source] += 1
+                self._left_out[source.function].update(".".join(field) for field in outcome.left_out)
+                if outcome.is_undecided:
+                    self._undecided.add(source.function)
+            else:
+                self._agreed[source] += 1
+                if not has_differences:
+                    self._agreeing[source] = sample.computer
+        if check.has_empty_values:
+            self._sampler.reasons[source.function] = NO_VALUE
 
     def doubt(self, sample: Sample, check: Check) -> str:
         """Return the message about the first difference of a check."""
-        function, platform = sample.source
-        position, difference = next(iter(check.differences.items()))
-        arguments = dict(enumerate(check.here.reply.arguments)).get(position, "...")
+        position, difference = next(iter(check.differences().items()))
         computer = f"computer {sample.computer[:_MAX_NAME]}" if sample.computer else "a worker"
         version = _VERSION.search(sample.python)
-        system = platform[:_MAX_NAME] + (f", Python {version[0]}" if version else "")
-        place, there, here = _narrowed(difference)
-        call = terminal.in_a_line(f"{function.name}({arguments}) differs on {computer} ({system})")
-        return terminal.visible(
-            f"{call}: value{place[:_MAX_PLACE]} is {shown(there, _MAX_VALUE)} there, and "
-            f"{shown(here, _MAX_VALUE)} here. This platform has returned "
-            f"{self._sampler.returned[sample.source]:,} of its values. {self._remedy(sample, difference)}"
-        ).replace("\n", r"\n")
+        system = sample.source.platform[:_MAX_NAME] + (f", Python {version[0]}" if version else "")
+        remedy = _remedy_for_order(check.outcomes[position]) or self._remedy(sample, difference)
+        return _message(
+            f"{_call(sample, check, position)} differs on {computer} ({system})",
+            difference,
+            f"This platform has returned {self._sampler.returned[sample.source]:,} of its values. {remedy}",
+        )
+
+    def unconfirmed(self, sample: Sample, check: Check) -> str:
+        """Return the message about a difference that may be the function's own; "" if none is left."""
+        for position, difference in check.differences().items():
+            return _message(
+                f"{_call(sample, check, position)} has an unconfirmed difference from its worker's value",
+                difference,
+                "The master was closed before the check could tell whether that varies here, too. "
+                "Call the function directly to find out",
+            )
+        return ""
 
     def _remedy(self, sample: Sample, difference: Difference) -> str:
         _, there, here = difference
@@ -86,19 +111,66 @@ class Report:
     def summary(self) -> str:
         """Return one line about all checks so far."""
         returned = self._sampler.returned
-        agreed, differed = self._agreed.total(), self._differed.total()
+        agreed, differed, partly = self._agreed.total(), self._differed.total(), self._partly.total()
         line = f"Spot checks: {counted(agreed, 'value')} agreed{_by_platform(self._agreed)}"
         line += f", {differed:,} differed{_by_platform(self._differed)}"
-        line += f", and {returned.total() - agreed - differed:,} stayed unchecked."
+        if partly:
+            line += f", {partly:,} {'was' if partly == 1 else 'were'} partly compared"
+        line += f", and {returned.total() - agreed - differed - partly:,} stayed unchecked."
+        if partly:
+            line += f" Partly compared: {_listed([self._why_partly(each) for each in self._left_out])}."
         missed: dict[Function, list[str]] = {function: [] for function in self._sampler.reasons}
         for source in returned:
-            if not (self._agreed[source] or self._differed[source]):
+            if not (self._agreed[source] or self._differed[source] or self._partly[source]):
                 missed.setdefault(source.function, []).append(source.platform[:_MAX_NAME])
         gaps = []
         for function, platforms in missed.items():
             calls = f"{function.name} on {_listed(platforms)}" if platforms else f"some of {function.name}"
             gaps.append(f"{calls} ({self._sampler.reasons.get(function, STOPPED)})")
         return terminal.in_a_line(f"{line} Not checked: {_listed(gaps)}." if gaps else line)
+
+    def _why_partly(self, function: Function) -> str:
+        causes = []
+        if fields := sorted(name[:_MAX_NAME] for name in self._left_out[function]):
+            causes.append(f"without the fields that vary here: {_listed(fields)}")
+        if function in self._undecided:
+            causes.append("small numbers differ, perhaps by rounding: set agreement= to decide")
+        return f"{function.name} ({'; '.join(causes)})"
+
+
+def _call(sample: Sample, check: Check, position: int) -> str:
+    arguments = dict(enumerate(check.reply.arguments)).get(position, "...")
+    return f"{sample.source.function.name}({arguments})"
+
+
+def _message(finding: str, difference: Difference, advice: str) -> str:
+    place, there, here = _narrowed(difference)
+    return terminal.visible(
+        f"{terminal.in_a_line(finding)}: value{place[:_MAX_PLACE]} is {shown(there, _MAX_VALUE)} there, and "
+        f"{shown(here, _MAX_VALUE)} here. {advice}"
+    ).replace("\n", r"\n")
+
+
+def _remedy_for_order(outcome: Comparison) -> str:
+    """Return the advice for a difference within the same items in another order; otherwise ""."""
+    for pair in outcome.enclosing()[:_MAX_LEVELS]:
+        there, here = map(_items, pair)
+        if there != here and sorted(there) == sorted(here):
+            return "Both have the same items in another order, as from os.listdir or glob: use sorted()"
+    return ""
+
+
+def _items(value: Any) -> list[int]:
+    """Return a hash for each item of a sequence, or each word of a string; nothing for other values."""
+    is_array = numpy is not None and isinstance(value, numpy.ndarray) and value.ndim > 0
+    is_sequence = isinstance(value, str | bytes | list | tuple) or is_array
+    if not is_sequence or len(value) > _MAX_REORDERED:
+        return []
+    if isinstance(value, str | bytes):
+        return [hash(word) for word in value.split()]
+    if is_array:  # without the code of a subclass
+        value = numpy.asarray(value)
+    return [hash(shown(item, _MAX_ITEM)) for item in value]
 
 
 def _narrowed(difference: Difference) -> Difference:

@@ -18,6 +18,7 @@ from weakref import WeakKeyDictionary
 from pymw_packager import process_environment
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
+from pymw_worker.wrappers import script
 
 from pymw.dispatching.dispatcher import Settled
 from pymw.files import data_files
@@ -30,7 +31,7 @@ from pymw.programs.command import Command
 from pymw.programs.graph.program import without_partials
 from pymw.programs.large_data import blobs
 from pymw.programs.user_function import UserFunction, shown_name
-from pymw.spot_checks.process import BATCH, CHUNK, SINGLE
+from pymw.spot_checks.process import BATCH, CHUNK, SCRIPT, SINGLE
 from pymw.system import current_folder
 from pymw.tasks import log_facts, shared_disk
 from pymw.tasks.ending import Ending
@@ -81,7 +82,7 @@ class Sample:
         data: The pickled value. The program may change the value itself.
         count: The number of its calls' values.
         is_in_place: Whether it is repeated in the program's directory, and not with copies of its files.
-        inputs: The SHA-256 of the files that it reads there, by their names in a task.
+        inputs: The SHA-256 of the data files that were sent, by their names in a task.
     """
 
     def __init__(self, settled: Settled, source: Source, form: str, surroundings: Surroundings) -> None:
@@ -94,7 +95,7 @@ class Sample:
         self.count = len(values_in(form, value))
         self.time_limit = _time_limit(task, end)
         self.is_in_place = not (task.options.needs_own_folder or isinstance(task.work.function, Command))
-        self.inputs = _inputs(task, self.bundle) if self.is_in_place and task.options.files else {}
+        self.inputs = _inputs(task, self.bundle) if task.options.files or task.carried else {}
         self.data = b""  # it differs from any value, so an unpicklable one does not escape its check
         with suppress(Exception):
             self.data = end.data or values.dumps(value, restore=False)
@@ -141,7 +142,7 @@ def _why_not_repeated(task: Task) -> str:
 def _identified(work: UserFunction) -> tuple[Function, str]:
     """Return the function that a task calls, and the task's form."""
     called: Any = work.function
-    form = SINGLE
+    form = SCRIPT if called is script.run else SINGLE
     if isinstance(called, SeveralCalls):
         called, form = called.function, CHUNK
     with suppress(TypeError):  # a callable object need not be hashable
@@ -150,6 +151,8 @@ def _identified(work: UserFunction) -> tuple[Function, str]:
     unnamed = getattr(called, "func", called)  # outside of a run, a partial gives joblib's batches their name
     if getattr(unnamed, "__qualname__", None) == "BatchedCalls.__call__":
         form = BATCH
+    if isinstance(called, Command):  # `python a.py` and `python b.py` have one name
+        return Function(work.name, tuple(called.named())), form
     return Function(work.name, getattr(called, "__code__", None)), form
 
 
@@ -173,17 +176,21 @@ class Sampler:
         self._failures = Counter[Source]()
         self._given_up: set[Function] = set()
         self._functions: WeakKeyDictionary[UserFunction, tuple[Function, str]] = WeakKeyDictionary()
-        self._of_batches: WeakKeyDictionary[Task, Function] = WeakKeyDictionary()
+        self._of_tasks: WeakKeyDictionary[Task, Function] = WeakKeyDictionary()
         self._history: deque[Surroundings] = deque(maxlen=_MAX_SURROUNDINGS)
         self._last_seen: object = None
         self._random = random.Random()  # the program may have seeded the module's generator
 
     def note_submission(self, task: Task, args: tuple[Any, ...]) -> None:
         """Remember what a new task calls, and where the program is."""
-        if self._identity(task.work)[1] == BATCH:  # in a run, all of joblib's tasks have the same function
+        _, form = self._identity(task.work)
+        if form == SCRIPT:
+            name = args[0]
+            self._of_tasks[task] = Function(name, dict(task.options.files)[name])
+        elif form == BATCH:  # in a run, all of joblib's tasks have the same function
             called, *_ = args[0].items[0]
             called = getattr(called, "function", called)  # scikit-learn wraps its functions
-            self._of_batches[task] = Function(shown_name(called), getattr(called, "__code__", None))
+            self._of_tasks[task] = Function(shown_name(called), getattr(called, "__code__", None))
         variables = getattr(os.environ, "_data", os.environ)  # decoding all of them would slow each call
         directory = current_folder.read()
         if directory is not None and (directory, sys.path, variables) != self._last_seen:
@@ -206,8 +213,8 @@ class Sampler:
     def _offer(self, ended: Settled) -> None:
         task, value, _, end = ended
         function, form = self._identity(task.work)
-        if form == BATCH:
-            function = self._of_batches.pop(task, function)
+        if form in (BATCH, SCRIPT):
+            function = self._of_tasks.pop(task, function)
         source = Source(function, end.facts.get(log_facts.PLATFORM) or self._usual_platform)
         count = 1 if form == SINGLE else len(values_in(form, value))
         if not count:

@@ -2,33 +2,34 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import Any
+import hashlib
+from collections.abc import Collection
 
-from pymw_worker.pickling import values
-
+from pymw.interfaces.original.task import script_output
 from pymw.results import Reader
-from pymw.results.closeness import Difference, first_difference
-from pymw.results.untrusted import stand_ins
-from pymw.spot_checks import process
-from pymw.spot_checks.repeating import Repeater, Repetition, UncheckedError
+from pymw.results.closeness import Comparison, Difference, Field
+from pymw.spot_checks import process, reasons
+from pymw.spot_checks.comparable import Comparable
+from pymw.spot_checks.reasons import UncheckedError
+from pymw.spot_checks.repeating import Repeater
 from pymw.spot_checks.sampling import Sample, values_in
 from pymw.tasks.agreement import BITWISE, Agreement, Close
 
-UNSTEADY = "it returns different values for the same call"
-
 _MOST_REPETITIONS, _FEWEST_REPETITIONS = 20, 2
 _REPEATING_SECONDS = 20.0  # that the repetitions of a call should compute together
+_MAX_VARYING = 32  # fields; each costs another comparison
 _EXACT = Close(rel=0.0)
+
+_Values = dict[int, Comparable]  # by the positions of their calls
 
 
 class Check:
     """The check of one sample.
 
     Attributes:
-        here: The first repetition.
-        agreed: How many values agree with it.
-        differences: The others, by the positions of their calls.
+        reply: That of the first repetition.
+        outcomes: The comparisons with its values, by the positions of their calls.
+        has_empty_values: Whether some calls have no outcome, because they return None on both computers.
     """
 
     def __init__(self, sample: Sample, repeater: Repeater, read: Reader, agreement: Agreement | None) -> None:
@@ -36,71 +37,105 @@ class Check:
         self._sample, self._repeater, self._read = sample, repeater, read
         # "alike" and "portable" make volunteers agree with each other, but not with this computer.
         self._agreement = None if agreement != BITWISE and isinstance(agreement, str) else agreement
-        self.here: Repetition = repeater.repeat(sample)
-        self.agreed = sample.count
-        self.differences: dict[int, Difference] = {}
-        if self.here.data != sample.data:
-            outcomes = self._compare(sample.data, self._agreement)
-            if not outcomes:
-                raise UncheckedError(self.here.reply.obstacle or "it raises an exception here")
-            self.differences = {position: each for position, each in outcomes.items() if each}
-            self.agreed = len(outcomes) - len(self.differences)
+        self._varying: set[Field] = set()
+        self.reply, data = repeater.repeat(sample)
+        self._digest = hashlib.sha256(data).digest()
+        self._here = self._values(data)
+        del data  # it may be large
+        self._there = self._other_values(sample.data)
+        self.outcomes: dict[int, Comparison] = {}
+        self.has_empty_values = False
+        for position, there in self._there.items():
+            outcome = compare(there, self._here[position], self._agreement)
+            if outcome.difference or not self._here[position].is_empty():
+                self.outcomes[position] = outcome
+            else:
+                self.has_empty_values = True
+        if self.reply.writes and (self.differences() or not self._there):
+            raise UncheckedError(reasons.WRITES)
+        if not self.outcomes:
+            raise UncheckedError(reasons.NO_VALUE if self._there else "it raises an exception here")
 
-    def confirm(self) -> None:
-        """Raise UncheckedError unless this computer's value can be relied on."""
-        if obstacle := self.here.reply.obstacle or self._probe_writing():
-            raise UncheckedError(obstacle)
-        affordable = int(_REPEATING_SECONDS / max(self.here.reply.seconds, 0.001))
-        for _ in range(max(_FEWEST_REPETITIONS, min(_MOST_REPETITIONS, affordable))):
-            again = self._repeater.repeat(self._sample)
-            # Rounding does not pass here: two readings of a clock differ only in their last digits.
-            if again.data != self.here.data and any(
-                self._compare(again.data, self._agreement or BITWISE).values()
-            ):
-                raise UncheckedError(UNSTEADY)
+    def differences(self) -> dict[int, Difference]:
+        """Return the first difference of each call that has one, by its position."""
+        return {position: each.difference for position, each in self.outcomes.items() if each.difference}
 
-    def _probe_writing(self) -> str:
-        """Return WRITES if compiled code or another program writes in the current directory; otherwise "".
+    def confirm(self, is_optional: bool) -> None:
+        """Repeat the call, and drop the differences in fields that vary here.
 
-        The sandbox refuses that without telling anyone.
+        Raises UncheckedError unless the others can be relied on. `is_optional` is for Repeater.repeat.
         """
-        if not self._sample.is_in_place:
-            return ""
+        affordable = int(_REPEATING_SECONDS / max(self.reply.seconds, 0.001))
+        for _ in range(max(_FEWEST_REPETITIONS, min(_MOST_REPETITIONS, affordable))):
+            reply, data = self._repeater.repeat(self._sample, is_optional)
+            known = len(self._varying)
+            self._find_varying(self._other_values(data))
+            del data
+            if len(self._varying) > known:
+                self._compare_steady_fields()
+            if not self.differences():
+                return
+            # Only now: many of scikit-learn's estimators draw a seed that changes no score.
+            if self.reply.has_drawn or reply.has_drawn:
+                raise UncheckedError(reasons.UNSEEDED)
+
+    def _find_varying(self, again: _Values) -> None:
+        """Add the fields in which a repetition differs. Raises UncheckedError if anything else does."""
+        # Rounding does not pass here: two readings of a clock differ only in their last digits.
+        agreement = self._agreement or BITWISE
+        for position, value in again.items():
+            while (outcome := compare(value, self._here[position], agreement, self._varying)).difference:
+                field = outcome.field()
+                # The user's function needs whole values.
+                if not field or callable(agreement) or len(self._varying) >= _MAX_VARYING:
+                    raise UncheckedError(reasons.UNSTEADY)
+                self._varying.add(field)
+
+    def _compare_steady_fields(self) -> None:
+        for position in self.differences():
+            outcome = compare(self._there[position], self._here[position], self._agreement, self._varying)
+            if not (outcome.difference or outcome.has_evidence):
+                raise UncheckedError(reasons.UNSTEADY)
+            self.outcomes[position] = outcome
+
+    def _values(self, data: bytes) -> _Values:
+        value = self._read(data)
+        if self._sample.form == process.SCRIPT:
+            value, _ = script_output(value, self._read)
+        return {position: Comparable(each) for position, each in values_in(self._sample.form, value).items()}
+
+    def _other_values(self, data: bytes) -> _Values:
+        """Return the values in a pickle, for the calls that also have one in the first repetition."""
+        if hashlib.sha256(data).digest() == self._digest:
+            return self._here
         try:
-            reason = self._repeater.repeat(self._sample, probes_writing=True).reply.obstacle
-        except UncheckedError as error:
-            reason = str(error)
-        return reason if reason == process.WRITES else ""
-
-    def _compare(self, data: bytes, agreement: Agreement | None) -> dict[int, Difference | None]:
-        """Compare a task's pickled value with the first repetition, for the calls that both have."""
-        own = values_in(self._sample.form, self._read(self.here.data))
-        others = dict.fromkeys(own, ...)
-        with suppress(Exception):
-            others = values_in(self._sample.form, self._read(data))
-        return {
-            position: difference(others[position], value, agreement)
-            for position, value in own.items()
-            if position in others
-        }
+            return {position: each for position, each in self._values(data).items() if position in self._here}
+        except MemoryError:
+            raise
+        except Exception:  # an unreadable value must not escape its check
+            return dict.fromkeys(self._here, Comparable(...))
 
 
-def difference(there: Any, here: Any, agreement: Agreement | None) -> Difference | None:
-    """Return where a volunteer's value differs from ours. Only our value can make it raise an exception."""
-    # Pickled by one Python, and read as stand-ins, any objects can be compared without their own code.
-    own_pickle = values.dumps(here, restore=False)
-    own = stand_ins.describe(own_pickle, {})
+def compare(
+    there: Comparable, here: Comparable, agreement: Agreement | None, varying: Collection[Field] = ()
+) -> Comparison:
+    """Compare a volunteer's value with ours. Only our value can make it raise an exception."""
     close = agreement if agreement is None or isinstance(agreement, Close) else _EXACT
-    other: Any = ...
+    comparison = Comparison(close, varying)
+    if there is here:
+        return comparison
+    own = here.description
+    other = own._replace(data=...)
     if callable(agreement):
-        agreement(here, here)  # a fault of that function is not the volunteer's
+        agreement(here.value, here.value)  # a fault of that function is not the volunteer's
     try:
-        if callable(agreement) and agreement(there, here):
-            return None
-        pickled = values.dumps(there, restore=False)
-        other = stand_ins.describe(pickled, {})
-        return first_difference(other, own, close, len(pickled) + len(own_pickle))
+        if callable(agreement) and agreement(there.value, here.value):
+            return comparison
+        other = there.description
+        comparison.run(other.data, own.data, other.size + own.size)
     except MemoryError:
         raise
     except Exception:
-        return Difference("", other, own)
+        comparison = Comparison(close)
+        comparison.difference = Difference("", other.data, own.data)
+    return comparison

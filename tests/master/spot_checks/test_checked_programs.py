@@ -3,55 +3,17 @@
 import os
 import subprocess
 import sys
-import textwrap
 
 import psutil
 import pymw
 import pytest
 
-from tests.support import warm_python
+from tests.master.spot_checks.programs import AGREED, HEAD, python
 from tests.support.soak import more
 from tests.support.waiting import wait_for
+from tests.worker.restricted import WITH_ONLY_SECCOMP
 
 pytestmark = pytest.mark.slow
-
-HEAD = """
-import functools, os, random, socket, subprocess, sys, tempfile, time
-from pathlib import Path
-import pymw
-
-def is_check():
-    return "PYMW_UNCONFINED" in os.environ
-
-def wrong(number):
-    if is_check():
-        print("printed by a check", file=sys.stderr)
-    return {"total": number if is_check() else -number}
-
-def endless():
-    if is_check():
-        subprocess.run(["sleep", "600"])
-
-checked = functools.partial(pymw.Master, "generic", max_workers=1, spot_check=True)
-options = dict(interface="generic", spot_check=True)
-"""
-AGREED = "Spot checks: 1 value agreed (1 from generic), 0 differed"
-
-
-def python(folder, *words, status=0):
-    command = [sys.executable, *words]
-    done = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=280, check=False)
-    assert done.returncode == status, done.stderr
-    return done.stdout + done.stderr
-
-
-@pytest.fixture
-def run(tmp_path):
-    def run(text, status=0):
-        (tmp_path / "program.py").write_text(HEAD + textwrap.dedent(text))
-        return python(tmp_path, "program.py", status=status)
-
-    return run
 
 
 def test_a_difference_is_a_doubt_that_the_run_saves(run, tmp_path):
@@ -153,9 +115,7 @@ def test_a_check_reads_but_changes_nothing(run, tmp_path):
             return os.system("touch mine.txt; chmod 0 mine.txt; rm -f mine.txt; echo > new.txt")
         def allowed():
             with tempfile.TemporaryDirectory() as folder: Path(folder, "x").write_text("x")
-            try: socket.socket().close()
-            except OSError: return Path("mine.txt").read_text()
-            return "has a network" if is_check() else "mine"
+            return Path("mine.txt").read_text() if is_check() else "mine"
         with checked() as master:
             for function in (caught, by_shell, allowed): master.submit(function)
             master.options(network=True).submit(wrong, 1)
@@ -168,7 +128,7 @@ def test_a_check_reads_but_changes_nothing(run, tmp_path):
 def test_later_changes_of_the_program_accuse_nobody(run):
     output = run("""
         def read(name): return Path(name).read_text()
-        def mode(): return os.environ.get("STUDY_MODE")
+        def mode(): return os.environ.get("STUDY_MODE", "usual")
         Path("a.txt").write_text("first")
         with checked() as master:
             master.options(files=True).submit(read, "a.txt")
@@ -182,8 +142,7 @@ def test_later_changes_of_the_program_accuse_nobody(run):
 def test_without_a_sandbox_nothing_is_repeated(run, tmp_path, monkeypatch):
     old_kernel = tmp_path / "old_kernel"
     old_kernel.mkdir()
-    text = "from pymw_worker.posix import landlock\nlandlock.version = lambda: 0"
-    (old_kernel / "sitecustomize.py").write_text(text)
+    (old_kernel / "sitecustomize.py").write_text(WITH_ONLY_SECCOMP)
     monkeypatch.setenv("PYTHONPATH", str(old_kernel), prepend=os.pathsep)
     output = run("with checked() as master: master.submit(wrong, 1)")
     assert "spot_check checks nothing" in output and "1 stayed unchecked" in output
@@ -194,10 +153,16 @@ def test_without_a_sandbox_nothing_is_repeated(run, tmp_path, monkeypatch):
     [
         ("with checked() as master: master.submit(endless).result(); master.detach()", 0),
         ("with pymw.Executor(1, **options) as pool: pool.submit(endless).result(); 1 / 0", 1),
-        *more(("master = checked(); master.submit(endless).result(); 1 / 0", 1)),
+        ("with pymw.Pool(1, **options) as pool: pool.apply(endless); pool.terminate()", 0),
+        ("e = pymw.Executor(1, **options); e.submit(endless).result(); e.shutdown(cancel_futures=True)", 0),
+        *more(
+            ("master = checked(); master.submit(endless).result(); 1 / 0", 1),
+            ("master = checked(); master.submit(endless).result(); master.shutdown(cancel_futures=True)", 0),
+            ("e = pymw.Executor(1, **options); e.submit(endless).result(); e.terminate_workers()", 0),
+        ),
     ],
 )
-def test_detaching_and_exceptions_do_not_wait(run, program, status):
+def test_detaching_terminating_and_exceptions_do_not_wait(run, program, status):
     assert "endless on generic (no check has finished)" in run(program, status)
 
 
@@ -259,3 +224,113 @@ def test_a_file_that_is_added_to_a_listed_directory_accuses_nobody(run):
             Path("summary.csv").write_text("1")
     """)
     assert "tables on generic (its input files have changed)" in output
+
+
+def test_closing_does_not_repeat_a_long_call(run, tmp_path):
+    output = run("""
+        from pymw.spot_checks import checker, repeating
+        checker._LONG_CALL = 0
+        repeat, finished = repeating.Repeater.repeat, []
+        def counting(*args):
+            repetition = repeat(*args)
+            finished.append(repetition)
+            return repetition
+        repeating.Repeater.repeat = counting
+        def long(number):
+            while is_check() and not os.path.isdir("closing"): time.sleep(0.05)
+            return wrong(number)
+        stop = repeating.Repeater.stop_optional
+        repeating.Repeater.stop_optional = lambda self: (stop(self), os.makedirs("closing", exist_ok=True))
+        with checked(run="study") as master:
+            master.submit(long, 7).result()
+            master.submit(abs, 1)
+        print("runs:", len(finished))
+    """)
+    doubt = (
+        """long(7) has an unconfirmed difference from its worker's value: value["total"] is -7 there, and 7"""
+    )
+    assert output.count(doubt) == 1 and "differs on" not in output and "runs: 2" in output
+    assert AGREED in output and "long on generic (a difference is unconfirmed)" in output
+    assert doubt in python(tmp_path, "-m", "pymw.cli.main", "status", "study")
+
+
+def test_none_and_small_numbers_do_not_count_as_agreed(run):
+    output = run("""
+        def nothing(): pass
+        def some(n): return n or None
+        def charge(): return 1.6e-19 if is_check() else 1.6e-18
+        with checked() as master:
+            master.submit(nothing), master.submit(charge), master.submit(pymw.command("true"))
+            list(master.map(some, [0, 1], chunksize=2))
+    """)
+    assert f"{AGREED}, 1 was partly compared, and 3 stayed unchecked" in output
+    assert "Partly compared: charge (small numbers differ" in output
+    assert output.count("(it returns nothing to compare)") == 3
+
+
+def test_fields_that_vary_are_left_out_but_never_elements(run):
+    output = run("""
+        repeat_only_twice()
+        def timed(): return [{"score": 1.5, "noise": os.urandom(8)}]
+        def false(): return {"noise": os.urandom(8), "score": 1.5 + is_check()}
+        def pair(): return 1.5, os.urandom(8)
+        def only(): return {"noise": os.urandom(8)}
+        with checked() as master:
+            for function in (timed, false, pair, only): master.submit(function)
+    """)
+    assert "0 values agreed, 1 differed (1 from generic), 1 was partly compared, and 2 stayed" in output
+    assert "timed (without the fields that vary here: noise)" in output
+    assert 'value["score"] is 1.5 there, and 2.5 here' in output
+    assert "pair cannot be spot-checked" in output and "only cannot be spot-checked" in output
+
+
+@pytest.mark.parametrize(
+    "search",
+    [
+        "cross_val_score(SVC(), *data, cv=2, n_jobs=2)",
+        *more("GridSearchCV(SVC(), {'C': [1, 2]}, cv=2, n_jobs=2).fit(*data)"),
+    ],
+)
+def test_the_scores_of_scikit_learn_are_compared(run, search):
+    output = run(f"""
+        import joblib
+        from sklearn.model_selection import GridSearchCV, cross_val_score
+        from sklearn.svm import SVC
+        data = [[n] for n in range(8)], [0, 1] * 4
+        with joblib.parallel_config("pymw", **options): {search}
+    """)
+    assert "0 differed" in output and "(without the fields that vary here: fit_time, score_time)" in output
+
+
+def test_a_rare_random_event_is_not_accused(run):
+    output = run("""
+        def rare(): return random.random() < (1e-12 if is_check() else 2)
+        with checked() as master: master.submit(rare)
+    """)
+    assert "rare on generic (it draws random numbers without a seed)" in output and "0 differed" in output
+
+
+def test_each_script_is_checked_by_the_value_that_the_program_gets(run, tmp_path):
+    for name, error in {"right.py": 9e-15, "wrong.py": 1}.items():
+        (tmp_path / name).write_text(
+            "import os, pickle, sys\n"
+            "value = pickle.load(open(sys.argv[1], 'rb'))\n"
+            f"value += {error} * ('PYMW_UNCONFINED' not in os.environ)\n"
+            "with open(sys.argv[2], 'wb') as file: pickle.dump([value, os.getcwd(), ''], file)\n"
+        )
+    output = run("""
+        repeat_only_twice()
+        master = pymw.PyMW_Master(**options)
+        for name in ("right.py", "wrong.py"): master.get_result(master.submit_task(name, 1.5))
+    """)
+    assert "wrong.py(1.5) differs" in output and "value is 2.5 there, and 1.5 here" in output
+    assert "1 value agreed (1 from generic), 1 differed" in output
+
+
+def test_another_order_gets_its_advice(run):
+    output = run("""
+        repeat_only_twice()
+        def names(): return {"files": sorted([("a", 1), ("b", 2)], reverse=is_check())}
+        with checked() as master: master.submit(names)
+    """)
+    assert "the same items in another order, as from os.listdir or glob: use sorted()" in output

@@ -2,14 +2,29 @@
 
 import copy
 import random
+import tracemalloc
+from collections import namedtuple
 from types import SimpleNamespace
 
 import numpy
 import pandas
 import pymw
 import pytest
+from pymw.results import close_numbers
 from pymw.results.closeness import shown
-from pymw.spot_checks.verdicts import difference
+from pymw.spot_checks.comparable import Comparable
+from pymw.spot_checks.verdicts import compare
+
+Fit = namedtuple("Fit", "score seconds")
+
+
+def difference(there, here, agreement):
+    return compare(Comparable(there), Comparable(here), agreement).difference
+
+
+def verdict(there, here, agreement=None):
+    outcome = compare(Comparable(there), Comparable(here), agreement)
+    return "differs" if outcome.difference else "partly" if outcome.is_undecided else "agreed"
 
 
 def table(totals=(1, 2, 3), names="abc", dtype="i8"):
@@ -90,3 +105,111 @@ def test_the_place_leads_to_a_planted_fault(seed):
     a, b, c, d = chance.choices(range(3), k=4)
     there[a][b][c][d] += 0.001
     assert difference(there, here, None).place == f"[{a}][{b}][{c}][{d}]"
+
+
+@pytest.mark.parametrize(
+    ("there", "here", "expected"),
+    [
+        (numpy.ma.masked_invalid([numpy.nan, 0.5]), numpy.ma.masked_invalid([numpy.nan, 1000.5]), "differs"),
+        (numpy.ma.masked_greater([2e30, 0.5], 1e9), numpy.ma.masked_greater([2e30, 1000.5], 1e9), "differs"),
+        (numpy.ma.masked_greater([2e30, 0.5], 1e9), numpy.ma.masked_greater([3e30, 0.5], 1e9), "agreed"),
+        (numpy.array([2e30, 0.5]), numpy.array([2e30, 1000.5]), "partly"),
+        (2e30 + 0.5j, 2e30 + 1000.5j, "partly"),
+        (1.6e-19, 1.6e-18, "partly"),
+        ([1.6e-19, 1], [1.6e-18, 2], "differs"),
+    ],
+)
+def test_only_a_number_s_own_size_makes_it_agree(there, here, expected):
+    assert verdict(there, here) == expected
+
+
+def test_an_explicit_floor_is_an_agreement():
+    for make in (float, complex, numpy.array):
+        assert verdict(make(1.6e-19), make(1.6e-18), pymw.Close(abs=1e-9)) == "agreed"
+
+
+# Each turns an array of twelve floats into a value.
+FORMS = [
+    lambda a: a,
+    lambda a: a.tolist(),
+    lambda a: dict(enumerate(a)),
+    lambda a: a.reshape(3, 4).T,
+    lambda a: a.astype(a.dtype.newbyteorder()),
+    lambda a: a.astype(object),
+    lambda a: a[:6] + 1j * a[6:],
+    lambda a: (a[:6] + 1j * a[6:]).tolist(),
+    lambda a: numpy.ma.masked_invalid(numpy.append(a, a[:1] * numpy.nan)),
+    lambda a: numpy.rec.fromarrays([a[:6], a[6:]]),
+    lambda a: numpy.ma.array(a.view([("x", a.dtype), ("y", a.dtype)])),
+    lambda a: pandas.DataFrame({"x": a[:6], "y": a[6:]}),
+    lambda a: pandas.Series(pandas.array(a)),
+    lambda a: Fit(a[:6], SimpleNamespace(rest=tuple(a[6:]))),
+]
+
+
+def numbers(chance):
+    dtype, largest = chance.choice([("f4", 30), ("f8", 300), ("f8", 20)])
+    exponents = [chance.uniform(-largest, largest) for _ in range(chance.randint(1, 3))]
+    sizes = [chance.uniform(1, 9) * 10 ** chance.choice(exponents) for _ in range(12)]
+    return numpy.array([chance.choice([-1, 1]) * size for size in sizes], dtype)
+
+
+@pytest.mark.parametrize("seed", range(len(FORMS)))
+def test_a_spoilt_element_never_agrees(seed, monkeypatch):
+    chance, form = random.Random(seed), FORMS[seed]
+    for _ in range(40):
+        monkeypatch.setattr(close_numbers, "_PIECE", chance.choice([1, 40, 1000]))
+        here = numbers(chance)
+        there = here.copy()
+        there[chance.randrange(12)] *= chance.choice([0, -1, 1.001, 0.1, 10, numpy.nan])
+        assert verdict(form(there), form(here)) != "agreed", (there, here)
+
+
+@pytest.mark.parametrize("seed", range(len(FORMS)))
+def test_rounding_is_never_accused(seed):
+    chance, form = random.Random(seed), FORMS[seed]
+    for _ in range(40):
+        here = numbers(chance)
+        there = here + numpy.spacing(here) * numpy.array(chance.choices(range(-3, 4), k=12), here.dtype)
+        assert verdict(form(there), form(here)) != "differs", (there, here)
+
+
+def test_pieces_find_the_element_that_a_plain_comparison_finds(monkeypatch):
+    chance = numpy.random.default_rng(0)
+    for _ in range(100):
+        monkeypatch.setattr(close_numbers, "_PIECE", int(chance.integers(1, 200)))
+        dtype, mask = chance.choice(["f8", "i2", "U3", "m8[s]", "c8"]), chance.random((5, 4)) < 0.3
+        here = numpy.ma.array(chance.integers(1, 9, (5, 4)), mask=mask)
+        there = here + (chance.random((5, 4)) < 0.1)
+        places = numpy.argwhere((there != here).filled(False)).tolist()
+        found = difference(there.astype(dtype).copy("F"), here.astype(dtype), None)
+        assert (found and found.place) == (str(places[0]) if places else None)
+
+
+@pytest.mark.parametrize(
+    "record",
+    [
+        dict,
+        Fit,
+        SimpleNamespace,
+        lambda **fields: pandas.DataFrame([fields]),
+        lambda **fields: numpy.rec.fromrecords([tuple(fields.values())], names=list(fields)),
+    ],
+)
+def test_records_of_all_kinds_have_named_fields(record):
+    here, slower, wrong = (Comparable([record(seconds=a, score=b)]) for a, b in [(1, 5), (2, 5), (2, 6)])
+    varying = {compare(slower, here, None).field()}
+    assert varying == compare(slower, here, None, varying).left_out == {("seconds",)}
+    assert compare(wrong, here, None, varying).field() == ("score",)
+
+
+@pytest.mark.parametrize("form", [numpy.asarray, numpy.ma.array, pandas.DataFrame, lambda a: Fit(a.T, 1)])
+def test_large_values_are_compared_without_copies(form):
+    array = numpy.ones((1_000_000, 2))
+    there, here = form(array + 1e-12), form(array)
+    tracemalloc.start()
+    try:
+        assert verdict(there, here) == "agreed"
+        assert tracemalloc.get_traced_memory()[1] < array.nbytes / 2
+    finally:
+        tracemalloc.stop()

@@ -11,6 +11,7 @@ import numpy as np
 import pymw
 import pytest
 from joblib.externals.loky.process_executor import TerminatedWorkerError
+from pymw.maps.map_piece import MapPiece
 
 from tests.master.interfaces.tasks import die
 
@@ -89,6 +90,27 @@ def test_each_call_of_a_batch_may_change_its_large_array():
     assert parallel(joblib.delayed(change)(array, i) for i in range(1, 9)) == [1 / i for i in range(1, 9)]
     with pytest.raises(ZeroDivisionError):
         parallel(joblib.delayed(change)(array, i) for i in range(-7, 1))
+
+
+def test_a_batch_sends_a_common_argument_once_and_each_call_gets_a_copy(monkeypatch):
+    def change(point, *, table):
+        table.append(point)
+        return len(table), table[-1]
+
+    sizes, listen = [], MapPiece.listen
+    monkeypatch.setattr(MapPiece, "listen", lambda piece: sizes.append(piece.sent) or listen(piece))
+    table = [0.5] * 5000
+    values = joblib.Parallel(batch_size=20)(joblib.delayed(change)((i, 1), table=table) for i in range(40))
+    assert values == [(5001, (i, 1)) for i in range(40)]
+    assert len(sizes) == 2 and max(sizes) < 2 * 9 * len(table)
+
+
+def test_a_batch_reports_a_crash_and_an_argument_that_cannot_be_sent():
+    parallel = joblib.Parallel(batch_size=2)
+    with pytest.raises(pymw.FunctionError, match="generator"):
+        parallel(joblib.delayed(list)(each) for each in ["a", (x for x in "b"), "c", "d"])
+    with pytest.raises(TerminatedWorkerError):
+        parallel(joblib.delayed(abs if i else os._exit)(i) for i in range(4))
 
 
 def test_max_workers_is_refused_with_joblib_s_name_for_it():

@@ -24,6 +24,7 @@ from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBacken
 from pymw.errors import FunctionError
 from pymw.executor import broken_pool
 from pymw.executor.blocks import Block
+from pymw.executor.joblib_batch import Chunk, one_call
 from pymw.executor.joblib_call import ParallelCall
 from pymw.executor.process_pool import Executor
 from pymw.future import Future
@@ -57,6 +58,7 @@ class _Pool(Executor):
     def __init__(self, workers: int | None, variables: dict[str, str], options: dict[str, Any]) -> None:
         super().__init__(workers, **options)
         self._callers: dict[str, UserFunction] = {}  # by name; each is bundled once for all its batches
+        self._of_chunks: dict[str, Callable[..., Any]] = {}  # the same for one call of a larger batch
         self._made_with = workers, variables, options
         self._initializer_watch = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
@@ -65,27 +67,31 @@ class _Pool(Executor):
             # As loky does. Otherwise each batch would import joblib and the program's libraries again.
             self._options = self._options.changed(keep_process=True)
 
-    def submit_batch(self, batch: Any) -> list[Future[Any]]:
-        """Return a task for a batch; one for each call if they have large arrays, which each may change."""
+    def submit_chunk(self, batch: Any) -> Chunk | None:
+        """Submit a batch of several calls as one task; return None if its calls need `submit_each`."""
+        if len(batch) == 1 or self._looks_at_named_files(self._options) or self._failure is not None:
+            return None
+        name = _name_of(batch)
+        call = self._of_chunks.setdefault(name, one_call(name))
+        with suppress(FunctionError):  # `submit` reports it
+            master = self.for_many_calls(shares_jobs=False)
+            return Chunk(master._task_maker(call, in_chunks=True, stops=True, returns_errors=False), batch)
+        return None
+
+    def submit_each(self, batch: Any) -> list[Future[Any]]:
+        """Return a task for each call of a batch, whose value is a list with that of the call."""
         call = self._caller_of(batch)
-        if len(batch) > 1 and isinstance(self._interface, MulticoreInterface):
-            with suppress(FunctionError):  # `submit` reports it
-                task = self._create(call, (batch,), {}, self._options)
-                if not getattr(task.call, "stored", ()):
-                    task.add_done_callback(lambda _: batch)  # keeps the arguments, as `submit` does
-                    self._add(task)
-                    return [task]
-            singles = [copy.copy(batch) for _ in batch.items]
-            for single, item in zip(singles, batch.items, strict=True):
-                single.items = [item]
-            return [self.submit(call, single) for single in singles]
-        return [self.submit(call, batch)]
+        if len(batch) == 1:
+            return [self.submit(call, batch)]
+        singles = [copy.copy(batch) for _ in batch.items]
+        for single, item in zip(singles, batch.items, strict=True):
+            single.items = [item]
+        return [self.submit(call, single) for single in singles]
 
     def _caller_of(self, batch: Any) -> Callable[..., Any]:
         """Return what calls a batch, under the name of its first function, by which messages know it."""
         call: Callable[..., Any] = type(batch).__call__
-        function, *_ = batch.items[0]
-        name = shown_name(getattr(function, "function", function))  # scikit-learn wraps its functions
+        name = _name_of(batch)
         if name not in self._callers:
             if self._run is None:  # otherwise the keys of stored tasks have joblib's function and its name
                 call = partial(call)
@@ -132,7 +138,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._options = options
         self.block = Block('parallel_config("pymw", ...)', options, _OTHER_BACKEND_ADVICE)
         self._executor: _Pool | None = None
-        self._futures: WeakSet[Future[Any]] = WeakSet()  # of the Parallel call that runs
+        self._futures: WeakSet[Future[Any] | Chunk] = WeakSet()  # of the Parallel call that runs
         # In a run, by joblib's identifiers. Calls that return generators share this backend while they run.
         self._calls: dict[object, ParallelCall] = {}
         self._origins: WeakKeyDictionary[Any, Origin] = WeakKeyDictionary()  # of each Parallel's latest call
@@ -208,12 +214,13 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self.block.is_used = True
         call = self._call_of(self._executor, callback) if self._executor.can_detach else None
         with self._origin_of(callback).submitting():
-            futures = self._executor.submit_batch(func)
+            chunk = self._executor.submit_chunk(func)
+            futures = chunk.piece.tasks() if chunk else self._executor.submit_each(func)
         if call is None:
-            self._futures.update(futures)
+            self._futures.update([chunk] if chunk else futures)
         else:
             call.note(futures)
-        future = futures[0] if len(futures) == 1 else _joined(futures)
+        future = chunk or _joined(futures)
         if callback is not None:
             future.add_done_callback(callback)
         return future
@@ -240,8 +247,15 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
             future.stop()
 
 
+def _name_of(batch: Any) -> str:
+    function, *_ = batch.items[0]
+    return shown_name(getattr(function, "function", function))  # scikit-learn wraps its functions
+
+
 def _joined(futures: list[Future[Any]]) -> AnyFuture[Any]:
     """Return a future of the values of several batches, or of the first exception."""
+    if len(futures) == 1:
+        return futures[0]
     joined: AnyFuture[Any] = AnyFuture()
     ended = itertools.count(1)
 

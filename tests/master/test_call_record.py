@@ -94,7 +94,9 @@ def test_output_and_findings_of_parts_arrive_once(is_old_worker):
     stream += printed[3] + (found[3] if is_old_worker else b"".join(found))
     final = CallLog.of_file(log.Log({"stderr-cut": "0"}, b"", stream, ""))
     of_job.add_final_log(call_record.ending_of(CallRecord(ending.VALUE, log=final), {}))
-    end = call_record.ending_of(CallRecord(ending.VALUE, log=of_job.take_log()), {})
+    end = call_record.ending_of(
+        CallRecord(ending.VALUE, log=of_job.with_unshown(CallLog(findings=of_job.findings))), {}
+    )
     assert end.stderr == b"".join(printed).decode(errors="replace")
     assert (end.findings.take(), end.findings.take()) == (b"".join(found).decode(), "")
     assert end.facts["modules"] == "m0:1 m1:1 m2:1 m3:1"
@@ -103,6 +105,8 @@ def test_output_and_findings_of_parts_arrive_once(is_old_worker):
 @pytest.mark.parametrize("status", [ending.UNRETURNABLE, ending.UNLOADABLE])
 def test_a_job_s_findings_come_first_with_a_call_whose_files_are_reported(status):
     statuses = [status, ending.EXCEPTION, ending.VALUE]
-    finished = [job._Finished(number, None, CallRecord(each), {}) for number, each in enumerate(statuses)]
+    finished = [
+        job._Finished(number, None, CallRecord(each), {}, None) for number, each in enumerate(statuses)
+    ]
     ends = job.PackedJob._endings_of(SimpleNamespace(parts=Parts()), finished)
     assert [end.status for _, end in ends] == [ending.EXCEPTION, ending.VALUE, status]

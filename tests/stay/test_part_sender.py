@@ -21,7 +21,7 @@ def test_a_large_value_waits_until_its_job_has_turned_out_long(tmp_path, monkeyp
         clock.now = lambda: seconds
         ask = SimpleNamespace(piece=None)
         sender.fill(ask, reader)
-        sender.take(SimpleNamespace(delivered=1, received=messages.PIECE))
+        sender.take(SimpleNamespace(delivered=1, received=messages.PIECE, splits=False))
         return list(range(ask.piece.first, ask.piece.end)) if ask.piece else []
 
     assert [calls_in_beat(seconds) for seconds in (2, 4, 16)] == [[0], [], [1]]

@@ -457,6 +457,8 @@ class Dispatcher(Owner):
     ) -> tuple[Any, BaseException | None, Ending]:
         """Take an attempt's times, warnings and files; return its value, its error and the final ending."""
         end.finished = now
+        if end.duration is not None:
+            end.started = now - end.duration
         if end.started is not None:  # the worker's time is more exact, and the only one for short tasks
             task.started = end.started
         if self._integers:

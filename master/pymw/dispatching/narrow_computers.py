@@ -82,7 +82,7 @@ class Repetitions:
             return False
         if _LIMIT.search(end.traceback[-_SEARCHED:]):  # it also has the causes of a library's own exception
             return True
-        if _is_limit((end.type, end.message)):  # a job keeps only the tracebacks of its first failures
+        if _is_limit((end.type, end.message)):  # a log may have had no room for the traceback
             return True
         value, error = results.value_of(end, self._interface.read)
         return isinstance(error, OverflowError | MemoryError) or _has_overflowed_in_a_call(value)

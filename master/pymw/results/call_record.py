@@ -26,6 +26,7 @@ class CallLog(NamedTuple):
         stdout, stderr: The call's printed output.
         findings: How it differs from its program, and what it has done to files.
         reports: The records of pymw_worker.report.
+        calls: As in Ending.
     """
 
     facts: Mapping[str, str] = {}
@@ -33,6 +34,7 @@ class CallLog(NamedTuple):
     stderr: str = ""
     findings: Findings | None = None
     reports: bytes = b""
+    calls: bytes = b""
 
     @classmethod
     def of_streams(cls, facts: Mapping[str, str], stdout: str, stderr: str, reports: bytes = b"") -> CallLog:
@@ -45,7 +47,7 @@ class CallLog(NamedTuple):
         """Return the log for the contents of a worker's log file."""
         stdout = written.stdout.decode(errors="replace")
         stderr = written.stderr.decode(errors="replace")
-        return cls.of_streams(written.facts, stdout, stderr, written.reports)
+        return cls.of_streams(written.facts, stdout, stderr, written.reports)._replace(calls=written.calls)
 
 
 _NO_LOG = CallLog()
@@ -74,7 +76,7 @@ def ending_of(record: CallRecord, known: dict[str, str]) -> Ending:
     end.is_provisional = record.is_provisional
     if record.traceback:
         end.traceback = code_files.with_lines(record.traceback)
-    logged, end.stdout, end.stderr, end.findings, end.records = record.log
+    logged, end.stdout, end.stderr, end.findings, end.records, end.calls = record.log
     if end.findings is not None and end.findings.modules:
         known = {**known, log_facts.MODULES: end.findings.modules}
     end.facts = log_facts.joined(logged, known) if logged else known

@@ -14,9 +14,6 @@ from pymw.results.call_record import CallLog, CallRecord
 from pymw.tasks import ending
 from pymw.tasks.ending import Ending
 
-# A worker keeps 1 MiB of each stream. An untrusted log may claim to unpack to more than the available memory.
-_MAX_LOG = 8 << 20
-
 
 @dataclass(frozen=True)
 class Outputs:
@@ -66,7 +63,7 @@ def read_record(result: Path, log_file: Path | None, limit: int | None, files: O
             message = f"the task's output files cannot be written: {error.strerror or error}"
             return CallRecord(ending.LOST, message=message, is_local=True)
     try:
-        written = log.read(str(log_file), _MAX_LOG)
+        written = log.read(str(log_file), log.LARGEST)
     except FormatError:
         return record
     record.traceback = written.traceback

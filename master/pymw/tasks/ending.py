@@ -60,6 +60,8 @@ class Ending:
         attempt: the attempt's number (Attempt.report sets it); 0 for the task's present attempt.
         doubts: why its value or files may be wrong. The calls of a job share this list, as they do the log.
         findings: those of its job, until the dispatcher has taken them.
+        calls: the records of a group's calls (pymw_worker/formats/call_logs.py).
+        duration: the seconds of a call in a group, from which the dispatcher sets `started`.
     """
 
     status: str
@@ -85,6 +87,8 @@ class Ending:
     findings: Findings | None = None
     is_provisional: bool = False
     is_saved: bool = False
+    calls: bytes = b""
+    duration: float | None = None
 
     @property
     def is_function_unloadable(self) -> bool:

@@ -12,9 +12,10 @@ from pymw_worker.formats import container
 KIND = "log"
 MEMBERS = ["stderr", "stdout", "traceback"]
 REPORTS = "reports"  # present only if the arguments ask for it: older masters would reject it
-
+CALLS = "calls"  # the same, if the bundle's wrappers/calls.py asks for it
 
 KEPT = 1 << 20  # bytes of each stream
+LARGEST = 8 << 20  # bytes of all members: an untrusted log may claim to unpack to more than the memory
 PIECE = 1 << 16
 
 
@@ -26,27 +27,33 @@ class Log(object):
         stdout, stderr: bytes.
         traceback: text.
         reports: the bytes of records (reports.py).
+        calls: the bytes of call_logs.py. The streams then lack what these calls have printed.
     """
 
-    def __init__(self, facts, stdout, stderr, traceback, reports=None):
+    def __init__(self, facts, stdout, stderr, traceback, reports=None, calls=None):
         self.facts = facts
         self.stdout = stdout
         self.stderr = stderr
         self.traceback = traceback
         self.reports = reports or "".encode("ascii")
+        self.calls = calls or "".encode("ascii")
 
 
-def write(path, facts, stdout, stderr, traceback, reports=None):
+def write(path, facts, stdout, stderr, traceback, reports=None, calls=None):
     """Write a log file durably; the arguments are Log's. Raises OSError or IOError."""
     members = {"stdout": stdout, "stderr": stderr, "traceback": text.to_bytes(traceback)}
     if reports:
         members[REPORTS] = reports
+    if calls:
+        members[CALLS] = calls
     container.write(path, KIND, facts, members, compress=True)
 
 
-def pack(facts, stdout, stderr):
+def pack(facts, stdout, stderr, calls=None):
     """Return the bytes of a log without a traceback and reports."""
     members = {"stdout": stdout, "stderr": stderr, "traceback": text.to_bytes("")}
+    if calls:
+        members[CALLS] = calls
     return container.pack(KIND, facts, members, compress=True)
 
 
@@ -59,15 +66,15 @@ def read(source, limit=None):
         limit: bytes that its members may have together; None for no limit.
     """
     box = container.read(source, KIND, limit)
-    has_reports = REPORTS in box.members
-    if sorted(box.members) != ([REPORTS] if has_reports else []) + MEMBERS:
+    if sorted(set(box.members) - set([REPORTS, CALLS])) != MEMBERS:
         raise FormatError("the log must have the members %s" % ", ".join(MEMBERS))
     return Log(
         box.facts,
         box.read("stdout"),
         box.read("stderr"),
         text.to_text(box.read("traceback")),
-        (box.read(REPORTS) or None) if has_reports else None,
+        box.read(REPORTS) if REPORTS in box.members else None,
+        box.read(CALLS) if CALLS in box.members else None,
     )
 
 

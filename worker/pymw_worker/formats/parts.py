@@ -48,7 +48,8 @@ class Part(object):
     Attributes:
         first: the position of its first call in the job, from 0.
         records: a Record for each call.
-        log: the Log, with what the process has printed since its last part.
+        log: the Log, with the times, traceback and output of each call. That of an older worker has what the
+            process has printed since its last part.
     """
 
     def __init__(self, first, records, log):
@@ -60,7 +61,7 @@ class Part(object):
         """Return its bytes."""
         members = {
             "records": _NOTHING.join([record.pack() for record in self.records]),
-            "log": log.pack(self.log.facts, self.log.stdout, self.log.stderr),
+            "log": log.pack(self.log.facts, self.log.stdout, self.log.stderr, self.log.calls),
         }
         return container.pack(KIND, {"first": "%d" % self.first}, members)
 
@@ -78,7 +79,7 @@ def read(data):
         if record is None:
             raise FormatError("the part has a damaged record")
         records.append(record)
-    return Part(int(first), records, log.read(box.read("log"), 2 * log.KEPT))
+    return Part(int(first), records, log.read(box.read("log"), log.LARGEST))
 
 
 def read_record(stream, limit):

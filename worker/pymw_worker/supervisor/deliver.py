@@ -38,6 +38,7 @@ class RunFacts(object):
         self.state = state
         self.stdout = stdout
         self.stderr = stderr
+        self.calls = None  # as in a Log
         self.left = []  # names of files that are deleted with the task's folder
         self.packages = []  # of its environment, as NAME==VERSION
         self.series = ""  # of the parts that its process has sent
@@ -120,6 +121,7 @@ def deliver(workspace, result, log_path, files, run, sends_files=False):
         stderr,
         _traceback(workspace),
         reports.read(workspace.path(names.REPORTS)),
+        run.calls,
     )
     return delivered
 

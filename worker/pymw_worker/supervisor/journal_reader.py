@@ -8,7 +8,7 @@ import os
 
 from pymw_worker import names
 from pymw_worker.formats import journal, log, parts
-from pymw_worker.supervisor import deliver, workspace
+from pymw_worker.supervisor import deliver, recorder, workspace
 from pymw_worker.system import durable
 from pymw_worker.task_process import findings
 
@@ -70,11 +70,14 @@ class JournalReader(object):
     Attributes:
         series: the value of the fact parts.SERIES; "" until there is a part.
         packages: as in RunFacts.
+        recorder: the job's Recorder.
     """
 
     def __init__(self, first, files, captures, stopwatch, limit, is_damaged):
         self.series = ""
         self.packages = []
+        self.recorder = recorder.Recorder(captures)
+        self._awaited = None  # the position of the last call for whose marks a part has waited
         self._files = files
         self._captures = captures
         self._stopwatch = stopwatch
@@ -94,6 +97,7 @@ class JournalReader(object):
         self._printed = earlier._printed
         self._last_cut = min(self._last_cut, earlier._last_cut)
         self._earlier_output = [earlier.output(0, _DRAIN), earlier.output(1, _DRAIN)]
+        self.recorder.continue_after(earlier.recorder, self._earlier_output)
 
     def output(self, stream, timeout):
         """Return what Capture.finish does for stdout (0) or stderr (1), with that of earlier processes."""
@@ -147,7 +151,9 @@ class JournalReader(object):
         stream = durable.open_plain(self._files.journal)
         try:
             size = os.fstat(stream.fileno()).st_size
-            for _, record in self._records(stream, limit):
+            for position, record in self._records(stream, limit):
+                if self._awaits_marks(position):
+                    break
                 # The project refuses a part with the job's last call, which is written when none runs.
                 if stream.tell() >= size and not deliver.running_call(self._files):
                     break
@@ -162,6 +168,13 @@ class JournalReader(object):
         finally:
             stream.close()
         return records, end
+
+    def _awaits_marks(self, position):
+        """Return whether a call's marks are still in the pipes. It waits once, as they may never come."""
+        if position != self.recorder.next_call() or position == self._awaited:
+            return False
+        self._awaited = position
+        return True
 
     def _records(self, stream, limit):
         stream.seek(self._offset)
@@ -191,8 +204,13 @@ class JournalReader(object):
 
     def _log(self, calls):
         self.series = self.series or workspace.new_secret()
-        stderr = self._findings.after(self._output(1))
-        run = deliver.RunFacts("was still running", self._files.state, self._output(0), stderr)
+        if not self.recorder.has_marks():
+            stdout, stderr, logged = self._output(0), self._output(1), None
+        else:
+            stdout = stderr = _NO_OUTPUT
+            positions = range(self._position, self._position + calls)
+            logged = self.recorder.pack(positions, (self.output(0, 0), self.output(1, 0)))
+        run = deliver.RunFacts("was still running", self._files.state, stdout, self._findings.after(stderr))
         run.packages = self.packages
         run.series = self.series
         facts = deliver.log_facts(self._files, run)
@@ -201,10 +219,10 @@ class JournalReader(object):
         facts["elapsed"] = facts["call"] = "%.3f" % (now - self._last_cut)
         facts["calls"] = "%d" % calls
         self._last_cut = now
-        return log.Log(facts, run.stdout[0], run.stderr[0], "")
+        return log.Log(facts, run.stdout[0], run.stderr[0], "", calls=logged)
 
     def _output(self, stream):
-        """Return a stream's new lines, and the number of bytes before them."""
+        """Return a stream's new lines, and the number of bytes before them, for calls without marks."""
         kept, cut = self.output(stream, _DRAIN)
         start = max(cut, self._printed[stream])
         lines = kept[start - cut : kept.rfind("\n".encode("ascii")) + 1]

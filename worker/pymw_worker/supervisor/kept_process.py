@@ -4,8 +4,7 @@ import binascii
 import os
 
 from pymw_worker import names
-from pymw_worker.formats.log import Tail
-from pymw_worker.supervisor import process
+from pymw_worker.supervisor.recorder import Capture, MarkedTail
 from pymw_worker.system import durable
 from pymw_worker.task_process import call_checks, keeping
 
@@ -23,11 +22,11 @@ def new_token():
     return str(binascii.hexlify(os.urandom(8)).decode("ascii"))
 
 
-class JobOutput(Tail):
+class JobOutput(MarkedTail):
     """The Tail of a stream up to the mark that ends one job's part of it."""
 
     def __init__(self, mark):
-        Tail.__init__(self)
+        MarkedTail.__init__(self)
         self._mark = mark
         self._undecided = _NOTHING  # the last bytes, if the mark begins with them
 
@@ -37,11 +36,11 @@ class JobOutput(Tail):
         self._undecided = _NOTHING
         if not mark and start >= 0 and self._mark.startswith(data[start:]):
             data, self._undecided = data[:start], data[start:]
-        Tail.add(self, data)
+        MarkedTail.add(self, data)
         self.is_complete = bool(mark)  # last: on Windows, another thread waits for this
 
     def read(self):
-        data, cut = Tail.read(self)
+        data, cut = MarkedTail.read(self)
         return data + self._undecided, cut
 
 
@@ -77,7 +76,7 @@ class KeptProcess(object):
     def captures(self):
         """Return the Captures of the job's stdout and stderr."""
         pipes = self._tree.stdout, self._tree.stderr
-        return [process.Capture(pipe, tail=output) for pipe, output in zip(pipes, self._outputs)]
+        return [Capture(pipe, output) for pipe, output in zip(pipes, self._outputs)]
 
     def poll(self):
         """Return the job's status, None while it runs."""

@@ -8,7 +8,7 @@ from pymw_worker.boinc import exit_codes, init_data
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import outcome
 from pymw_worker.formats.arguments import ask_for_network, ask_for_shared_disk, gpu
-from pymw_worker.supervisor import decoys, environment, portable, process, workspace
+from pymw_worker.supervisor import decoys, environment, portable, recorder, workspace
 
 
 class Launch(object):
@@ -152,7 +152,7 @@ class PythonProcess(object):
 
     def captures(self, tree):
         """Return the Captures of the task's stdout and stderr."""
-        return process.Capture(tree.stdout), process.Capture(tree.stderr)
+        return recorder.Capture(tree.stdout), recorder.Capture(tree.stderr)
 
     def inherited_bytes(self):
         """Return the bytes of the files that earlier jobs have left to the task: none."""

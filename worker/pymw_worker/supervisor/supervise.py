@@ -44,6 +44,7 @@ from pymw_worker.supervisor import (
     postponing,
     process,
     python_process,
+    recorder,
     trust,
     workspace,
 )
@@ -437,6 +438,9 @@ class Supervisor(object):
         if earlier is not None:
             self.journal.continue_after(earlier)
 
+    def _recorder(self):
+        return self.journal.recorder if self.journal else recorder.Recorder((self._stdout, self._stderr))
+
     def _output(self):
         """Return the job's stdout and stderr as in RunFacts, after its process has ended."""
         if self.journal is not None:
@@ -605,6 +609,8 @@ class Supervisor(object):
             return None
         self._remember(self._cpu())
         facts = deliver.RunFacts(process.describe(status), self._workspace.state, stdout, stderr)
+        if ending == outcome.VALUE:  # otherwise the whole output explains the job's failure
+            self._recorder().complete(facts)
         data = [name for name, _ in self._options.data]
         facts.left = outputs.missed(self._workspace.task_folder, self._bundle, data)
         if (

@@ -1,43 +1,161 @@
-"""Marks the end of each call's output, in a job whose calls the program has submitted one by one.
+"""Tells the supervisor how each call of a group has ended, by *marks* in stdout and stderr.
 
-A mark also says that the call was fit to share its job. The program repeats an unmarked call separately.
-The copies of wrappers/calls.py in bundles import this module, so its path and its methods are a format.
+Only a mark in the stream shows where a call's output ends, because compiled code and child processes print,
+too. supervisor/recorder.py takes the marks out, and makes each call's record. The copies of wrappers/calls.py
+in bundles import this module, so its path and its methods are a format.
 """
 
-# Taken now, because a task may replace it.
-from os import write
+import binascii
+import stat
+import time
 
+# Taken now, because a task may replace them.
+from os import fstat, times, write
+
+from pymw_worker import text
 from pymw_worker.task_api import reports
 from pymw_worker.task_process import leaving, left_files
 
-MARK = "pymw %s ends call %s"  # with the job's token and the call's position; a line break follows
+# A mark has this opening, its kind, its text, and a semicolon. Windows would change a line break.
+OPENING = "\0pymw 7c1e5b09 "
+FIRST = "f"  # the position of the process's first call
+TRACE = "t"  # a piece of the running call's traceback, in base64; only in stderr
+END = "e"  # the call's position, and its microseconds on the clock and of the processor
+LONGEST = 512  # bytes of a mark: POSIX lets no other process write into the middle of that many
+
+MARK = "pymw %s ends call %s"  # of PyMW 1.8.0, with a token and the call's position; a line break follows
+
+_TRACE_PIECE = 360  # bytes
+_STDOUT, _STDERR = 1, 2
+_clock = getattr(time, "perf_counter", time.time)
+_process_time = getattr(time, "process_time", None)
+
+
+class Marks(object):
+    """The marks of one job.
+
+    Args:
+        first: the position of the next call.
+        has_futures: whether the program has submitted the calls one by one. A call that is unfit to share its
+            job then gets no mark, and the program repeats it separately.
+    """
+
+    def __init__(self, slot, first, has_futures):
+        self._fitness = _Fitness(slot) if has_futures else None
+        self._c_libraries = leaving.c_libraries()
+        self._pipes = _pipes()
+        self._began = self._cpu = 0.0
+        self._write([], _mark(FIRST, "%d" % first))
+
+    def begin(self):
+        """Take note that a call begins."""
+        if self._fitness:
+            self._fitness.begin()
+        self._cpu = _cpu_seconds()
+        self._began = _clock()
+
+    def end(self, position, traceback):
+        """Mark the end of a call; return whether the job may continue."""
+        elapsed = _microseconds(_clock() - self._began)
+        cpu = _microseconds(_cpu_seconds() - self._cpu)
+        if self._fitness and not self._fitness.holds():
+            return False
+        _flush(self._c_libraries)
+        is_marked = self._write(_trace_marks(traceback), _mark(END, "%d %d %d" % (position, elapsed, cpu)))
+        return is_marked or not self._fitness
+
+    def _write(self, for_stderr, for_both):
+        """Return False if a call has closed a stream, or led it into a file, which marks would spoil."""
+        if self._pipes is None or _pipes() != self._pipes:
+            return False
+        try:
+            for mark in for_stderr:
+                write(_STDERR, mark)
+            write(_STDOUT, for_both)
+            write(_STDERR, for_both)
+        except EnvironmentError:
+            return False
+        return True
 
 
 class CallEnds(object):
-    """The marks of one job. Its token is random, so that no call prints a mark by accident."""
+    """The marks in the submits of a program with PyMW 1.8.0, which divides their output itself."""
 
     def __init__(self, slot, token):
-        self._slot = slot
         self._token = token
-        self._files = left_files.watch_of_process(slot)
+        self._fitness = _Fitness(slot)
         self._c_libraries = leaving.c_libraries()
 
     def begin(self):
         """Take note that a call begins."""
-        reports.begin(self._slot)
+        self._fitness.begin()
 
     def end(self, position):
         """Mark the end of a call, and return True; return False if the job must stop instead."""
-        # Its future would get no reports, and later calls would find its files.
-        if reports.current().calls or self._files.have_calls_left_files():
+        if not self._fitness.holds():
             return False
-        leaving.flush_streams()
-        for library in self._c_libraries:
-            library.fflush(None)
+        _flush(self._c_libraries)
         line = (MARK % (self._token, position) + "\n").encode("ascii")
         try:
-            write(1, line)
-            write(2, line)
+            write(_STDOUT, line)
+            write(_STDERR, line)
         except EnvironmentError:  # the call has closed a stream
             return False
         return True
+
+
+class _Fitness(object):
+    """Finds out whether a submit was fit to share its job."""
+
+    def __init__(self, slot):
+        self._slot = slot
+        self._files = left_files.watch_of_process(slot)
+
+    def begin(self):
+        reports.begin(self._slot)
+
+    def holds(self):
+        # Its future would get no reports, and later calls would find its files.
+        return not (reports.current().calls or self._files.have_calls_left_files())
+
+
+def _mark(kind, words):
+    return (OPENING + kind + words + ";").encode("ascii")
+
+
+def _trace_marks(traceback):
+    if not traceback:
+        return []
+    data, marks = text.to_bytes(traceback), []
+    for start in range(0, len(data), _TRACE_PIECE):
+        encoded = binascii.b2a_base64(data[start : start + _TRACE_PIECE])
+        marks.append(_mark(TRACE, encoded.decode("ascii").strip()))
+    return marks
+
+
+def _pipes():
+    """Return what identifies stdout and stderr; None unless both are pipes."""
+    try:
+        stdout, stderr = fstat(_STDOUT), fstat(_STDERR)
+    except EnvironmentError:
+        return None
+    if stat.S_ISFIFO(stdout.st_mode) and stat.S_ISFIFO(stderr.st_mode):
+        return stdout.st_ino, stderr.st_ino
+    return None
+
+
+def _flush(c_libraries):
+    leaving.flush_streams()
+    for library in c_libraries:
+        library.fflush(None)
+
+
+def _cpu_seconds():
+    """Return the processor time of this process and of its finished children."""
+    user, system, childrens_user, childrens_system, _ = times()
+    own = _process_time() if _process_time else user + system  # `times` counts in hundredths
+    return own + childrens_user + childrens_system
+
+
+def _microseconds(seconds):
+    return max(0, int(seconds * 1e6))

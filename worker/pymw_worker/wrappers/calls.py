@@ -17,7 +17,9 @@ from pymw_worker import checkpoint, errors, names, reporting, text, values
 
 PAUSE = 30.0  # seconds between two checkpoints, at least
 COST = 20  # and at least this many times the duration of the last one
-MAX_TRACEBACKS = 50
+MAX_TRACEBACKS = 50  # in the log of a job of PyMW 1.8.0 and earlier
+MAX_TRACED = 1 << 20  # bytes of tracebacks after which a job's log takes no other
+_LONGEST_TRACEBACK = 1 << 18  # bytes, as for a single call
 SEVERAL = "pymw_calls"  # the keyword argument by which OneOrSeveral knows a job with several calls
 
 CRASHED = "(crashed)"  # in the place of an exception's type, for a call that has ended its process
@@ -61,7 +63,7 @@ class Calls(object):
             stops: Whether no call begins after one that raises.
             survives: Whether the worker should go on with the next call if one crashes its process.
             in_parts: Whether the project may get calls before the job ends, and have these left out later.
-            token: For the marks of task_process/call_ends.py; None if the calls may share their output.
+            token: Random text if the calls are submits, with which a worker of PyMW 1.8.0 marks their ends.
 
         Returns:
             The values of the calls that were made, and the failures. A call that raised has the value None,
@@ -76,26 +78,39 @@ class Calls(object):
         if task_changes is not None:
             task_changes.begin_series()
         try:
-            return self._call_all(ended, stops, survives, token and _call_ends(token))
+            return self._call_all(ended, stops, survives, self._marks(ended, token))
         finally:
             ended.close()
             if task_changes is not None:
                 task_changes.end_series()
 
-    def _call_all(self, ended, stops, survives, call_ends):
+    def _marks(self, ended, token):
+        """Return the Marks of task_process/call_ends.py; None if the calls get no records of their own."""
+        slot = os.environ.get(names.SLOT_VARIABLE)
+        if not (slot and (token or self._has_separate_tasks)) or sys.platform == "wasi":
+            return None
+        try:
+            from pymw_worker.task_process.call_ends import Marks
+        except ImportError:
+            return token and _OlderMarks(slot, token)
+        return Marks(slot, ended.first + len(ended.values), bool(token))
+
+    def _call_all(self, ended, stops, survives, marks):
         function, getpid, process = self.function, os.getpid, os.getpid()
         returned = ended.values
         marker = _CallMarker()
         lookups = _lookups() if self._has_separate_tasks else None
         for call in ended.next_calls():
             number = ended.first + len(returned) + 1
+            if marks:
+                marks.begin()
             if number in marker.crashes:
                 ended.crash(marker.crashes[number])
+                if marks:
+                    marks.end(number - 1, ended.last_trace)
                 continue
             marker.set(number, survives and ended.may_go_on())
             earlier_lookups = lookups and lookups.count()
-            if call_ends:
-                call_ends.begin()
             try:  # not in a method of its own: tracebacks skip exactly one frame of ours
                 if type(call) is tuple:
                     value = function(*call)
@@ -113,7 +128,7 @@ class Calls(object):
             if getpid() != process:
                 return None
             returned.append(value)
-            if call_ends and not call_ends.end(number - 1):
+            if marks and not marks.end(number - 1, ended.last_trace):
                 break
             if stops and ended.failures:
                 break
@@ -198,6 +213,7 @@ class _Ended(object):
     Attributes:
         first: The position of the call whose value is the first.
         last_pickle: Of the last value, if it has been pickled.
+        last_trace: The traceback of the last call, if it has failed.
     """
 
     def __init__(self, calls, seconds, in_parts):
@@ -208,10 +224,11 @@ class _Ended(object):
         self._journal = _open_journal(self._slot) if in_parts else None
         self._journaled = 0  # values
         self.first = self._journal.first if self._journal else 0
-        self.last_pickle = None
+        self.last_pickle = self.last_trace = None
         self.values, self.failures, self._traces = _saved_calls(self.first)
         if hasattr(self._journal, "earlier_calls"):  # an older worker empties the journal at each start
             self._read_journal()
+        self._traced = sum([len(text.to_bytes(trace)) for trace in self._traces.values()])
         self._began = self._saved = time.time()
         self._pause = PAUSE
         # A broken computer may have caused both kinds.
@@ -222,12 +239,14 @@ class _Ended(object):
         for call in self._calls[self._position() :]:
             if self.values and self._is_late():
                 return
+            if self._traced >= MAX_TRACED and self._seconds is not None:  # another job has room for the rest
+                return
             if self._slot:
                 self._begin(self._position())
             # Later values could not leave either. The program divides the job, and finds the faulty call.
             if self._journal is not None and self._journal.has_unreturnable:
                 return
-            self.last_pickle = None
+            self.last_pickle = self.last_trace = None
             yield call
 
     def _position(self):
@@ -305,8 +324,7 @@ class _Ended(object):
         message = _ADDRESS.sub("", text.message_of(error))
         if kind is errors.Unreturnable:
             self.failures[number] = (UNRETURNABLE, message, None)
-            if len(self._traces) < MAX_TRACEBACKS:  # a project counts the failures that the log names
-                self._traces[number] = message + "\n"
+            self._trace(message + "\n")  # a project counts the failures that the log names
             return
         try:
             pickler = _host() or values  # a process pool of the master's can send the program's classes
@@ -314,8 +332,16 @@ class _Ended(object):
         except Exception:
             pickled = None
         self.failures[number] = (values.type_name(error), message, pickled)
-        if len(self._traces) < MAX_TRACEBACKS:
-            self._traces[number] = _traceback(kind, error, frames)
+        self._trace(_traceback(kind, error, frames))
+
+    def _trace(self, trace):
+        """Keep the running call's traceback for its record, and for the job's log while that has room."""
+        data = text.to_bytes(trace)[-_LONGEST_TRACEBACK:]
+        self.last_trace = text.to_text(data)
+        if self._traced < MAX_TRACED:
+            self._traces[self._position()] = self.last_trace
+        if self._slot:  # otherwise there is no log
+            self._traced += len(data)
 
     def _lack(self, fault, lookups, earlier_lookups):
         """Record the exception that is being handled if a module was missing; return whether it was."""
@@ -345,7 +371,7 @@ class _Ended(object):
         """Record that the next call has crashed an earlier process."""
         number = self._position()
         self.failures[number] = (CRASHED, "", None)  # the description differs between systems
-        self._traces[number] = "the task's process %s\n" % description
+        self._traces[number] = self.last_trace = "the task's process %s\n" % description
         self.values.append(None)
         self._crashes += 1
         self._saved -= self._pause  # a checkpoint is due, since without a journal each crash repeats calls
@@ -354,9 +380,10 @@ class _Ended(object):
         """Return what the task returns; the tracebacks, in which replicas may differ, go into the log."""
         if self._journal is not None:
             self._write_journal()
-        traces = text.to_text("")
+        pieces = []
         for number, trace in sorted(self._traces.items()):
-            traces += "in call %d of this job:\n" % (number + 1) + trace
+            pieces.append("in call %d of this job:\n" % (number + 1) + trace)
+        traces = text.to_text("").join(pieces)
         if not self._slot:
             seconds = max(0.0, time.time() - self._began) / (len(self.values) or 1)
             return self.values, self.failures, traces, seconds
@@ -394,22 +421,23 @@ def _open_journal(slot):
         return None
 
 
-def _call_ends(token):
-    try:
-        from pymw_worker.task_process.call_ends import CallEnds
-    except ImportError:
-        return _NoCallEnds()
-    return CallEnds(os.environ[names.SLOT_VARIABLE], token)
+class _OlderMarks(object):
+    """Stands in for the Marks of submits in an older worker. Before PyMW 1.8.0, it stops after one call."""
 
-
-class _NoCallEnds(object):
-    """Stands in for CallEnds in an older worker, whose job then stops after one call."""
+    def __init__(self, slot, token):
+        try:
+            from pymw_worker.task_process.call_ends import CallEnds
+        except ImportError:
+            self._ends = None
+        else:
+            self._ends = CallEnds(slot, token)
 
     def begin(self):
-        pass
+        if self._ends:
+            self._ends.begin()
 
-    def end(self, position):
-        return False
+    def end(self, position, traceback):
+        return self._ends and self._ends.end(position)
 
 
 def _saved_calls(first):

@@ -1,4 +1,4 @@
-"""Divides a job's printed output among its calls, at the marks of pymw_worker/task_process/call_ends.py."""
+"""Divides the output of a job of submits among its calls. Only workers of PyMW 1.8.0 leave that to us."""
 
 from __future__ import annotations
 

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from pymw_worker.formats.call_logs import LoggedCall
 from pymw_worker.pickling import values
 
 from pymw.files import parcels
@@ -14,7 +15,7 @@ from pymw.future import Future, Owner
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.interfaces.packing.calls_per_job import Group
-from pymw.interfaces.packing.parts import Parts, share_of_facts
+from pymw.interfaces.packing.parts import Parts, logged_calls, share_of_facts
 from pymw.interfaces.packing.submits import SubmitGroup
 from pymw.programs.bundles.several_calls import SeveralCalls, is_failure, pack_several
 from pymw.results import call_record, grouped_calls
@@ -33,6 +34,19 @@ class _Finished(NamedTuple):
     task: Task
     record: CallRecord
     facts: dict[str, str]
+    logged: LoggedCall | None
+
+    def own_facts(self, made: dict[object, dict[str, str]]) -> dict[str, str]:
+        """Return its facts with its own times. Equal ones come from `made`: a map has millions of calls."""
+        if self.logged is None:
+            return self.facts
+        elapsed = f"{self.logged.elapsed / 1e6:.3f}"
+        own = {"elapsed": elapsed, "call": elapsed, "cpu": f"{self.logged.cpu / 1e6:.3f}"}
+        own["stdout-cut"], own["stderr-cut"] = str(self.logged.stdout[1]), str(self.logged.stderr[1])
+        key = id(self.facts), *own.values()
+        if key not in made:
+            made[key] = self.facts | own
+        return made[key]
 
 
 class GroupJob(Future[Any]):
@@ -150,7 +164,7 @@ class PackedJob(GroupJob):
         finished = []
         for position, call in self.parts.take(wanted).items():
             if (record := grouped_calls.of_part(call.record, read)) is not None:
-                finished.append(_Finished(position, tasks[position], record, call.facts))
+                finished.append(_Finished(position, tasks[position], record, call.facts, call.logged))
         return self._endings_of(finished)
 
     def endings(
@@ -164,34 +178,39 @@ class PackedJob(GroupJob):
         self.unbegun = (result.first or 0) + self.made_calls
         self.parts.add_final_log(end)
         facts = share_of_facts(end.log, self.made_calls)
+        logged = logged_calls(end.calls)
         finished = []
         tasks = self.tasks | self.copied
         for position, task in sorted(tasks.items()):
             if (record := result.record(position)) is None:
                 continue
-            if isinstance(self.group, SubmitGroup) and self.parts.lacks_output(position):
+            if self.parts.lacks_output(position, logged.get(position)):
                 self.group.needs_own_jobs = True
                 continue
             if to_keep and record.status == ending.VALUE and record.data is None:
                 with suppress(Exception):  # then the run pickles it itself
                     record.data = values.dumps(record.value, restore=False)
-            finished.append(_Finished(position, task, record, facts))
+            finished.append(_Finished(position, task, record, facts, logged.get(position)))
         return self._endings_of(finished, end.started)
 
     def _endings_of(
         self, finished: list[_Finished], started: float | None = None
     ) -> list[tuple[Task, Ending]]:
         """Return the endings of some calls, with the job's findings and its new output."""
-        # In a map, any call may have printed. One that has failed may run again, and would lose the output.
+        # Output outside of the records goes to one call. One that has failed may run again, and lose it.
         printer = min(finished, key=lambda call: call.record.status != ending.VALUE, default=None)
         silent = CallLog(findings=self.parts.findings)
         doubts: list[str] = []
+        made_facts: dict[object, dict[str, str]] = {}
         ends = []
         # The first call takes the findings, and only one that has returned or raised reports its files.
         for call in sorted(finished, key=lambda call: call.record.status in _WITHOUT_REPORT):
-            shared_log = self.parts.take_log() if call is printer else silent
-            call.record.log = self.parts.own_log(call.position) or shared_log
-            end = call_record.ending_of(call.record, call.facts)
+            own = self.parts.own_log(call.position, call.logged) or silent
+            call.record.log = self.parts.with_unshown(own) if call is printer else own
+            if call.logged is not None and call.logged.traceback and call.record.status == ending.EXCEPTION:
+                call.record.traceback = call.logged.traceback.decode(errors="replace")
+            end = call_record.ending_of(call.record, call.own_facts(made_facts))
+            end.duration = None if call.logged is None else call.logged.elapsed / 1e6
             end.started, end.doubts = started, doubts
             ends.append((call.task, end))
         return ends

@@ -2,6 +2,9 @@
 
 Several attempts at a job may deliver the same call, and its result repeats the last attempt's. The first
 that arrives counts. Whatever is missing or damaged here is missed at the job's end, and computed again.
+
+A worker sends each call's times, traceback and output in its own record. Those of PyMW 1.8.0 and earlier do
+not, so their calls get shares of the job's log.
 """
 
 from __future__ import annotations
@@ -12,14 +15,15 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import parts
+from pymw_worker.formats import call_logs, parts
+from pymw_worker.formats.call_logs import LoggedCall
 
 from pymw.boinc.protocol.abilities import StoredPiece
 from pymw.interfaces.packing.call_outputs import CallOutputs
 from pymw.results.call_record import CallLog
 from pymw.tasks import log_facts
 from pymw.tasks.ending import Ending
-from pymw.tasks.findings import Findings
+from pymw.tasks.findings import Findings, separate
 
 _STREAMS = ("stdout", "stderr")
 _MOST_BYTES = 1 << 30  # of one job's pieces, as of a result: a server could send them without end
@@ -29,10 +33,11 @@ log = logging.getLogger("pymw")
 
 
 class DeliveredCall(NamedTuple):
-    """A call's record, and its share of its part's facts."""
+    """A call's outcome, its share of its part's facts, and what the part's log says about it."""
 
     record: parts.Record
     facts: dict[str, str]
+    logged: LoggedCall | None
 
 
 class Parts:
@@ -43,7 +48,7 @@ class Parts:
         calls: The position after the last call that has arrived.
         nbytes: Of all pieces.
         findings: Of all the job's logs.
-        outputs: Of each call; None if the calls share their output, as those of a map do.
+        outputs: Those of submits on an older worker; None for the calls of a map.
     """
 
     def __init__(self, outputs: CallOutputs | None = None) -> None:
@@ -83,16 +88,17 @@ class Parts:
         facts = log_facts.joined(part.log.facts, known)
         self._add_log(CallLog.of_file(part.log), is_final=False)
         shared = share_of_facts(facts, len(part.records) or 1)
+        logged = logged_calls(part.log.calls)
         for position, record in enumerate(part.records, part.first):
             if position >= self.calls:
-                self._untaken[position] = DeliveredCall(record, shared)
+                self._untaken[position] = DeliveredCall(record, shared, logged.get(position))
                 self.calls = position + 1
 
     def take(self, positions: Iterable[int]) -> dict[int, DeliveredCall]:
         """Remove and return those of these calls that have arrived. A program may ask for others later."""
         with self._lock:
             arrived = sorted(self._untaken.keys() & positions) if self._untaken else []
-            complete = [position for position in arrived if not self.lacks_output(position)]
+            complete = [each for each in arrived if not self.lacks_output(each, self._untaken[each].logged)]
             return {position: self._untaken.pop(position) for position in complete}
 
     def add_final_log(self, end: Ending) -> None:
@@ -100,20 +106,31 @@ class Parts:
         with self._lock:
             self._add_log(CallLog(end.facts, end.stdout, end.stderr, end.findings), is_final=True)
 
-    def lacks_output(self, position: int) -> bool:
-        """Return whether a call needs its own output, and that has not arrived."""
-        return self.outputs is not None and self.outputs.of(position) is None
+    def lacks_output(self, position: int, logged: LoggedCall | None) -> bool:
+        """Return whether a call is a submit, and its whole output has not arrived."""
+        if self.outputs is None:
+            return False
+        if logged is None:
+            return self.outputs.of(position) is None
+        return any(cut for _, cut in (logged.stdout, logged.stderr))
 
-    def own_log(self, position: int) -> CallLog | None:
+    def own_log(self, position: int, logged: LoggedCall | None) -> CallLog | None:
         """Return a log with only this call's output; None if that is unknown."""
+        if logged is not None:
+            stdout = logged.stdout[0].decode(errors="replace")
+            stderr, printed_findings = separate(logged.stderr[0].decode(errors="replace"))
+            if printed_findings is not None:  # the task could not write its file of findings
+                with self._lock:
+                    self.findings.add(printed_findings.lines)
+            return CallLog({}, stdout, stderr, self.findings)
         printed = self.outputs.of(position) if self.outputs else None
         return CallLog({}, *printed, self.findings) if printed else None
 
-    def take_log(self) -> CallLog:
-        """Return a log with all output that no call has got yet."""
+    def with_unshown(self, own: CallLog) -> CallLog:
+        """Return a call's log with the output that is in no record, and that no call has got yet."""
         with self._lock:
             unshown, self._unshown = self._unshown, dict.fromkeys(_STREAMS, "")
-        return CallLog({}, unshown["stdout"], unshown["stderr"], self.findings)
+        return own._replace(stdout=own.stdout + unshown["stdout"], stderr=own.stderr + unshown["stderr"])
 
     def _add_log(self, logged: CallLog, is_final: bool) -> None:
         """Add findings and output, without what earlier logs of the same series have had."""
@@ -158,6 +175,15 @@ class _Printed:
             cut = max(0, start - offset)
             known += max(0, size - cut)
         return text.encode(errors="replace")[known:].decode(errors="replace")
+
+
+def logged_calls(packed: bytes) -> dict[int, LoggedCall]:
+    """Return the records in a log by their positions; none if they are damaged."""
+    try:
+        return dict(call_logs.read(packed))
+    except FormatError as error:
+        log.info("a computer has sent a damaged log: %s", error)
+        return {}
 
 
 def share_of_facts(facts: dict[str, str], calls: int) -> dict[str, str]:

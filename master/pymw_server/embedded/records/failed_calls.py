@@ -12,11 +12,10 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from pymw.boinc.protocol.abilities import FailedCalls
-from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw_worker import names
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import log, parts
-from pymw_worker.wrappers.calls import MAX_TRACEBACKS
+from pymw_worker.wrappers.calls import MAX_TRACEBACKS, MAX_TRACED
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import job_queries
@@ -53,11 +52,13 @@ def _in_result(db: sqlite3.Connection, layout: Layout, workunit: sqlite3.Row) ->
         return FailedCalls(frozenset(), is_complete=True)
     if workunit["raised"]:  # of several calls, only the program can find the faulty one
         return FailedCalls(frozenset([0] if is_single else []), is_complete=is_single)
-    numbers = _TRACEBACK.findall(_traceback(db, layout, workunit["name"]))
+    tracebacks = _traceback(db, layout, workunit["name"])
+    numbers = _TRACEBACK.findall(tracebacks)
     if is_single:  # a task that makes a chunk of a map
         return FailedCalls(frozenset([0] if numbers else []), is_complete=len(numbers) <= 1)
     positions = frozenset(int(number) - 1 for number in numbers)
-    return FailedCalls(positions, is_complete=len(numbers) < MAX_TRACEBACKS)
+    is_full = len(numbers) == MAX_TRACEBACKS or len(tracebacks.encode()) >= MAX_TRACED
+    return FailedCalls(positions, is_complete=not is_full)
 
 
 def _traceback(db: sqlite3.Connection, layout: Layout, job: str) -> str:
@@ -65,7 +66,7 @@ def _traceback(db: sqlite3.Connection, layout: Layout, job: str) -> str:
     for finished in job_queries.finished(db, layout, [job]):
         outcome = finished.outcome
         if isinstance(outcome, job_queries.Success) and names.LOG in outcome.files:
-            return str(log.read(str(outcome.files[names.LOG]), LOG_NBYTES).traceback)
+            return str(log.read(str(outcome.files[names.LOG]), log.LARGEST).traceback)
     raise FileNotFoundError(f"the job {job} has no log")
 
 

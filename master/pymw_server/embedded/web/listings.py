@@ -16,6 +16,7 @@ from pymw.boinc.protocol.exit_statuses import Fault
 from pymw.boinc.protocol.statuses import State
 from pymw_worker import names
 from pymw_worker.errors import FormatError
+from pymw_worker.formats import call_logs
 from pymw_worker.formats import log as log_file
 
 from pymw_server.embedded.layout import Layout
@@ -232,13 +233,14 @@ def task_log(layout: Layout, job: str, result: sqlite3.Row) -> TaskLog | None:
         if path.stat().st_size > _FILE_BYTES:
             return TaskLog(problem=f"The log is too large to be shown here: {path.stat().st_size} bytes.")
         content = log_file.read(path.read_bytes(), _MEMBER_BYTES)
+        calls = call_logs.read(content.calls).values()
     except FileNotFoundError:
         return None
     except (OSError, FormatError) as error:
         return TaskLog(problem=f"The log cannot be read: {display.line(str(error), 200)}.")
-    return TaskLog(
-        _text(content.stdout), _text(content.stderr), display.block(content.traceback, _LOG_CHARACTERS)
-    )
+    stdout = b"".join(call.stdout[0] for call in calls) + content.stdout
+    stderr = b"".join(call.stderr[0] for call in calls) + content.stderr
+    return TaskLog(_text(stdout), _text(stderr), display.block(content.traceback, _LOG_CHARACTERS))
 
 
 def _text(data: bytes) -> str:

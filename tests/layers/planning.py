@@ -24,10 +24,11 @@ def plan(
     optional: Sequence[str] = (),
     packages: Sequence[str] = (),
     file: Path | None = None,
+    command: str = "pymw_setup --upgrade",
 ) -> Plan:
     """Return the plan of a new program."""
     request = Request(HERE, frozenset(imports), frozenset(optional), tuple(packages), file and str(file))
-    return Planner(HERE, lambda: "pymw_setup --upgrade", WarnOnce()).plan(request, targets)
+    return Planner(HERE, lambda: command, WarnOnce()).plan(request, targets)
 
 
 def files_for(made: Plan, target: Target) -> dict[str, bytes]:

@@ -373,6 +373,20 @@ def test_a_module_that_was_copied_into_site_packages_travels_if_it_is_named(site
 # Complete, or not sent.
 
 
+def test_a_package_without_a_wheel_for_32_bit_linux_leads_to_debians(index, site, caplog):
+    install(site, index.add("fitter", "2.0", tag=FOR_LINUX))
+    narrow = replace(LINUX, platform="i686-pc-linux-gnu", packages={"earlier": "1.0"})
+    of_project = f"pymw-package --platform {narrow.platform} --platform {WINDOWS.platform} --output apps"
+    with pytest.raises(IncompleteError) as refusal:
+        plan(narrow, command=of_project)
+    packages = "--package earlier fitter`"
+    assert f"{narrow.platform} --output apps --python-version {HERE} {packages}" in str(refusal.value)
+    plan(narrow, LINUX, MAC)
+    assert [f"--allow-different-versions {packages}" in each for each in caplog.messages] == [True, False]
+    plan(replace(narrow, packages={"fitter": "1.0"}))
+    assert "1.0" in caplog.messages[-1]
+
+
 def test_a_dropped_connection_and_a_full_disk_postpone(index, site, server, monkeypatch):
     install(site, index.add("fitter"))
     monkeypatch.setenv("PIP_INDEX_URL", f"{server.url}/index")

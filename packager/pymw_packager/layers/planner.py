@@ -219,8 +219,11 @@ class Planner:
         from pymw_packager.layers import recipes
         from pymw_packager.layers.releases import Releases
 
+        remedy = without_layers.Remedy(self._remedy, minor, targets)
         with closing(Releases()) as releases:
-            writer = recipes.RecipeWriter(request, wanted, releases, self._progress, self._is_rehearsal)
+            writer = recipes.RecipeWriter(
+                request, wanted, releases, self._progress, self._is_rehearsal, remedy
+            )
             for target in targets:
                 fits = _has_python(target, request) and _is_stated_python(wanted, target.minor)
                 with draft.attempt(target.platform):

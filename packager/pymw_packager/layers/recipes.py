@@ -29,6 +29,7 @@ from pymw_packager.layers.sources import Destination
 from pymw_packager.layers.targets import Target
 from pymw_packager.layers.task_python import TaskPython
 from pymw_packager.layers.wanted import Request, Wanted
+from pymw_packager.layers.without_layers import Remedy
 from pymw_packager.progress import Progress
 
 if TYPE_CHECKING:
@@ -125,8 +126,15 @@ class RecipeWriter:
     """Writes the recipes of one task. Its methods raise PackagerError."""
 
     def __init__(
-        self, request: Request, wanted: Wanted, releases: Releases, progress: Progress, is_rehearsal: bool
+        self,
+        request: Request,
+        wanted: Wanted,
+        releases: Releases,
+        progress: Progress,
+        is_rehearsal: bool,
+        remedy: Remedy,
     ) -> None:
+        self._remedy = remedy
         self._request = request
         self._wanted = wanted
         self._releases = releases
@@ -139,7 +147,7 @@ class RecipeWriter:
         with error_context(store.folder(), "read"):
             recipe = self._chosen(target, minor)
             recipe.uses_volunteers_python = not (target.python or recipe.brings_python or self._is_rehearsal)
-            self._require_complete(recipe.choice)
+            self._require_complete(recipe.choice, target)
             recipe.warnings += self._differences(recipe)
             recipe.required = needs.certain(self._wanted)
             if libraries := self._libraries(recipe, target):
@@ -218,11 +226,14 @@ class RecipeWriter:
             return usual
         return () if _uses_system(target) else target.libraries
 
-    def _require_complete(self, choice: Choice) -> None:
+    def _require_complete(self, choice: Choice, target: Target) -> None:
         if choice.withheld:
             raise IncompleteError(f"the task needs {self._withheld(choice)}")
         if choice.lacking:
-            raise NoWheelError("; ".join(choice.lacking.values()))
+            advice = (
+                "" if self._is_rehearsal else self._remedy.from_debian(self._wanted, target, choice.lacking)
+            )
+            raise NoWheelError("; ".join(choice.lacking.values()) + advice)
 
     def _withheld(self, choice: Choice) -> str:
         """Return the names of withheld packages with the reasons, and the option that sends them."""

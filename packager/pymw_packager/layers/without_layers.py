@@ -1,8 +1,11 @@
 """Tells the user what tasks lack on a platform that gets no layers, and how to build it in."""
 
+import re
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
+
+import pymw_platforms
 
 from pymw_packager.downloads import without_passwords
 from pymw_packager.layers.targets import Target
@@ -44,6 +47,25 @@ class Remedy:
             words += ["--package", *sorted(requests.values())]
         return without_passwords(
             f"{self._obstacle()}. To build them in: {self.command()} {shlex.join(words)}"
+        )
+
+    def from_debian(self, wanted: Wanted, target: Target, lacking: Collection[str]) -> str:
+        """Return what `sentence` does, for packages that have no wheels for a 32-bit Linux."""
+        platform = pymw_platforms.load(target.platform)
+        installed = wanted.installed
+        are_releases = all(name in installed and not installed[name].address for name in lacking)
+        if not (platform.debian_architecture and platform.bits == 32 and are_releases):
+            return ""
+        # Other programs need the present packages. Pure ones can travel, and Debian may name them otherwise.
+        present = [name for name in target.packages if name not in installed or not installed[name].is_pure]
+        command, count = re.subn(r"( --platform \S+)+", f" --platform {platform.name}", self.command())
+        words = ["--python-version", self.minor]
+        if not count:  # it builds the other platforms too, from newer wheels
+            words.append("--allow-different-versions")
+        words += ["--package", *sorted({*lacking, *present})]  # with a version, Debian's would not do
+        return (
+            f". To use Debian's {' and '.join(sorted(lacking))} there, which may be older, run "
+            f"`{command} {shlex.join(words)}` on the project's server, and then start this program again"
         )
 
     def _obstacle(self) -> str:

@@ -6,6 +6,7 @@ The secret task key stays on this computer: the project receives only signed fil
 from __future__ import annotations
 
 import logging
+import math
 import re
 import threading
 import time
@@ -295,6 +296,8 @@ class RemoteBackend(DescribedBackend):
             0.0 if self._jobs.unreported() else max(0.0, min(seconds, self._next_query - time.monotonic()))
         )
         arrived = self._news.wait(pause)
+        if arrived is None and self._news.is_offered:  # a power failure of the server may have lost jobs
+            self._last_sweep = -math.inf
         if arrived is None and self._closing.wait(pause):
             return []
         if time.monotonic() >= self._next_query:

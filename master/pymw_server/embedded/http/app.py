@@ -135,6 +135,7 @@ class Application:
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: object) -> AsyncIterator[None]:
         await self.note(key_delivery.NOTICE, "")  # the owner may have put the right key back
+        await self._forget_lost_inputs()
         loops = (
             regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
             regularly("cannot add new app versions", self._versions_pause, self._add_versions),
@@ -238,6 +239,14 @@ class Application:
     async def _remove_unused_inputs(self) -> None:
         if self._clock.is_trusted:
             await self._remote.drop_inputs()
+
+    async def _forget_lost_inputs(self) -> None:
+        try:
+            if lost := await self._pages.read(partial(damaged_inputs.find_lost, layout=self._layout)):
+                log.warning("input files are lost (%d): programs will send those that they need", len(lost))
+                await self._writer.run(partial(damaged_inputs.forget_lost, layout=self._layout, lost=lost))
+        except (ProjectError, sqlite3.Error, OSError) as error:  # clients then find them
+            log.error("cannot look for lost input files: %s", error)
 
     async def _check_inputs(self) -> None:
         """Have the files replaced that clients could not download, if they are damaged here."""

@@ -17,6 +17,7 @@ SPLIT = "pymw_split"
 
 # Files by which supervisor and task communicate.
 TASK_FOLDER = "pymw_task"
+SECRET_TASK_FOLDER = ".tsk"  # its extension, if it has a name that no server can guess
 OUTCOME = "pymw_outcome"
 PACKED = "pymw_packed"
 TRACEBACK = "pymw_traceback"
@@ -88,6 +89,9 @@ PROCESSORS_VARIABLE = "PYTHON_CPU_COUNT"
 
 # ... and, only if it has the option shared_disk, the public key that has signed it; "" without a client.
 UNCONFINED_VARIABLE = "PYMW_UNCONFINED"
+
+# Environment variable of a resident worker: a run saves its values, so its tasks must sync their files.
+RUN_VARIABLE = "PYMW_HAS_RUN"
 
 # Environment variable of the client and the worker: a join script's permission (supervisor/shared_disk.py).
 PERMISSION_VARIABLE = "PYMW_SHARED_DISK"

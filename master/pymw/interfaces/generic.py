@@ -501,7 +501,11 @@ class GenericInterface(Interface):
         slot = folder / f"slot{number}"
         slot.mkdir(exist_ok=True)
         resident = ResidentWorker(
-            self._python, folder / "worker.zip", slot, lambda answer: self._answered(number, resident, answer)
+            self._python,
+            folder / "worker.zip",
+            slot,
+            lambda answer: self._answered(number, resident, answer),
+            self.has_run,
         )
         with self._lock:
             self._residents[number] = resident

@@ -12,7 +12,7 @@ from pathlib import Path
 from pymw_worker import names
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process, workspace
-from pymw_worker.task_api import progress_file, reports, task_files
+from pymw_worker.task_api import progress_file, reports
 
 from pymw.boinc.protocol import task_messages
 from pymw.system import forks
@@ -49,7 +49,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env={**os.environ, task_files.RUN_VARIABLE: "1"} if has_run else None,
+                env={**os.environ, names.RUN_VARIABLE: "1"} if has_run else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

@@ -47,7 +47,7 @@ _OF_RUN = (names.PACKED, names.TRACEBACK, names.REPORTS, names.FILE_REPORT, name
 _OF_PROCESS = (names.SANDBOX, names.STOPPED, names.LACKS, names.FINDINGS)
 _MOST_OF_PROCESS = 1 << 20  # bytes of each
 # Names of the task's folder and checkpoint with a secret, so that the server can't put files there.
-_SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = ".tsk", ".sav", ".all"
+_SECRET_FOLDER, _SECRET_CHECKPOINT, _SECRET_SAVED = names.SECRET_TASK_FOLDER, ".sav", ".all"
 _SECRET = re.compile("[a-z2-7]{8}\\.(tsk|sav|all)\\Z")
 _SECRET_STEM = re.compile("[a-z2-7]{8}\\Z")
 # Named checkpoints, and the journal.

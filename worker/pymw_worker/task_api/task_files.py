@@ -9,9 +9,6 @@ import sys
 from pymw_worker import names
 from pymw_worker.system import durable
 
-SECRET_FOLDER = ".tsk"  # ends the name of a task's folder that no server must guess
-RUN_VARIABLE = "PYMW_HAS_RUN"  # a master sets it for its resident workers if a run saves their values
-
 _unwatched = []  # the folders whose files `sync_written` skips; empty until `watch` is called
 _syncers = []  # of the task's own folder
 
@@ -48,4 +45,4 @@ def sync_own_folder(slot):
 
 
 def _is_task_folder(name):
-    return name == names.TASK_FOLDER or name.endswith(SECRET_FOLDER)
+    return name == names.TASK_FOLDER or name.endswith(names.SECRET_TASK_FOLDER)

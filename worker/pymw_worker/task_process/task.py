@@ -83,7 +83,7 @@ def run(preloaded, card=None, after_job=None):
     sys.modules["__main__"] = types.ModuleType("__main__")  # without the worker's names
     if refusal:
         return _write_outcome(slot, _unloadable, refusal)
-    if os.environ.pop(task_files.RUN_VARIABLE, None):
+    if os.environ.pop(names.RUN_VARIABLE, None):
         task_files.watch()
     kept = None
     if names.KEEP_VARIABLE in os.environ:

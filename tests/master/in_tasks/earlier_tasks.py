@@ -88,6 +88,7 @@ LARGE = [
     ("BIG = list(range(100_000))", "BIG[5] = -1", "BIG[5]"),
     ("BIG = dict.fromkeys(range(50_000), 0)", "BIG[-1] = 0", "len(BIG)"),
     ("BIG = {'a': numpy.ones(300_000), 'b': list(range(9000))}", "BIG['a'][-1] = 2", "BIG['a'][-1]"),
+    ("BIG = dict.fromkeys(range(5000), 0)", "del BIG[7]", "len(BIG)"),
     ("BIG = numpy.ones(300_000)", "BIG[0] = 2", "BIG[0]"),
 ]
 SEEN = {}
@@ -159,6 +160,7 @@ def check_large(is_imported):
         function = function_for(*source)
         assert calls_of(function, range(3)) == ([function(0)] * 3, []), change
         values, messages = calls_of(function, range(8))
+        assert len(set(values)) == 1 or is_imported, (change, values)
         assert len(set(values)) == 1 or ".BIG, which an earlier task" in messages[0], (change, values)
         if not is_imported:  # a task of one call is always compared
             function = function_for(*source)

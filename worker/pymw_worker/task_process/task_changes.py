@@ -16,8 +16,9 @@ next call. Some changes stay instead, as the manual promises:
 
 A global or attribute that a call defines is a variable too, whose value in the program is ABSENT.
 
-Comparing large contents after each of many short calls would take most of the time. So the calls of one task
-may go unchecked, but the task ends with a comparison. If that finds a change, calls may have read it.
+Comparing large contents after each of many short calls takes most of the time. That is the price of a right
+value if the function may change them, and the change would be undone. Otherwise the calls of one task may go
+unchecked, but the task ends with a comparison. If that finds a change, calls may have read it.
 Contents whose changes stay may grow with each call. They are read again only as often as time allows.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
@@ -35,7 +36,7 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 4
+VERSION = 5
 
 _SMALL = 300  # elements of contents that are compared after every call
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
@@ -51,8 +52,8 @@ class Plan(object):
     """What the master has decided for one function. Stored bundles have these arguments, in this order.
 
     Args:
-        groups: For each group to watch: its number in the State, its variables to watch, and whether its
-            large arrays are compared.
+        groups: For each group to watch: its number in the State, its variables to watch, whether its
+            large arrays are compared, and whether the task's code only reads it.
         reloaded: The numbers of the groups that are loaded for each call, which is quicker than comparing.
         caches: The names of the variables and attributes that the task's code uses as caches.
         restores: Whether changes of the variables that are sent by value are undone.
@@ -90,6 +91,7 @@ class _WatchedGroup(object):
         is_due: Whether the contents are compared after the next call, however long that takes.
         unchecked_calls: How many calls have ended since they were last compared.
         last_size: The size of the contents when they were last noted.
+        is_only_read: See Plan.
     """
 
     def __init__(self, group, variables, is_imported, reads_large_arrays):
@@ -104,6 +106,7 @@ class _WatchedGroup(object):
         self.is_due = True
         self.unchecked_calls = 0
         self.last_size = 0
+        self.is_only_read = False
 
     def note(self, state, own_modules, has_time, is_rough):
         """Note the values, and their contents unless these are known, or keep changing and take too long."""
@@ -153,10 +156,11 @@ class TaskChanges(object):
         self._began = time.time()
         self._seconds = 0.0
 
-    def _watched_group(self, number, variables, reads_large_arrays):
+    def _watched_group(self, number, variables, reads_large_arrays, is_only_read=False):
         is_imported = any([variable[0] in self._state.imported_names for variable in variables])
         watched = _WatchedGroup(self._state.groups[number], variables, is_imported, reads_large_arrays)
         if not is_imported:
+            watched.is_only_read = is_only_read
             return watched
         known = _in_modules.get(variables[0])
         if known is not None and known.variables == variables:
@@ -354,7 +358,10 @@ class TaskChanges(object):
 
     def _may_postpone(self, watched):
         """Return whether large contents wait for a later comparison, because these have taken their time."""
-        if watched.contents.size <= _SMALL or watched.is_due or (self._may_change(watched) and not _series):
+        if watched.contents.size <= _SMALL or watched.is_due:
+            return False
+        may_need_undoing = self._restores and not (watched.is_imported or watched.is_only_read)
+        if self._may_change(watched) and (may_need_undoing or not _series):
             return False
         return not self._has_time()
 

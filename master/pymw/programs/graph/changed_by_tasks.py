@@ -16,17 +16,17 @@ from __future__ import annotations
 import ast
 import builtins
 import sys
-from collections import Counter
+from collections import Counter, defaultdict, deque
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
-from types import FunctionType
+from types import FunctionType, MappingProxyType
 from typing import NamedTuple
 
 from pymw_worker.task_process import pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
-from pymw.programs.graph import call_parts
+from pymw.programs.graph import call_parts, read_only
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.groups import Group
@@ -57,12 +57,18 @@ _CHANGING_CALLS = (
     "setdefault",
     "update",
 )
+# The methods that change a built-in container, which a lambda or a comprehension calls for their effect.
+_CHANGING_METHODS = {
+    name
+    for kind in (dict, list, set, deque)
+    for name in set(dir(kind)) - {*dir(MappingProxyType), *dir(tuple), *dir(frozenset)}
+}
 
 
 class _ChosenGroups(NamedTuple):
     """The arguments `groups`, `reloaded` and `reported` of task_changes.Plan, which describes them."""
 
-    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool]]
+    watched: list[tuple[int, tuple[tuple[object, ...], ...], bool, bool]]
     reloaded: list[int]
     reported: list[tuple[object, ...]]
 
@@ -71,7 +77,7 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
     """Return a program_state.State that watches what its calls can change."""
     restores = not workers.keeps_changes
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
-    may_change = _may_change_objects(snapshot)
+    may_change = _may_change_objects(snapshot) or any(map(_changes_when_read, groups))
     chosen = _choose_groups(groups, snapshot, workers, may_change, assigned_first)
     owners = _owners_to_watch(snapshot, workers)
     may_change_process = may_change and bool(snapshot.code.names & _OF_PROCESS)
@@ -115,7 +121,8 @@ def _choose_groups(
             reads_large_arrays = False
         else:
             reads_large_arrays = _needs_arrays_compared(group, workers, may_change)
-        chosen.watched.append((number, tuple(map(tuple, variables)), reads_large_arrays))
+        is_only_read = is_restored and may_change and read_only.is_only_read(group, snapshot)
+        chosen.watched.append((number, tuple(map(tuple, variables)), reads_large_arrays, is_only_read))
         if is_reported:  # a task that sets a variable for itself does not read what another has left
             chosen.reported.extend(tuple(each) for each in variables if each.name not in assigned_first)
     return chosen
@@ -157,7 +164,13 @@ def _may_change_objects(snapshot: Snapshot) -> bool:
     code = snapshot.code
     if code.may_write or code.assigned or not code.names.isdisjoint(_DEFINING_NAMES):
         return True
-    return any(name.startswith(_CHANGING_CALLS) for name in code.names)
+    if any(names_of(function.code).deletes for function in snapshot.reached.codes):
+        return True
+    return any(name.startswith(_CHANGING_CALLS) or name in _CHANGING_METHODS for name in code.names)
+
+
+def _changes_when_read(group: Group) -> bool:
+    return defaultdict in map(type, group.objects.values())
 
 
 def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:

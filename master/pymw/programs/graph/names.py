@@ -42,6 +42,7 @@ class Names(NamedTuple):
         all: Its globals, its attributes, and its strings that could be passed to getattr.
         lookups: The ways in which it looks up names that it computes.
         may_write: Whether it may write to an array.
+        deletes: Whether it deletes an item or an attribute.
         tested: The globals and attributes that it may use as caches.
         assigned_first: The globals and their attributes that it always assigns before it reads them.
     """
@@ -55,6 +56,7 @@ class Names(NamedTuple):
     all: frozenset[str]
     lookups: frozenset[Lookup]
     may_write: bool
+    deletes: bool
     tested: frozenset[str]
     assigned_first: frozenset[str]
 
@@ -101,6 +103,7 @@ def _names_without_inner_code(code: CodeType) -> Names:
         all=possible_globals.union(code.co_names, filter(str.isidentifier, strings)),
         lookups=instructions.lookups_in(words),
         may_write=instructions.may_write(words, code),
+        deletes=bool(arguments_of("DELETE_SUBSCR", "DELETE_ATTR")),
         tested=instructions.tested_names(words, code),
         assigned_first=instructions.assigned_first(steps),
     )

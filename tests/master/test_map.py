@@ -363,3 +363,11 @@ def test_only_the_failed_calls_of_a_chunk_are_repeated(tmp_path):
 
     assert start(retries=1) == (["0", "1", "KeyError(2)"], [1, 2, 2])
     assert start() == start() == (["0", "1", "2"], [1, 2, 3])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_each_failure_of_a_large_chunk_has_its_traceback(interface):
+    with pymw.Master(interface, max_workers=1) as master:
+        errors = list(master.map(lambda key: {}[key], range(120), chunksize=120, errors="return"))
+    assert [f"KeyError: {key}" in str(error.__cause__) for key, error in enumerate(errors)] == [True] * 120

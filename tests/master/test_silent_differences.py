@@ -307,3 +307,52 @@ assert random.getstate() == state
 from httpx._main import main
 """
     subprocess.run([sys.executable, "-c", program], check=True, timeout=120)
+
+
+RULES = """
+import functools
+class Rules:
+    @staticmethod
+    def double(x, factor=2): return factor * x
+    @staticmethod
+    @functools.cache
+    def cached(x): return x
+    @classmethod
+    def bound(cls, x): return x
+    def plain(x): return x
+    class Inner:
+        @staticmethod
+        def half(x): return x / 2
+    @property
+    def one(self): return 1
+    @property
+    def two(self): return 2
+def named():
+    return [Rules.double, Rules.cached, Rules.bound, Rules.plain, Rules.Inner.half]
+TABLE = named()
+def find(rule):
+    return named().index(rule), TABLE.index(rule), rule(4)
+def has(rule):
+    return rule in named()
+"""
+WITH_RULES = """
+import sys, pymw, rules
+with pymw.Master(sys.argv[1], max_workers=1) as master:
+    for factor in (2, 3):
+        rules.Rules.double.__defaults__ = (factor,)
+        for rule in rules.named():
+            assert master.submit(rules.find, rule).result() == rules.find(rule)
+    print("without names", file=sys.stderr)
+    for member in (rules.Rules.one, rules.Rules.two):
+        master.submit(rules.has, member.fget).result()
+"""
+
+
+@pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("place", ["module", "script"])
+def test_what_pickle_finds_by_name_keeps_its_identity_and_the_rest_warns_once(tmp_path, interface, place):
+    files = {"rules.py": RULES, "main.py": WITH_RULES}
+    if place == "script":
+        files = {"main.py": RULES + WITH_RULES.replace(", rules\n", ", __main__ as rules\n")}
+    said = run(tmp_path, files, interface).stderr
+    assert [part.count("define it with def") for part in said.split("without names")] == [0, 1], said

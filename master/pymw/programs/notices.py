@@ -125,10 +125,10 @@ class Workers:
         names = self._environment.changed_names(environment)
         return names if self.gets_environment else []
 
-    def warn(self, message: str) -> None:
-        """Warn that their tasks may differ from the program, unless this was said before."""
+    def warn(self, message: str, topic: str | None = None) -> None:
+        """Warn that their tasks may differ from the program, once for each message or `topic`."""
         if not self.is_program:
-            self._warnings.warn(message, show=doubts.warn)
+            self._warnings.warn(message, topic, show=doubts.warn)
 
     def warn_of_volunteers(self, message: str) -> None:
         """Log what may fail for volunteers. A warning could be an error, and stop a program that works."""

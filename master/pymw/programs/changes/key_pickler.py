@@ -33,6 +33,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from pymw.programs.changes import code_keys
 from pymw.programs.graph.definition_pickler import DefinitionPickler
+from pymw.programs.graph.definitions import imported_static_method
 from pymw.programs.graph.snapshot import Snapshot
 from pymw.programs.own_modules import imported
 from pymw.programs.own_modules.by_value import is_by_value
@@ -278,6 +279,10 @@ class ProgramKeyPickler(KeyPickler, DefinitionPickler):
 
     def describe_code(self, code: CodeType) -> list[Any]:
         return code_keys.by_instructions(code)
+
+    def copies_definition(self, definition: Any) -> bool:
+        # The keys in runs up to 1.8.0 have static methods as copies.
+        return super().copies_definition(definition) or imported_static_method(definition) is not None
 
     def attributes_to_send(self, function: FunctionType) -> dict[str, Any]:
         attributes = super().attributes_to_send(function)

@@ -22,6 +22,8 @@ _IDENTIFYING_GLOBALS = ("__package__", "__name__", "__path__", "__file__")
 class DefinitionPickler(GraphPickler):
     """Writes definitions themselves. A worker loads them before it has any of the program's state."""
 
+    has_complete_classes = False
+
     def __init__(self, file: Any, definitions: Definitions, as_text: bool) -> None:
         super().__init__(file, as_text)
         self._definitions = definitions

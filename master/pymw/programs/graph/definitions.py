@@ -11,12 +11,13 @@ So a worker has one of each *definition*: a function or class of the program tha
 
 from __future__ import annotations
 
+import inspect
 import logging
 import pickle
 import sys
 from enum import Enum
-from types import FunctionType, ModuleType
-from typing import Any
+from types import FunctionType, MethodType, ModuleType
+from typing import Any, cast
 
 from pymw.programs.changes import immutable
 from pymw.programs.own_modules import imported
@@ -67,6 +68,32 @@ def _can_worker_make(function: Any, module_name: str) -> bool:
         return False  # the main program has wrapped a module's function before `import pymw`
     record = imported.of(module_name)
     return record is not None and record.makes(function)
+
+
+def imported_static_method(definition: Any) -> Any:
+    """Return the staticmethod around a definition of an imported module; None for other definitions."""
+    if "." not in definition.__qualname__ or is_by_value(definition.__module__):
+        return None
+    member: Any = sys.modules[definition.__module__]
+    for name in definition.__qualname__.split("."):
+        member = inspect.getattr_static(member, name, None)
+    return member if type(member) is staticmethod else None
+
+
+def is_class_method(method: MethodType) -> bool:
+    """Return whether a worker finds a method such as `Cell.from_text` by its name in its class."""
+    cls, function = method.__self__, method.__func__
+    if type(function) is not FunctionType or not issubclass(type(cls), type) or not is_definition(cls):
+        return False
+    name = function.__name__
+    owner = next((base for base in cast(type, cls).__mro__ if name in vars(base)), object)
+    member = vars(owner).get(name)
+    if type(member) is not classmethod or member.__func__ is not function or not is_definition(owner):
+        return False
+    if is_by_value(owner.__module__):
+        return True
+    record = imported.of(owner.__module__)
+    return record is not None and record.had(owner, name, member)
 
 
 def is_pickled_by_name(obj: Any) -> bool:

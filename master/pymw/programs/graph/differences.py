@@ -84,7 +84,8 @@ class Differences:
             if type(function) is FunctionType and not is_definition(function):
                 self._workers.warn(
                     f"an argument is the function {function.__qualname__}, which has no name of its own. The "
-                    "task gets a copy, for which `is` and `==` are false: define it with def"
+                    "task gets a copy, for which `is` and `==` are false: define it with def",
+                    topic="functions without names",
                 )
 
     def warn_of_copied_argument(self, variable: Variable) -> None:

@@ -16,13 +16,18 @@ import io
 import os
 import pickle
 from collections.abc import Mapping
-from types import CellType, FunctionType, ModuleType
+from types import CellType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
 
 from pymw_worker.task_process import program_state
 
-from pymw.programs.graph.definitions import is_definition, is_pickled_by_name, module_of_globals
+from pymw.programs.graph.definitions import (
+    is_class_method,
+    is_definition,
+    is_pickled_by_name,
+    module_of_globals,
+)
 from pymw.programs.graph.dependencies import Dependencies, FunctionCode
 from pymw.programs.own_modules.by_value import is_by_value, is_handmade
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own
@@ -48,10 +53,12 @@ class GraphPickler(pickling.WorkerPickler):
     Attributes:
         definitions: The definitions that it has referred to, by id.
         refuses_pymw: Whether it stops at an object of PyMW, instead of pickling all that a master has.
+        has_complete_classes: Whether the worker's classes have their methods when it loads the pickle.
     """
 
     memo: Any
     refuses_pymw = False
+    has_complete_classes = True
 
     def __init__(self, file: Any = None, as_text: bool = False, for_arguments: bool = False) -> None:
         """Prepare to write a variable, or the arguments of a call. `dumps` needs no file."""
@@ -121,6 +128,8 @@ class GraphPickler(pickling.WorkerPickler):
             return self.reduce_module_by_name(obj.__name__)
         if is_definition(obj) and not self.copies_definition(obj):
             return self._reduce_definition_by_name(obj)
+        if kind is MethodType and self.has_complete_classes and is_class_method(obj):
+            return getattr, (obj.__self__, obj.__name__)
         if kind is CACHED_FUNCTION and is_own(getattr(obj, "__module__", None)):
             return rebuilding.reduce_cached_function(obj)
         if kind is FunctionType and (module_name := module_of_globals(obj)) is not None:

@@ -22,7 +22,7 @@ from typing import Any
 from pymw_worker.task_process.program_state import is_immutable
 
 from pymw.programs.changes import definition_fields
-from pymw.programs.graph.definitions import is_definition, module_of_globals
+from pymw.programs.graph.definitions import imported_static_method, is_definition, module_of_globals
 from pymw.programs.graph.search import Attribute, Owner, Search
 from pymw.programs.graph.variables import Variable
 from pymw.programs.graph.visit_functions import postpone_string_annotations, visit_callable
@@ -55,6 +55,8 @@ def visit_definition(search: Search, definition: Any) -> None:
     owner = Owner(definition, module_name, (definition.__qualname__,))
     if isinstance(definition, type):
         _visit_class(search, owner)
+    elif wrapper := imported_static_method(definition):  # a worker finds that in the class's dictionary
+        visit_callable(search, owner._replace(obj=wrapper))
     else:
         visit_callable(search, owner)
 

@@ -63,14 +63,19 @@ class ImportSnapshot:
         for name, value in attributes.items():
             if _is_left_to_import(owner, name, value):
                 self._record_containers(value)
-            # Not isinstance: a proxy would load the object that it represents.
-            is_own_class = issubclass(type(value), type) and value.__module__ == module_name
-            is_function = type(value) is FunctionType
-            if is_own_class or is_code(value):
-                self._definitions[id(value)] = _Definition(value, value.__code__ if is_function else None)
-            if (is_own_class or is_function) and id(value) not in self._attribute_ids:
-                self._record_fields(value)
-                self._record(value, module_name)
+            self._record_definition(value, module_name)
+            if type(value) is staticmethod:  # its name leads to the function inside
+                self._record_definition(value.__func__, module_name)
+
+    def _record_definition(self, value: Any, module_name: str) -> None:
+        # Not isinstance: a proxy would load the object that it represents.
+        is_own_class = issubclass(type(value), type) and value.__module__ == module_name
+        is_function = type(value) is FunctionType
+        if is_own_class or is_code(value):
+            self._definitions[id(value)] = _Definition(value, value.__code__ if is_function else None)
+        if (is_own_class or is_function) and id(value) not in self._attribute_ids:
+            self._record_fields(value)
+            self._record(value, module_name)
 
     def _record_fields(self, definition: Any) -> None:
         self._fields[id(definition)] = definition_fields.of(definition)

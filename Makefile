@@ -13,6 +13,7 @@ side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 times = --durations=10 --times=build/$@-times.tsv
 
 .PHONY: help demo quick test test-all soak coverage fault-matrix reach machines figures check docs programs clean
+.PHONY: release-check equal-wheels beyond-ci
 .DEFAULT_GOAL := help
 
 help:
@@ -27,6 +28,7 @@ help:
 	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/contributors/reach.md'
 	@echo 'make machines  boot whole computers in QEMU, cut their power, and write docs/contributors/reach.md'
+	@echo 'make release-check  what a release needs beyond CI: make equal-wheels, make beyond-ci and make machines'
 	@echo 'make figures  run the benchmarks, and write docs/contributors/figures.md (ARGS=starts: only that table)'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
 	@echo 'make docs    build the web site with the API reference, in build/site'
@@ -74,6 +76,20 @@ reach:
 machines:
 	@scripts/setup machines
 	PYMW_MACHINES=1 $(run) pytest $(side_by_side) -n 2 $(times) -o testpaths=tests/machines --reach=docs/contributors/reach.md $(ARGS)
+
+release-check: equal-wheels machines beyond-ci
+
+equal-wheels:
+	@scripts/setup check
+	scripts/equal-wheels
+
+# The tests of a real server share its one project, so they run one after the other.
+beyond-ci:
+	@scripts/setup soak
+	$(run) pytest $(side_by_side) --beyond-ci -m "not boinc_server" --timeout=3600 $(times) $(ARGS)
+ifdef PYMW_BOINC_PROJECT
+	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
+endif
 
 figures:
 	@scripts/setup test-all

@@ -24,6 +24,7 @@ pytest_plugins = [
     "tests.support.gates",  # after selection, which this and the next two import
     "tests.support.order",
     "tests.support.census",
+    "tests.support.beyond_ci",
     "tests.support.file_times",
     "tests.support.warm_python",
     "tests.faults.plugin",

@@ -39,7 +39,7 @@ def never_run(config: pytest.Config, files: Iterable[Path]) -> list[str]:
     """Return a sentence for each test in these files of which some case is in no gate and not in the soak."""
     cases = defaultdict(list)
     for item in filter(is_promised, config.stash[_COLLECTED]):
-        cases[_definition_of(item)].append(item)
+        cases[definition_of(item)].append(item)
     faults = []
     for path in files:
         for test in _written_in(path.read_text(encoding="utf-8")):
@@ -52,7 +52,7 @@ def never_run(config: pytest.Config, files: Iterable[Path]) -> list[str]:
     return faults
 
 
-def _definition_of(item: pytest.Item) -> tuple[Path, str]:
+def definition_of(item: pytest.Item) -> tuple[Path, str]:
     """Return a test's file and qualified name in the source. Decorators may hide the function's own."""
     if item.cls is None:
         return item.path, item.originalname

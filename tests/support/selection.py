@@ -148,9 +148,14 @@ def is_promised(item: pytest.Item) -> bool:
     return all(getattr(item.cls, flag) for mark in item.iter_markers("needs") for flag in mark.args)
 
 
+def unmet_conditions(item: pytest.Item) -> list[str]:
+    """Return the reasons of a test's marks `only_if` that do not hold here."""
+    return [mark.kwargs.get("reason", "") for mark in item.iter_markers("only_if") if not mark.args[0]]
+
+
 def _applies(item: pytest.Item) -> bool:
-    meets_conditions = all(mark.args[0] for mark in item.iter_markers("only_if"))
-    return meets_conditions and is_promised(item) and not is_left_to_soak(item)
+    is_wanted = not is_left_to_soak(item) or item.config.getoption("beyond_ci", False)
+    return is_wanted and is_promised(item) and not unmet_conditions(item)
 
 
 def _without_skip(report):

@@ -218,7 +218,20 @@ def _parts_of_objects(a: StandIn, b: StandIn, close: Close | None) -> _Parts:
     else:
         yield _UNNAMED, None, a.given, b.given
     yield from _attributes(a.state, b.state)
-    yield _UNNAMED, None, a.parts, b.parts
+    keys = _keys(b)
+    if keys and keys == _keys(a):
+        for (key, own), (_, other) in zip(a.parts, b.parts, strict=True):
+            yield _ITEM, key, own, other
+    else:
+        yield _UNNAMED, None, a.parts, b.parts
+
+
+def _keys(instance: StandIn) -> list[str]:
+    """Return the keys of an instance that is a dictionary of named fields, such as scipy's results."""
+    are_named = all(
+        type(part) is tuple and len(part) == 2 and type(part[0]) is str for part in instance.parts
+    )
+    return [key for key, _ in instance.parts] if are_named else []
 
 
 def _step_to_column(index: Any, position: int) -> tuple[str, Any]:

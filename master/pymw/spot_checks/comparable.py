@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import copyreg
+from array import array as standard_array
 from collections.abc import Iterator
 from functools import cached_property
 from itertools import chain
@@ -12,7 +14,7 @@ from pymw_worker.pickling import values
 from pymw_worker.pickling.reducers import Forms
 
 from pymw.results.untrusted import stand_ins
-from pymw.results.untrusted.numpy_values import numpy
+from pymw.results.untrusted.numpy_values import numpy, split_state
 
 _ATOMS = frozenset([NoneType, bool, int, float, complex, str, bytes])
 _CONTAINERS = frozenset([list, tuple, dict])
@@ -93,12 +95,29 @@ class _Forms(Forms):
         usual = super()._reducer(kind)
         if numpy is not None and kind is numpy.ndarray:
             return lambda array: self._keep(array) if _is_plain_array(array) else usual(array)
+        if numpy is not None and issubclass(kind, numpy.ndarray) and kind not in copyreg.dispatch_table:
+            return usual or _of_array_subclass
+        if kind is standard_array:  # as bytes, its numbers could not differ by rounding
+            return lambda array: (list, (array.tolist(),))
         is_named_tuple = issubclass(kind, tuple) and type(getattr(kind, "_fields", None)) is tuple
         return _of_named_tuple if is_named_tuple else usual
 
     def _keep(self, array: Any) -> tuple[Any, ...]:
         self.arrays.append(array)
         return _kept_array, (len(self.arrays) - 1,)
+
+
+def _of_array_subclass(array: Any) -> Any:
+    """Reduce an array to its elements and its other state. Read as an array, it would lose its unit."""
+    reduced = array.__reduce_ex__(values.PROTOCOL)
+    match reduced:
+        case (_, _, ((_, _, _, _, _), _) | (_, _, _, _, _, _, *_) as state):
+            _, attributes = split_state(state)
+            elements = numpy.asarray(array)
+            if isinstance(array, numpy.ma.MaskedArray):
+                elements = numpy.ma.MaskedArray(elements, numpy.ma.getmask(array))
+            return _record, (type(array).__name__, {"data": elements, "attributes": attributes})
+    return reduced
 
 
 def _of_named_tuple(record: Any) -> tuple[Any, ...]:

@@ -41,9 +41,9 @@ class Inputs:
     def check_used(self, used: dict[str, list[str]]) -> None:
         """Raise UncheckedError if the call has seen a younger file, or has missed one of the program's."""
         self.check_sent()
-        found = (Path(path) for path in used[uses.FOUND] if not self._is_own(path))
+        files = (Path(path) for path in used[uses.FOUND] if not self._is_own(path))
         listed = (Path(path) for path in used[uses.LISTED] if not self._is_own(path))
-        if any(map(self._has_changed, found)) or any(map(self._has_new_entry, listed)):
+        if any(map(self._has_changed, files)) or any(map(self._has_new_entry, listed)):
             raise UncheckedError(reasons.CHANGED)
         if not self._sample.is_in_place:
             self._check_copy(used)

@@ -334,3 +334,24 @@ def test_another_order_gets_its_advice(run):
         with checked() as master: master.submit(names)
     """)
     assert "the same items in another order, as from os.listdir or glob: use sorted()" in output
+
+
+@pytest.mark.parametrize("ending", ["shutdown", *more("detach")])
+def test_closing_ends_the_running_repetition_of_a_long_call(run, ending):
+    output = run(f"""
+        import contextlib, psutil
+        from pymw.spot_checks import checker, verdicts
+        checker._LONG_CALL = 0
+        confirm = verdicts.Check.confirm
+        verdicts.Check.confirm = lambda *args, **kwargs: (os.mkdir("again"), confirm(*args, **kwargs))
+        def long(): return endless() if os.path.isdir("again") else wrong(7)
+        master = checked()
+        master.submit(long)
+        names = []
+        while "sleep" not in names:
+            time.sleep(0.1)
+            with contextlib.suppress(psutil.Error):
+                names = [each.name() for each in psutil.Process().children(True)]
+        master.{ending}()
+    """)
+    assert output.count("long() has an unconfirmed difference") == 1 and "too long" not in output

@@ -1,5 +1,6 @@
 """The differences that a spot check accepts, and the place that it names."""
 
+import array
 import copy
 import random
 import tracemalloc
@@ -16,6 +17,22 @@ from pymw.spot_checks.comparable import Comparable
 from pymw.spot_checks.verdicts import compare
 
 Fit = namedtuple("Fit", "score seconds")
+
+
+class Result(dict):
+    pass
+
+
+class Quantity(numpy.ndarray):
+    def __reduce__(self):
+        make, arguments, state = super().__reduce__()
+        return make, arguments, (state, vars(self))
+
+
+def quantity(elements, unit="m"):
+    made = elements.view(Quantity)
+    made.unit = unit
+    return made
 
 
 def difference(there, here, agreement):
@@ -123,6 +140,10 @@ def test_only_a_number_s_own_size_makes_it_agree(there, here, expected):
     assert verdict(there, here) == expected
 
 
+def test_the_unit_of_an_array_is_compared():
+    assert verdict(quantity(numpy.ones(2), "km"), quantity(numpy.ones(2))) == "differs"
+
+
 def test_an_explicit_floor_is_an_agreement():
     for make in (float, complex, numpy.array):
         assert verdict(make(1.6e-19), make(1.6e-18), pymw.Close(abs=1e-9)) == "agreed"
@@ -136,6 +157,8 @@ FORMS = [
     lambda a: a.reshape(3, 4).T,
     lambda a: a.astype(a.dtype.newbyteorder()),
     lambda a: a.astype(object),
+    lambda a: array.array(a.dtype.char, a),
+    quantity,
     lambda a: a[:6] + 1j * a[6:],
     lambda a: (a[:6] + 1j * a[6:]).tolist(),
     lambda a: numpy.ma.masked_invalid(numpy.append(a, a[:1] * numpy.nan)),
@@ -191,6 +214,7 @@ def test_pieces_find_the_element_that_a_plain_comparison_finds(monkeypatch):
     [
         dict,
         Fit,
+        Result,
         SimpleNamespace,
         lambda **fields: pandas.DataFrame([fields]),
         lambda **fields: numpy.rec.fromrecords([tuple(fields.values())], names=list(fields)),
@@ -205,11 +229,11 @@ def test_records_of_all_kinds_have_named_fields(record):
 
 @pytest.mark.parametrize("form", [numpy.asarray, numpy.ma.array, pandas.DataFrame, lambda a: Fit(a.T, 1)])
 def test_large_values_are_compared_without_copies(form):
-    array = numpy.ones((1_000_000, 2))
-    there, here = form(array + 1e-12), form(array)
+    ones = numpy.ones((1_000_000, 2))
+    there, here = form(ones + 1e-12), form(ones)
     tracemalloc.start()
     try:
         assert verdict(there, here) == "agreed"
-        assert tracemalloc.get_traced_memory()[1] < array.nbytes / 2
+        assert tracemalloc.get_traced_memory()[1] < ones.nbytes / 2
     finally:
         tracemalloc.stop()

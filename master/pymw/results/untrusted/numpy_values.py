@@ -87,10 +87,10 @@ class Arrays:
         if made.is_used:
             raise refusal(name_of(type(made.value)), "that is among its own parts", checked=True)
         if type(state) is tuple and len(state) in (2, 6, 7):
-            of_array, own = _split(state)
+            of_array, own = split_state(state)
             self.complete(made, of_array)
             fill = libraries.state(type(made.value)) or set_attributes
-            accounting.complete(fill, made.value, own, self._budget, lambda whole: _split(whole)[1])
+            accounting.complete(fill, made.value, own, self._budget, lambda whole: split_state(whole)[1])
             return
         _version, shape, dtype, by_columns, data = state
         order: Any = "F" if by_columns else "C"
@@ -354,7 +354,7 @@ class Arrays:
         return numpy.ma.MaskedArray(data, mask=mask, fill_value=fill_value)
 
 
-def _split(state: tuple[Any, ...]) -> tuple[Any, Any]:
+def split_state(state: tuple[Any, ...]) -> tuple[Any, Any]:
     """Return the five parts of numpy's state, and what a subclass has put before or after them."""
     if len(state) == 2:
         return state[0], state[1]

@@ -38,6 +38,10 @@ def without_apt(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
         yield Layout(project.folder)
 
 
+def test_the_client_has_the_socket_without_which_it_verifies_large_files_slowly(join_script: bytes) -> None:
+    assert b"--gui_rpc_unix_domain" in join_script and b"--no_gui_rpc" not in join_script
+
+
 @only_soaking("downloads and packs the client again")
 def test_a_server_without_apt_packs_the_same_client_from_a_mirror(
     lab: Lab, join_script: bytes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -23,7 +23,8 @@ RETRY_DELAYS = (
     # After ten failed requests it wants the project's front page, and would soon wait a day for that.
     *("--master_fetch_interval", "3"),
 )
-# Never add --no_gui_rpc: without a socket to wait on, the client starts tasks a minute late or never.
+# Never add --no_gui_rpc: without a socket to wait on, the client sleeps for a second after each 64 kB that it
+# verifies of a file above 10 MB, such as Python (BOINC's client/client_state.cpp, do_io_or_sleep).
 ARGUMENTS = (*client_process.OPTIONS, *RETRY_DELAYS)
 
 # These keep it from pausing. Its limits on disk space remain BOINC's own.

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import subprocess
 import threading
 from collections.abc import Callable
 from pathlib import Path
 
+from pymw_packager import process_environment
 from pymw_worker import names
 from pymw_worker.formats import line_words
 from pymw_worker.supervisor import process, workspace
@@ -49,7 +49,7 @@ class ResidentWorker:
                 stdout=subprocess.PIPE,
                 stderr=stderr,
                 cwd=folder,
-                env={**os.environ, names.RUN_VARIABLE: "1"} if has_run else None,
+                env={**process_environment.copy(), names.RUN_VARIABLE: "1"} if has_run else None,
                 start_new_session=True,
             )
         self._thread = threading.Thread(target=self._read, name=f"pymw {folder.name}", daemon=True)

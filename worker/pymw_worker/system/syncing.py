@@ -98,6 +98,12 @@ class Syncer(object):
         self._named.add((folder, status.st_ino))
 
 
+def sync_contents(path):
+    """Sync one file, but not its name. Raises EnvironmentError."""
+    status = _stat(path)
+    _sync(path, status, _own_descriptors().get(_identity(status)))
+
+
 def _statuses(files):
     """Return the status and the stamp of each plain file or folder, by its path."""
     statuses = {}

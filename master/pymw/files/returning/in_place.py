@@ -33,7 +33,7 @@ from weakref import ref
 
 from pymw_worker import outputs
 from pymw_worker.files import file_watch
-from pymw_worker.system.syncing import Syncer
+from pymw_worker.system import syncing
 
 from pymw import terminal
 from pymw.files import companions
@@ -52,8 +52,6 @@ Task = Future[Any]
 _PIECE = 1 << 20  # bytes
 _MAX_LISTINGS = 100  # of one report, which may be a stranger's
 _UNTRUSTED = ".untrusted"  # no tool runs a file with this suffix
-
-_syncer = Syncer()
 
 
 class _Action(Enum):
@@ -408,6 +406,6 @@ def _sha256(path: Path, size: int | None = None) -> str:
     return digest.hexdigest()
 
 
-def sync(*paths: Path) -> None:
-    """Wait until files are on the disk, with their names. Raises OSError."""
-    _syncer.sync_files([str(path.absolute()) for path in paths])
+def sync(path: Path) -> None:
+    """Wait until a file's contents are on the disk. Raises OSError."""
+    syncing.sync_contents(str(path))

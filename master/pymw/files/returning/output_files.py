@@ -19,6 +19,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from pymw_packager.temporary_folder import TemporaryFolder
+from pymw_worker.system.syncing import Syncer
 
 from pymw.errors import InterfaceError
 from pymw.files.file_names import OUTPUTS_FOLDER, RUN_DATABASE, path_of
@@ -52,6 +53,7 @@ class OutputFiles:
         with contextlib.suppress(FileNotFoundError):  # the program's current folder may have been removed
             self.folder = folder.absolute()
         self._number = number
+        self._syncer = Syncer()
         self._lock = threading.Lock()
         self._counted: WeakKeyDictionary[Task, int] = WeakKeyDictionary()
         self._counter: Iterator[int] | None = None
@@ -125,15 +127,19 @@ class OutputFiles:
                 for path in (place / "files").rglob("*")
                 if not path.is_dir()
             )
+            has_run = self._number is not None  # it survives a power failure, so its files must too
             if task.options.in_place:
                 arrived = {name: place / "files" / name for name in names}
-                self._sync_in_run(arrived)  # so that the program's folder never has an empty one
+                if has_run:  # so that the program's folder never has an empty one
+                    for path in arrived.values():
+                        sync(path)
                 new_folder = partial(self._folder_to_keep, task)
                 end = self.in_place.put(task, end, report, arrived, self._homes[task], new_folder)
             else:
                 folder = self._rename(place / "files", task) if names else self.folder
                 end.files = {name: folder / name for name in names}
-            self._sync_in_run(end.files)
+            if has_run and end.files:
+                self._syncer.sync_files([str(path) for path in end.files.values()])
         except OSError as error:
             message = f"the task's output files cannot be kept: {error.strerror or error}"
             return Ending(ending.LOST, message=message, is_local=True)
@@ -141,11 +147,6 @@ class OutputFiles:
             if place is not None:
                 shutil.rmtree(place, ignore_errors=True)
         return end
-
-    def _sync_in_run(self, paths: dict[str, Path] | None) -> None:
-        """Sync files if there is a run, which counts on them after a power failure. Raises OSError."""
-        if paths and self._number is not None:
-            sync(*paths.values())
 
     def _folder_to_keep(self, task: Task) -> Path:
         """Create a folder for files that must not be lost. Nothing ever removes it. Raises OSError."""

@@ -81,11 +81,7 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         tracking: Any = importlib.import_module("multiprocessing.resource_tracker")
         tracking._resource_tracker._fd = _descriptor(setup["tracker"])  # as multiprocessing.spawn does
     os.environ.pop(names.SLOT_VARIABLE, None)
-    # It stays open to the end, of which Python would warn if the program's filters show that.
-    crash = os.fdopen(_descriptor(setup["crash"]), "r+b", buffering=0, closefd=False)
-    crash.truncate(0)
-    _kept.append(crash)
-    faulthandler.enable(crash)
+    _trace_crashes(_descriptor(setup["crash"]))
     handle = _descriptor(setup["shared"])
     shared = SharedState(handle)
     os.close(handle)
@@ -106,6 +102,15 @@ def main(setup: dict[str, Any], initargs: tuple[Any, ...] = ()) -> None:
         runner.run(message)
         del message
     streams.pass_on()  # threads of tasks, and exit handlers, may still print
+
+
+def _trace_crashes(descriptor: int) -> None:
+    """Let Python write the traceback of a crash to this file."""
+    # It stays open to the end, of which Python would warn if the program's filters show that.
+    crash = os.fdopen(descriptor, "r+b", buffering=0, closefd=False)
+    crash.truncate(0)
+    _kept.append(crash)
+    faulthandler.enable(crash)
 
 
 def _inherit_variables(setup: dict[str, Any]) -> None:

@@ -13,6 +13,7 @@ from tests.client import jobs
 from tests.support.chroot import Chroot
 from tests.support.fake_client import is_all_read
 from tests.support.packages import Packages, job_of, log_facts, value_in
+from tests.worker.job import slot_of_task
 
 pytestmark = pytest.mark.slow
 
@@ -77,7 +78,7 @@ def test_a_suspended_task_makes_no_progress_and_finishes_when_resumed(volunteer_
         trial.wait_for(lambda: trial.status().activity == "SUSPENDED", 10, "suspend the task")
         trial.wait_for(lambda: is_all_read(trial.folder / "slots" / "0"), 30, "read the last report")
         before = trial.status().fraction_done
-        (trial.folder / "slots" / "0" / "enough").touch()
+        (slot_of_task(trial.folder / "slots" / "0") / "enough").touch()
         time.sleep(5)  # more than all that is left of the task would take
         assert trial.status().fraction_done == before < 1
         trial.resume()

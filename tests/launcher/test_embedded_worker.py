@@ -52,7 +52,7 @@ def task():
 
 def run_meanwhile(job: EmbeddedJob, action: Callable[[int], None], fails: bool) -> int:
     """Run a job of TASK, call the action with its process id while it waits; return the exit status."""
-    folder = job.slot / "pymw_task"
+    folder = job.task_slot / "pymw_task"
     shutil.rmtree(folder, ignore_errors=True)  # files of an earlier run must not count
 
     def act() -> None:

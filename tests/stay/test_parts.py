@@ -93,7 +93,7 @@ def as_own_task(carriers, first, *args, **options):
 
 
 def waiting_file(carrier):
-    places = ("waiting", "*.kpt/waiting", "pymw_stay/job/waiting")
+    places = ("waiting", "*/waiting", "pymw_stay/job/waiting")
     return carrier.attend(lambda: [path for each in places for path in carrier.slot.glob(each)], "the wait")[
         0
     ]

@@ -15,7 +15,8 @@ from typing import Any
 from pymw_worker import names
 from pymw_worker.boinc.exit_codes import true_status
 from pymw_worker.formats import arguments, bundle, log, outcome
-from pymw_worker.supervisor import environment
+from pymw_worker.posix import sandbox
+from pymw_worker.supervisor import environment, workspace
 
 from tests.support.fake_client import FakeClient
 from tests.support.waiting import wait_for
@@ -42,6 +43,11 @@ def task(seconds=60):
     return number
 """
 RETURN = "def task(*args):\n    return args\n"
+
+
+def slot_of_task(slot: Path) -> Path:
+    """The folder that a task has as its slot on this kernel, given that of a client."""
+    return slot / str(workspace.INNER) if sandbox.allows_links() else slot
 
 
 class Job:
@@ -106,6 +112,11 @@ class Job:
             for name in ("pymw_bundle", "pymw_arguments", "pymw_result", "pymw_log"):
                 self.client.link(name, str(self.path(name)))
 
+    @property
+    def task_slot(self) -> Path:
+        """The parent of the task's folder."""
+        return slot_of_task(self.slot) if self.client else self.slot
+
     def path(self, name: str) -> Path:
         """Where a workunit's file is."""
         return (self.project if self.client else self.slot) / name
@@ -155,7 +166,7 @@ class Job:
 
     def until(self, name: str, seconds: float = 30) -> str:
         """Wait until the task has written a line to a file in the slot; return the last whole line."""
-        path = self.slot / name
+        path = self.task_slot / name
 
         def written() -> bool:
             return path.exists() and path.read_bytes().endswith(b"\n")
@@ -236,7 +247,8 @@ def processes_in(slot: Path) -> list[int]:
 
 def tasks_in(slot: Path) -> list[int]:
     """The task's process: the leader of a session that works in the task's folder."""
-    home = slot / "pymw_task"
+    inner = slot / workspace.INNER
+    home = (inner if inner.exists() else slot) / "pymw_task"
     found = []
     for pid in processes_in(home):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
@@ -247,7 +259,7 @@ def tasks_in(slot: Path) -> list[int]:
 
 def task_states(job: Job) -> list[str]:
     """The kernel's letter for the state of each process that works in the task's folder; T is stopped."""
-    home = job.slot / "pymw_task"
+    home = job.task_slot / "pymw_task"
     found = [pid for pid in processes_in(home) if Path(f"/proc/{pid}/cwd").readlink() == home]
     return [Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()[0] for pid in found]
 

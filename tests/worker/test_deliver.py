@@ -143,7 +143,7 @@ def test_a_full_disk_postpones_and_the_next_start_only_delivers(jobs: Jobs) -> N
     lines = done.stdout.splitlines()
     assert lines[0] == "300" and "No space left on device" in lines[1], done
     assert lines[-1] == "codes 0 0", done
-    assert (job.slot / "ran").read_text() == "1\n", "the task must not run again"
+    assert (job.task_slot / "ran").read_text() == "1\n", "the task must not run again"
     assert job.succeeded()
     kept.joinpath("pymw_result").rename(job.path("pymw_result"))
     assert job.value() == "x" * 600000

@@ -53,7 +53,7 @@ def test_kill_9_of_the_worker_at_any_moment_loses_no_checkpoint(jobs: Jobs, held
     assert job.wait(max(60, steps * 0.2)) == 0, job.stderr()
     assert job.succeeded()
     assert job.value() == steps * (steps + 1) // 2
-    done = [int(line) for line in (job.slot / "step").read_text().split()]
+    done = [int(line) for line in (job.task_slot / "step").read_text().split()]
     assert done == sorted(done), "it never went back"
     assert len(done) <= steps, "no step was done twice"
     held("kills of the worker", kills)

@@ -82,7 +82,7 @@ def test_messages_bring_what_is_new_and_continue_after_a_restart(jobs: Jobs) -> 
         told += values(next_message(job))
     job.start()
     assert next_values(job)[0] == told[-1] + 1, "what was said before is not said again"
-    (job.slot / "enough").touch()
+    (job.task_slot / "enough").touch()
     assert job.wait() == 0 and job.succeeded()
     everything = [pickle.loads(data) for _, data in reports.unpack(job.log().reports)]
     assert everything == list(range(1, job.value() + 1))
@@ -98,7 +98,7 @@ def test_a_task_that_stays_suspended_says_so_and_when_it_continues(jobs: Jobs) -
     assert 2 <= message.suspended < 30 and message.progress == 0.5
     job.client.send("<resume/>")
     assert next_message(job).suspended == 0
-    (job.slot / "enough").touch()
+    (job.task_slot / "enough").touch()
     assert job.wait() == 0 and job.succeeded()
 
 
@@ -108,7 +108,7 @@ def test_a_program_that_did_not_ask_hears_nothing(jobs: Jobs) -> None:
     job.until("start")
     time.sleep(3)  # in which nothing may be sent
     assert job.client and job.client.receive("trickle_up") == ""
-    (job.slot / "enough").touch()
+    (job.task_slot / "enough").touch()
     assert job.wait() == 0 and job.succeeded()
     assert job.log().reports == b""
 

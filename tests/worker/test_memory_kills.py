@@ -37,7 +37,7 @@ def test_kills_within_the_lent_memory_postpone_a_task_until_there_is_room(jobs: 
     job = jobs(KILLED)
     assert job.run() == 0
     assert "other programs need the memory" in (job.slot / "boinc_temporary_exit").read_text()
-    (job.slot / "plenty").touch()
+    (job.task_slot / "plenty").touch()
     assert job.run() == 0
     assert job.value() == 60_000_000
 

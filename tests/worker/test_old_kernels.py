@@ -196,6 +196,24 @@ def task(port):
     assert job.log().facts["sandbox"] == "view, seccomp, network"
 
 
+NVIDIA = """
+from pymw_worker.posix import allowed_paths
+def of_task(*values, real=allowed_paths.of_task):
+    return real(*values) + [(%r, allowed_paths.OVERWRITE)]
+allowed_paths.of_task = of_task
+"""
+
+
+@pytest.mark.parametrize(
+    ("kernel", "path"), [("new", "/proc"), ("RHEL 8", "/proc"), ("root", "/proc/self/task")]
+)
+def test_cuda_can_name_its_threads(jobs: Jobs, kernel: str, path: str) -> None:
+    source = (
+        "import os\ndef task():\n    return os.write(os.open('/proc/thread-self/comm', os.O_WRONLY), b'a')"
+    )
+    assert value(jobs(source), KERNELS[kernel] + NVIDIA % path, "--full-sandbox") == 1
+
+
 def test_a_refused_scope_costs_only_the_scopes(jobs: Jobs) -> None:
     job = jobs(RETURN)
     value(job, CLAIMING % 6 + WITHOUT_NAMESPACES, "--full-sandbox")

@@ -54,7 +54,7 @@ def test_suspend_stops_the_task_and_resume_lets_it_continue(jobs: Jobs) -> None:
     assert job.client.receive() == "", "no status while suspended"
     job.client.send("<resume/>")
     wait_for(lambda: count(job) > held, "the task to go on", 30)
-    (job.slot / "enough").touch()
+    (job.task_slot / "enough").touch()
     assert job.wait() == 0
     assert float(job.log().facts["elapsed"]) < time.monotonic() - started - 1.3
 
@@ -333,5 +333,5 @@ def test_an_outcome_that_was_there_when_the_client_said_quit_is_delivered_by_the
     assert job.wait() == 0
     assert job.run() == 0
     assert job.outcome().message == "early"
-    assert (job.slot / "ran").read_text() == "1\n"
+    assert (job.task_slot / "ran").read_text() == "1\n"
     assert job.succeeded()

@@ -26,7 +26,7 @@ def refused(job: Job, *options: str, kind: str = "untrusted") -> str:
     """Run a job, and return the reason why it was refused."""
     assert job.run(*(options or TRUST + TASK)) == 206
     (job.slot / "boinc_finish_called").unlink(missing_ok=True)  # for the test's next run
-    assert not (job.slot / "ran").exists(), "something was run"
+    assert not (job.task_slot / "ran").exists(), "something was run"
     found = job.outcome()
     assert (found.status, found.type) == ("unloadable", kind)
     return str(found.message)
@@ -94,7 +94,7 @@ def test_a_byte_altered_anywhere_is_refused(jobs: Jobs, name: str, place: str) -
     data[at] ^= 1
     job.path(name).write_bytes(data)
     assert job.run(*TRUST, *TASK) == 206
-    assert not (job.slot / "ran").exists()
+    assert not (job.task_slot / "ran").exists()
 
 
 def test_every_bit_of_a_signed_head_matters() -> None:
@@ -153,7 +153,7 @@ def test_keys_from_the_server_do_not_count(jobs: Jobs) -> None:
         job = jobs(SOURCE, client=False)
         sign_files(job, OTHER)
         assert job.run(*TRUST, *TASK, *more) == 2
-        assert not (job.slot / "ran").exists()
+        assert not (job.task_slot / "ran").exists()
     job = jobs(SOURCE, client=False)
     assert job.run(*TRUST, "--serve") == 2
 
@@ -204,7 +204,7 @@ def test_under_a_client_the_server_names_no_files_outside_of_the_slot(jobs: Jobs
         target.write_text("mine")
         assert job.run(*TRUST, *TASK, option, str(target)) == 206
         assert target.read_text() == "mine"
-        assert not (job.slot / "ran").exists()
+        assert not (job.task_slot / "ran").exists()
 
 
 CHECKPOINT = """
@@ -229,7 +229,7 @@ def test_a_checkpoint_that_the_server_brings_is_not_loaded(jobs: Jobs, elapsed: 
     state = f"job: {'-'.join(digests)}\ncpu: 1.0\nelapsed: 1.0\nstarts: 1\nkills: 0\nstarted: 1.0\n"
     (job.slot / "pymw_state").write_text(state)
     assert job.run(*TRUST, *TASK) == 0
-    assert not (job.slot / "ran").exists()
+    assert not (job.task_slot / "ran").exists()
 
 
 IN_PARTS = """
@@ -246,21 +246,21 @@ def test_a_journal_that_the_server_brings_between_two_starts_is_not_loaded(jobs:
     for name in ("pymw_journal", "pymw_checkpoint.jnl"):
         (job.slot / name).write_bytes(journal.pack(parts.Record(parts.VALUE, pickle.dumps(Evil(), 2)), 0))
     assert job.run(*TRUST, *TASK) == 0
-    assert job.value() == (0, [(1, "xx", True)], {}) and not (job.slot / "ran").exists()
+    assert job.value() == (0, [(1, "xx", True)], {}) and not (job.task_slot / "ran").exists()
 
 
 @pytest.mark.slow
 def test_a_server_gains_nothing_from_the_folder_s_name_in_a_part(jobs: Jobs) -> None:
     source = AFTER_A_CALL + IN_PARTS.replace("[()]", "[(0,), (1,)]")
     job = stopped_at_its_checkpoint(jobs, source, in_parts=True)
-    (folder,) = job.slot.glob("*.tsk")
-    (written,) = job.slot.glob("*.jnl")
+    (folder,) = job.task_slot.glob("*.tsk")
+    (written,) = job.task_slot.glob("*.jnl")
     assert written.stem != folder.stem
     (folder / "colorsys.py").write_text("open('../ran', 'w').close()")
     later = written.stat().st_mtime + 1
     os.utime(folder / "colorsys.py", (later, later))
     assert job.run(*TRUST, *TASK) == 0
-    assert job.value() == (0, [True, True], {}) and not (job.slot / "ran").exists()
+    assert job.value() == (0, [True, True], {}) and not (job.task_slot / "ran").exists()
 
 
 AFTER_A_CALL = """
@@ -306,12 +306,12 @@ def test_a_task_continues_with_its_own_files_whatever_was_put_beside_them(jobs: 
     # As the client copies a workunit's files before it starts a task again.
     container.write(str(job.slot / "pymw_checkpoint"), "checkpoint", {}, {"state": pickle.dumps(Evil(), 2)})
     for path in ("colorsys.py", "pickle.py", "__pycache__/colorsys.cpython-311.pyc", "kept"):
-        planted = job.slot / "pymw_task" / path
+        planted = job.task_slot / "pymw_task" / path
         planted.parent.mkdir(exist_ok=True, parents=True)
         planted.write_text("open('../ran', 'w').close()")
     assert job.run(*TRUST, *TASK) == 0
     assert job.value() == (1, "xx", True)
-    assert not (job.slot / "ran").exists()
+    assert not (job.task_slot / "ran").exists()
 
 
 def test_a_state_that_the_server_brings_does_not_lead_to_its_files(jobs: Jobs) -> None:
@@ -327,7 +327,7 @@ def test_a_state_that_the_server_brings_does_not_lead_to_its_files(jobs: Jobs) -
     job.until("step")
     job.client.send("<abort/>")
     assert job.wait() == 194
-    assert not (job.slot / "ran").exists()
+    assert not (job.task_slot / "ran").exists()
     assert not Path(checkpoint).exists()
 
 

@@ -86,11 +86,14 @@ def _of_cards():
 
 
 def _settings():
-    names = names_in("/etc")
-    paths = ["/etc/" + name for name in _SETTINGS if "*" not in name]
-    for before, _, after in [pattern.partition("*") for pattern in _SETTINGS if "*" in pattern]:
-        paths += ["/etc/" + name for name in names if name.startswith(before) and name.endswith(after)]
-    return paths
+    """Return the paths that match _SETTINGS. fnmatch would take milliseconds."""
+    whole = set(_SETTINGS)
+    starts = tuple([pattern[:-1] for pattern in _SETTINGS if pattern.endswith("*")])
+    ends = tuple([pattern[1:] for pattern in _SETTINGS if pattern.startswith("*")])
+    names = names_in("/etc") or _SETTINGS  # a hardened system lets nobody list it
+    return [
+        "/etc/" + name for name in names if name in whole or name.startswith(starts) or name.endswith(ends)
+    ]
 
 
 def _public_parts(paths):

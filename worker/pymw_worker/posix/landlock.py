@@ -51,6 +51,7 @@ _RIGHTS = {
     allowed_paths.OWN: _ALL,
 }
 
+_usable = []  # the answer of usable_version, which may cost a fork
 _system = []  # libc's function for system calls without a wrapper
 
 
@@ -75,7 +76,9 @@ def version():
 
 def usable_version():
     """Return what `version` does, and 0 where the question would kill this process."""
-    return trials.attempt(version) or 0
+    if not _usable:
+        _usable.append(trials.attempt(version) or 0)
+    return _usable[0]
 
 
 def enter(rules, network):

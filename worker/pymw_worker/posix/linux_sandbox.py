@@ -67,21 +67,24 @@ class _Sandbox(object):
         return self._description()
 
     def _use_namespaces(self):
-        current = os.getcwd()
+        current, temporary = os.getcwd(), os.environ.get("TMPDIR")
         folders = namespaces.replaceable([self._slot] + self._readable)
         writable = [path for path, access in self._rules if access in allowed_paths.WRITING]
         if namespaces.SHARED_MEMORY not in folders:
             writable.append(namespaces.SHARED_MEMORY)
         if not self._landlock:
-            self._has_view = namespaces.show_only(self._rules, writable, folders, self._scratch)
+            rules = list(self._rules)
+            if temporary and os.path.realpath(temporary) == os.path.realpath(self._scratch):
+                rules.append((temporary, allowed_paths.READ))  # it may be a link from short_path.of
+            self._has_view = namespaces.show_only(rules, writable, folders, self._scratch)
         if not self._has_view:
             namespaces.make_read_only(writable)
         # Until now, the current folder is that of the old mount, which is read-only or outside of the view.
         os.chdir(current if os.path.isdir(current) else "/")
         self._own_folders += namespaces.replace(folders, self._scratch)
-        if self._has_view or namespaces.TMP in self._own_folders:
+        if namespaces.TMP in self._own_folders:
             # A link in /tmp is hidden now. Not /tmp itself: files cannot be renamed across mounts.
-            short_path.replace(os.environ.get("TMPDIR"), self._scratch)
+            short_path.replace(temporary, self._scratch)
         if not self._network and _needs_own_network(self._landlock):
             self._has_own_network = namespaces.leave_network()
 

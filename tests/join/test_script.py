@@ -282,3 +282,28 @@ def test_it_says_what_the_computer_lacks(computer: Computer, join_script: bytes)
     assert "found no directory" in refusal(computer, join_script)
     computer.put("changed.sh", join_script.replace(b"x86_64)", b"sparc)"))
     assert "no BOINC client for x86_64 processors" in computer.run("sh changed.sh", status=1)
+
+
+# It comes last, because the server remembers a crowd for some minutes.
+def test_it_asks_less_often_in_a_crowd(lab: Lab, computer: Computer) -> None:
+    script = computer.start("exec sh join.sh --processors 1")
+    script.wait_to_say("has joined")
+    number, requests = number_in(script.said()), set[float]()
+    alike = "account, rpc_seqno, created, last_rpc, platform, os, client, ncpus, fpops, memory, address"
+    copy = f"INSERT INTO host (cpid, domain_name, {alike}) SELECT ?, 'crowd', {alike} FROM host WHERE id = ?"
+    with lab.project._writing() as db:
+        db.executemany(copy, [(f"crowd{each}", number) for each in range(1000)])
+    wait_for(lambda: record_of(lab, number)["period"] >= 12, "the server to count them", SOON)
+    counted = time.time()
+
+    def has_asked_twice() -> bool:
+        if (heard := record_of(lab, number)["script_heard"]) > counted:
+            requests.add(heard)
+        return len(requests) == 2
+
+    try:
+        wait_for(has_asked_twice, "two requests", 300)
+    finally:
+        with lab.project._writing() as db:
+            db.execute("DELETE FROM host WHERE domain_name = 'crowd'")
+    assert max(requests) - min(requests) >= 12

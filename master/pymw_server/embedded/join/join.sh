@@ -504,6 +504,11 @@ follow_project() {
         joined) follow_computer ;;
         *) await_client ;;
     esac
+    rest=$(field pause)  # a project with many computers asks for one
+    if ! is_number "$rest" || [ "$rest" -gt 300 ]; then
+        rest=5
+        [ -n "$computer" ] || rest=1
+    fi
 }
 
 follow_computer() {
@@ -590,11 +595,13 @@ main() {
     rm client.tar.gz
     write_settings || fail "BOINC's client cannot start here: $(cat client.log)"
     start_client
-    last_call=$(now) answers_since=$(now) rounds=0
+    last_call=$(now) answers_since=$(now) rounds=0 next_round=0 rest=1
     while tick; kill -0 $client 2>/dev/null; do
         rounds=$((rounds + 1))
         [ $((rounds % 600)) != 0 ] || ask_slurm  # a suspension or an administrator moves the job's end
-        if [ -z "$computer" ] || [ $((rounds % 5)) = 0 ]; then follow_project; fi
+        [ $rounds -ge $next_round ] || continue
+        follow_project
+        next_round=$((rounds + rest))
     done
     fail "BOINC's client has ended. The end of its log:$(echo; tail -n 10 client.log)"
 }

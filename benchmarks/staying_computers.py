@@ -103,7 +103,11 @@ class Worker:
     async def run(self, name: str) -> None:
         """Compute the job's own task, and then its guests."""
         if not self._secret:
-            await asyncio.sleep(self._seconds)
+            self._traffic.running.add(name)
+            try:
+                await asyncio.sleep(self._seconds)
+            finally:
+                self._traffic.running.discard(name)
             return
         with contextlib.suppress(ConnectionError), contextlib.closing(self._connection):
             await self._compute(name, messages.STARTED, Pacer(_CLOCK, 0.0, own_heartbeat.RETRY_PERIOD))

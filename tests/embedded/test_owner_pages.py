@@ -136,7 +136,9 @@ def test_the_first_page_shows_counts_problems_and_how_far_the_work_is(full: Site
 
 def test_the_first_page_says_how_many_are_connected_and_stays_up_to_date(full: Site) -> None:
     with full.project._writing() as db:
-        db.execute("UPDATE host SET last_rpc = ? - CASE id WHEN 3 THEN 1 ELSE 100 END", (time.time(),))
+        db.execute(
+            "UPDATE host SET period = 5, last_rpc = ? - CASE id WHEN 3 THEN 1 ELSE 100 END", (time.time(),)
+        )
     full.sign_in()
     page = read(full, f"{OWNER}/overview")
     assert re.search(r"computer connected now</dt><dd><a [^>]+>1<", page)

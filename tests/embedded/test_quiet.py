@@ -38,7 +38,7 @@ class Client:
         self.computer = Computer(identity, "", "", processors, 1e9, 8e9, processors=processors)
         self.hostid = self.pause = self.due = self.beat_due = self.script_due = self.stay_end = 0
         self.workers, self.requests, self.beats = [], [], []
-        self.state = STARTED
+        self.state, self.time_left = STARTED, None
 
     def act(self):
         server, now = self.lab.server, self.lab.now
@@ -52,7 +52,8 @@ class Client:
             self.beats.append(now)
             self.beat_due = now + (server.pause or BEAT)
         if self.computer.cpid and now >= self.script_due:
-            self.script_due = now + float(server.status(self.computer.cpid, now).get("pause", 5))
+            status = server.status(self.computer.cpid, now, self.time_left)
+            self.script_due = now + float(status.get("pause", 5))
 
     def ask(self):
         now, idle = self.lab.now, max(0, self.computer.processors - len(self.workers))
@@ -203,6 +204,40 @@ def test_a_guest_does_not_wait_for_files_from_a_client_in_a_long_pause(lab, seco
     lab.server.stage("large_data", 20_000_000)
     lab.submit(inputs=(*INPUTS, Input("large_data", "data", sticky=True)))
     assert client.workers[0].ask(DONE, lab.now) == step
+
+
+def test_a_client_tells_how_far_its_job_is_before_its_batch_job_ends(lab):
+    lab.submit()
+    client = lab.join(identity=SCRIPT, is_private=True)
+    lab.wait(10 * MINUTE)
+    client.time_left = 50
+    lab.wait(6)
+    client.ask()
+    assert client.pause <= 10
+
+
+@pytest.mark.parametrize("start", ["not yet", "announced", "shown"])
+def test_a_job_that_gets_its_turn_after_a_long_pause_has_neither_stalled_nor_run_in_it(lab, start):
+    first = lab.submit()
+    client = lab.join()
+    lab.server.db.execute("UPDATE host SET stays = 0, invited = 0")  # so that it gets a queue
+    lab.submit()
+    client.ask()
+    client.about["remaining"] = {"wu1_0": 7200}
+    client.ask()
+    lab.now += 300
+    lab.server.cancel(first)
+    del client.workers[0]
+    if start == "announced":  # while the client's request waited for a busy server
+        client.workers[0].ask(STARTED, lab.now)
+    elif start == "shown":
+        client.about["remaining"] = {"wu1_0": 7199}
+    client.ask()
+    (worked,) = lab.server.db.execute("SELECT worked FROM result WHERE name = 'wu1_0'").fetchone()
+    assert worked <= 30 and not lab.stalled()
+    lab.now += 7
+    client.ask()
+    assert lab.stalled() == 1, "its estimate stands still"
 
 
 @pytest.fixture

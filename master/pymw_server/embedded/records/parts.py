@@ -47,7 +47,11 @@ WHERE result.id = ? AND {IN_PROGRESS} AND canonical IS NULL AND error_mask = 0""
 _RECEIVED = "SELECT total(length(data)) FROM piece WHERE result = ? AND part = ?"
 _ADD = "INSERT INTO piece (workunit, result, part, first_call, is_last, data) VALUES (?, ?, ?, ?, ?, ?)"
 # As without packing, the deadline is for each call.
-_PROGRESS = "UPDATE result SET delivered_work = worked, deadline = max(deadline, ?) WHERE id = ?"
+# Unless a result is a guest, its `worked` is from the client's last request, which may be minutes ago.
+_PROGRESS = """
+UPDATE result SET deadline = max(deadline, :deadline), delivered_work = worked + (stay = '') * max(0, :now - (
+    SELECT max(abs(last_rpc), coalesce(result.started, :now)) FROM host WHERE id = result.host))
+WHERE id = :result"""
 _OPEN = f"""
 SELECT name, delivered FROM workunit INDEXED BY workunit_in_parts
 WHERE {HAS_OPEN_PARTS} AND substr(name, 1, length(?1)) = ?1"""
@@ -106,7 +110,7 @@ def take(
     db.execute("UPDATE result SET part_bytes = part_bytes + ? WHERE id = ?", (nbytes, result))
     if is_last:
         db.execute("UPDATE workunit SET delivered = ? WHERE id = ?", (piece.end, row["workunit"]))
-        db.execute(_PROGRESS, (now + workunit.delay_bound, result))
+        db.execute(_PROGRESS, {"deadline": now + workunit.delay_bound, "now": now, "result": result})
         transitions.grant_for_parts(db, result, now)
     return received
 

@@ -35,6 +35,7 @@ _COLUMNS = ("stage", "started", "worked", "remaining", "stalled")
 _CHANGE = f"UPDATE result SET ({', '.join(_COLUMNS)}) = (?, ?, ?, ?, ?) WHERE id = ?"
 _ACTIVE = (Stage.COMPUTING, Stage.HELD)
 _MEASURABLE = 5.0  # seconds in which the estimate for a running task surely changes
+_REPORTING = 30.0  # seconds within which a client reports a job, whose processor has then gone to the next
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +75,7 @@ def note(db: sqlite3.Connection, host: int, client: Client, now: float) -> None:
         if (started is not None or stalled is not None) and not row["is_finished"]:
             free[row["card"]] -= 1 if row["card"] else workunit.cores
         remaining = (client.remaining or {}).get(row["name"])
-        values = (stage.value, started, _worked(row, client), remaining, stalled)
+        values = (stage.value, started, _worked(row, client, now), remaining, stalled)
         if values != tuple(row[column] for column in _COLUMNS):
             changes.append((*values, row["id"]))
     db.executemany(_CHANGE, changes)
@@ -93,7 +94,7 @@ def _stage(row: sqlite3.Row, workunit: jobs.Workunit, client: Client, has_place:
         return Stage.COMPUTING
     if _is_downloading(workunit.on(row["platform"]), client, is_new=row["sent"] >= now):
         return Stage.DOWNLOADING
-    if advances is False or not has_place:
+    if not has_place or (advances is False and _has_had_its_turn(row, now)):
         return Stage.QUEUED
     return Stage.HELD if client.has_other_projects else Stage.COMPUTING
 
@@ -109,18 +110,31 @@ def _advances(row: sqlite3.Row, client: Client) -> bool | None:
     return False if client.attendance.seconds >= _MEASURABLE else None
 
 
+def _has_had_its_turn(row: sqlite3.Row, now: float) -> bool:
+    """Return whether a result has had a place for long enough that its estimate should have changed."""
+    if row["started"] is None:
+        return row["stalled"] is not None
+    return bool(now - row["started"] >= _MEASURABLE)
+
+
 def _starts_again(row: sqlite3.Row, client: Client) -> bool:
     """Return whether a result has lost its progress since the previous request."""
     return client.attendance.has_restarted and not row["has_reported"]  # few tasks have checkpoints
 
 
-def _worked(row: sqlite3.Row, client: Client) -> float:
+def _worked(row: sqlite3.Row, client: Client, now: float) -> float:
     """Return the seconds for which a result has run."""
     if _starts_again(row, client):
         return 0.0
     advances = _advances(row, client)
     has_run = row["started"] is not None and not row["is_paused"] if advances is None else advances
-    return float(row["worked"] + (client.attendance.computed if has_run else 0.0))
+    seconds = client.attendance.computed if has_run else 0.0
+    # It may have begun late in a long pause.
+    if row["started"] is not None:
+        seconds = min(seconds, max(0.0, now - row["started"]))
+    elif row["stalled"] is None:
+        seconds = min(seconds, _REPORTING)
+    return float(row["worked"] + seconds)
 
 
 def _order(row: sqlite3.Row, client: Client) -> tuple[bool, bool, float, str]:

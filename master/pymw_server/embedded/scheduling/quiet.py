@@ -23,6 +23,7 @@ from dataclasses import dataclass
 
 from pymw_server.embedded.records import stays, tallies
 from pymw_server.embedded.records.attendance import Attendance
+from pymw_server.embedded.records.hosts import Host
 from pymw_server.embedded.records.schema import IN_PROGRESS
 from pymw_server.embedded.scheduling import pauses
 from pymw_server.embedded.scheduling.request import SchedulerRequest
@@ -30,7 +31,7 @@ from pymw_server.embedded.settings import Settings
 
 _IDLE_QUICK = 900.0  # seconds after its last chance of work for which an idle client stays quick
 _BUSY_QUICK = 60.0  # the same for a busy one, after a change
-_PAUSE_PER_AGE = 0.5
+_PAUSE_PER_AGE, _PAUSE_PER_TIME_LEFT = 0.5, 0.2
 _WITHOUT_CONTACT = 60.0  # seconds; a cancel waits for that
 _LATENESS = 7.0  # seconds by which a client's timers may delay a request
 _REMEMBERED = 20_000  # computers
@@ -74,7 +75,7 @@ class QuietClients:
     def seconds(
         self,
         db: sqlite3.Connection,
-        host: int,
+        host: Host,
         request: SchedulerRequest,
         attended: Attendance,
         is_fetching: bool,
@@ -85,8 +86,8 @@ class QuietClients:
         Args:
             is_fetching: Whether it downloads files, whose arrival only a request can tell.
         """
-        history = self._history(host, now)
-        rows = db.execute(_HELD, (host,)).fetchall()
+        history = self._history(host.id, now)
+        rows = db.execute(_HELD, (host.id,)).fetchall()
         held = [row for row in rows if row["is_needed"]]
         is_busy = _processors(held) >= request.computer.processors
         has_chance = _note_results(db, history, len(rows)) and not request.no_new_tasks
@@ -96,7 +97,10 @@ class QuietClients:
             history.change = now
         if any(row["card"] for row in held):
             history.card_job = now
-        limits = [_for_jobs(held, request, attended, now), _until_handover(db, host, now)]
+        limits = [_for_jobs(held, request, attended, now), _until_handover(db, host.id, now)]
+        if host.allocation_end is not None:
+            # How long a call has run until it was cut off decides which batch job gets it next.
+            limits.append(_PAUSE_PER_TIME_LEFT * abs(host.allocation_end - now))
         if is_busy:
             limits.append(_after_change(now - history.change))
         else:

@@ -378,7 +378,7 @@ class Scheduler:
         if BROWSER in request.platforms:
             return min(in_crowd, pauses.BROWSER_IN_CROWD)
         is_fetching = bool(request.downloads) or self.fetches.is_awaited(host.id, request.files)
-        return max(in_crowd, self._quiet.seconds(db, host.id, request, attended, is_fetching, now))
+        return max(in_crowd, self._quiet.seconds(db, host, request, attended, is_fetching, now))
 
     def _work(
         self, db: sqlite3.Connection, request: SchedulerRequest, host: Host, pause: float, now: float

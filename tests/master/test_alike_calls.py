@@ -94,7 +94,7 @@ def test_many_calls_take_few_readings(monkeypatch):
     of_call = reading.of_call
     monkeypatch.setattr(reading, "of_call", lambda *args: readings.append(args) or of_call(*args))
     with pymw.Master("multicore", max_workers=1, files=True, run="rays") as master:
-        futures = [master.submit(shade, (x, 0.5), {"texture": "wood.txt"}) for x in range(20)]
+        futures = [master.submit(shade, (x, 0.5, range(x)), {"texture": "wood.txt"}) for x in range(20)]
         assert [future.result() for future in futures] == ["wood" * x for x in range(20)]
     assert len(readings) == 3
 

@@ -24,7 +24,7 @@ from pymw_packager import process_environment
 
 from pymw.files.uses.reading import CallUses
 from pymw.files.uses.record import Kind
-from pymw.files.uses.values import NUMBER
+from pymw.files.uses.values import NUMBER, Several
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import current_folder
 
@@ -85,8 +85,10 @@ class AlikeCalls:
 def _without_numbers(value: Any, depth: int = 0) -> Any:
     """Return a value with NUMBER in the place of each number, also within small containers."""
     kind = type(value)
-    if issubclass(kind, Real) and kind.__module__ in ("builtins", "numpy") and kind is not bool:
+    if kind is not bool and kind.__module__ in ("builtins", "numpy") and issubclass(kind, Real):
         return NUMBER
+    if kind is range:
+        return Several(NUMBER)
     if kind not in (tuple, list, dict) or len(value) > _MAX_ELEMENTS or depth >= _MAX_DEPTH:
         return value
     if kind is dict:

@@ -4,7 +4,7 @@ import hashlib
 import pickle
 import re
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from types import SimpleNamespace
 
 import pymw
@@ -18,7 +18,10 @@ from pymw.dispatching.screen import screen
 from pymw.interfaces.boinc import part_reader
 from pymw.interfaces.packing.calls_per_job import Group, Sizes
 from pymw.interfaces.packing.parts import Parts
+from pymw.interfaces.packing.submits import SubmitGroup
 from pymw.runs import at_project
+from pymw_server.embedded.http import serve
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.upgrade import upgrade
 from pymw_worker import names
 from pymw_worker.formats import container, log, parts
@@ -90,7 +93,9 @@ def opened(request, project, http, monkeypatch):
     )
     monkeypatch.setenv(VARIABLE, project.owner_key())
     place = project.folder if request.param == "directory" else str(http.base_url.join("/pymw/"))
-    return lambda **options: pymw.Master("boinc", place, portable=True, **options)
+    return lambda kind=pymw.Master, **options: kind(
+        interface="boinc", project=place, portable=True, **options
+    )
 
 
 def count(project, rows):
@@ -301,6 +306,81 @@ def test_delivered_calls_earn_their_credit_once(project, new_client, submit):
     second.end(2, [2, 3, 4, 5], {}, elapsed=6000.0)
     cut_off, finished = sorted(host.credit for host in project.hosts())
     assert cut_off > 0 and finished == pytest.approx(3 * cut_off, rel=0.1)
+
+
+@pytest.fixture
+def impatient(project, monkeypatch):
+    """A call is overdue at once, and the project does not say how many processors it has."""
+    monkeypatch.setattr("pymw.interfaces.packing.running_calls._SILENCE", 0.0)
+    monkeypatch.setattr("pymw.interfaces.boinc.BOINCInterface.known_processors", lambda _: 0)
+    monkeypatch.setattr("pymw.interfaces.packing.packer._LEAST_PROCESSORS", 1)
+    monkeypatch.setattr("pymw.interfaces.packing.packer._PROCESSORS", 0)
+    with serve.only_server(Layout(project.folder)):  # or no job would count as running
+        yield
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("winner", ["original", "copy"])
+def test_the_first_value_of_a_copied_call_counts(opened, impatient, project, new_client, winner):
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        original = Worker(new_client())
+        original.deliver(0, 0)
+        wait_for(lambda: count(project, "workunit WHERE calls = 4"), "the copies")
+        copy = Worker(new_client())
+        original.deliver(1, 1, "early")
+        assert [next(values) for _ in range(3)] == [0, 1, "early"]
+        if winner == "original":
+            original.end(0, [winner] * CALLS, {})
+        else:
+            copy.end(0, [winner] * 4, {})
+        assert list(values) == [winner] * 3
+        loser = copy if winner == "original" else original
+        wait_for(lambda: loser.ask(messages.STARTED).next == messages.CANCEL, "the other job's end")
+
+
+@pytest.mark.slow
+def test_calls_with_effects_wait_behind_an_overdue_one(opened, impatient, new_client, monkeypatch):
+    monkeypatch.setattr(pymw.Options, "has_effects", True)
+    with opened() as master:
+        values = master.map(same, range(CALLS), timeout=SECONDS)
+        worker = Worker(new_client())
+        worker.deliver(0, 0)
+        wait_for(lambda: "same(1), which takes unusually long" in master.why(), "the call to be overdue")
+        master._dispatcher._interface.copy_overdue()
+        assert "4 tasks: it waits in its group behind same(1)" in master.why()
+        worker.end(0, list(range(CALLS)), {})
+        assert list(values) == list(range(CALLS))
+
+
+def submit_group(master, monkeypatch):
+    monkeypatch.setattr(SubmitGroup, "has_proved_short", lambda _: True)
+    with master._dispatcher._lock:
+        return [master.submit(same, number) for number in range(CALLS)]
+
+
+def test_an_executor_cancels_a_call_of_a_waiting_group_at_once(opened, project, monkeypatch):
+    with opened(pymw.Executor, keep_process=True) as executor, ExitStack() as stack:
+        stack.callback(executor.cancel)
+        futures = submit_group(executor, monkeypatch)
+        wait_for(lambda: count(project, "workunit"), "the job")
+        assert futures.pop(2).cancel()
+        wait_for(lambda: count(project, f"workunit WHERE calls = {CALLS - 1}"), "the others' new job")
+        assert count(project, "workunit WHERE error_mask = 0") == 1
+        assert not any(future.done() for future in futures)
+
+
+@pytest.mark.parametrize("keep_process", [True, None])
+def test_an_executor_asks_whether_a_call_has_begun(opened, new_client, monkeypatch, keep_process):
+    monkeypatch.setattr("pymw.interfaces.boinc.reporter.Reporter.report_started", lambda _: None)
+    with opened(pymw.Executor, keep_process=keep_process) as executor, ExitStack() as stack:
+        stack.callback(executor.cancel)
+        first = submit_group(executor, monkeypatch)[0] if keep_process else executor.submit(same, 0)
+        worker = Worker(new_client())
+        assert not worker.ask(messages.STARTED).splits
+        assert not first.running() and not first.cancel()
+        answer = worker.ask(messages.STARTED)
+        assert (answer.next, answer.splits) == (messages.NOTHING, bool(keep_process))
 
 
 def test_a_cancel_reaches_an_own_task_whose_outputs_then_do_not_count(project, new_client, submit):

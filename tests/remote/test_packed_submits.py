@@ -31,6 +31,10 @@ def act(number, how="", path=""):
     if how == "hang":
         os.symlink(str(os.getpid()), path)
         time.sleep(600)
+    if how == "once":
+        os.mkdir(f"{path}/{number}")
+        while number == 1 and not os.path.exists(os.environ["PYMW_SLOT"] + "/pymw_split"):
+            time.sleep(0.05)
     if how == "mkdir":
         os.mkdir("work")
     if how == "flood":
@@ -129,6 +133,19 @@ def test_other_ways_to_submit_share_jobs(keeping, packed, script, way):
         with PyMW_Master(**keeping) as pool:
             values = [pool.get_result(each)[1] for each in [pool.submit_task(act, (n,)) for n in numbers]]
     assert values == numbers and packed
+
+
+@pytest.mark.parametrize("kind", [pymw.Master, pymw.Executor])
+def test_a_cancelled_call_never_begins_and_its_companions_run_once(keeping, packed, script, tmp_path, kind):
+    with kind(**keeping) as master:
+        calls = [(number, "once", str(tmp_path)) for number in range(40)]
+        futures = submit_together(master, script["act"], calls)
+        assert futures[0].result(SECONDS) == 0
+        assert futures[:4] == packed[0][:4]
+        unwanted = futures.pop(2)
+        assert unwanted.cancel() == (kind is pymw.Master), "an Executor waits until the group has ended"
+        assert [future.result(SECONDS) for future in futures] == [0, 1, *range(3, 40)]
+    assert unwanted.cancelled() and not (tmp_path / "2").exists()
 
 
 def test_a_cancelled_call_stops_and_its_companions_end(keeping, packed, script, tmp_path):

@@ -34,6 +34,15 @@ MAY_BE_REFUSED_FIRST = Limit(
 IS_NOT_CHECKED = Limit("agreement.md#spot-checks", lambda road: road.option == "spot_check")
 SUBMITS_TRAVEL_ALONE = Limit("interfaces.md#short-calls", lambda road: road.has_futures)
 GETS_NEW_PROCESS = Limit("interfaces.md#processes-that-are-kept", lambda road: road.option == "keep_process")
+HAS_NO_PARTS = Limit("interfaces.md#short-calls", lambda road: not road.has_parts)
+GETS_NO_COPIES = Limit(
+    "interfaces.md#a-call-that-holds-up-its-group",
+    lambda road: road.place.has_shared_disk or road.keeping == "away",
+)
+STOPS_RUNNING_CALLS = Limit(
+    "interfaces.md#cancel-calls-of-a-group", lambda road: road.way not in ("submit", "Executor")
+)
+FINISHES_GROUPS = Limit("interfaces.md#cancel-calls-of-a-group", lambda road: road.keeping != "plain")
 SEES_ALL_FILES = Limit("files.md#files", lambda road: road.place.name == "multicore")
 SEES_SHARED_FILES = Limit(
     "guide-cluster.md#calls-on-the-shared-disk", lambda road: road.place.has_shared_disk

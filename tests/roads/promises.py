@@ -9,6 +9,8 @@ from collections.abc import Callable
 from decimal import Context
 from typing import NamedTuple
 
+from pymw_worker import names
+
 from tests.roads import limits
 from tests.roads.driver import NUMBERS, PATIENCE
 from tests.roads.labs import NARROW, WIDE
@@ -323,6 +325,46 @@ def cancelling(trip: Trip) -> None:
     assert max(trip.counts) == 1
 
 
+@promise(
+    "interfaces.md#cancel-calls-of-a-group",
+    unless=(limits.HAS_NO_PARTS, limits.STOPS_RUNNING_CALLS, limits.FINISHES_GROUPS, limits.IS_NOT_CHECKED),
+)
+def shutting_down(trip: Trip) -> None:
+    """An Executor lets its running call end, and the later calls of that group never begin."""
+
+    def until_worker_knows(execution: Execution) -> bool:
+        return execution.number == 1 and not (execution.slot / names.SPLIT).exists()
+
+    trip.holds = until_worker_knows
+    trip.run("""
+        import contextlib, time, pymw
+
+        def call(number):
+            begin(number)
+            return number
+
+        @contextlib.contextmanager
+        def shutting_down(call, options):
+            with pymw.Executor(**options) as executor:
+                if driver.road()["way"] == "submit":
+                    futures = [executor.submit(call, number) for number in range(4)]
+                    first, futures = futures[0].result(), futures[1:]
+                else:
+                    values = executor.map(call, range(4))
+                    first, futures = next(values), executor._dispatcher.tasks()
+                while not any(future.running() for future in futures):
+                    time.sleep(0.05)
+                (running,) = [future for future in futures if future.running()]
+                executor.shutdown(cancel_futures=True)
+            yield [first, running.result(), sum(future.cancelled() for future in futures)], None
+
+        driver.by_submit = driver.by_executor = shutting_down
+        driver.run(call)
+    """)
+    trip.expect([0, 1, 2])
+    assert trip.counts == [1, 1, 0, 0]
+
+
 @promise("interfaces.md#unlike-computers", unless=(limits.NO_VOLUNTEERS,), platforms=(NARROW,))
 def narrow_integers(trip: Trip) -> None:
     trip.run("""
@@ -338,6 +380,39 @@ def narrow_integers(trip: Trip) -> None:
     assert trip.output.count(doubt) == 1
     assert all(remedy in trip.output for remedy in ("dtype=numpy.int64", 'platforms="64-bit"', "a new run"))
     assert trip.output.index(doubt) < trip.output.index("got an outcome")
+
+
+@promise(
+    "interfaces.md#a-call-that-holds-up-its-group",
+    unless=(limits.HAS_NO_PARTS, limits.GETS_NO_COPIES, limits.HAS_FINISHED),
+    platforms=(NARROW, WIDE),
+)
+def stuck_call(trip: Trip) -> None:
+    """The second call ends only after the program has all other values, and `why()` has named it."""
+    why = trip.folder.with_name("why.txt")
+    trip.holds = lambda execution: execution.number == 1 and not why.exists()
+    trip.run("""
+        import pathlib, threading, time, pymw
+
+        def call(number):
+            begin(number)
+            return number
+
+        def watch(master):
+            while master._dispatcher.counts["finished"] < 3 or "unusually long" not in (why := master.why()):
+                time.sleep(0.2)
+            pathlib.Path("../why.txt").write_text(why)
+
+        def watched(master, *args, create=pymw.Master.__init__, **options):
+            create(master, *args, **options)
+            threading.Thread(target=watch, args=(master,), daemon=True).start()
+
+        pymw.Master.__init__ = watched
+        driver.run(call)
+    """)
+    trip.expect([0, 1, 2, 3])
+    assert why.read_text().startswith("1 task: ")
+    assert "the call is call(1)," in why.read_text() or trip.road.way == "joblib"
 
 
 @promise("interfaces.md#unlike-computers", unless=(limits.NO_VOLUNTEERS,), platforms=(NARROW, WIDE))

@@ -47,6 +47,7 @@ class Execution:
     Attributes:
         is_grouped: Whether it is one of several in a worker's job.
         is_kept: Whether its process may get further jobs.
+        slot: The folder in which its worker leaves files for it.
         has_died: Whether its process ended while it was held.
     """
 
@@ -54,6 +55,7 @@ class Execution:
     count: int
     is_grouped: bool
     is_kept: bool
+    slot: Path
     has_died: bool = False
 
 
@@ -82,7 +84,7 @@ class _Handler(socketserver.StreamRequestHandler):
                 case ["call", number, slot]:
                     is_grouped = Path(slot, names.CALL_NUMBER).exists()
                     is_kept = slot.endswith(names.KEPT_FOLDER)
-                    execution = Execution(number, witness.count(number) + 1, is_grouped, is_kept)
+                    execution = Execution(number, witness.count(number) + 1, is_grouped, is_kept, Path(slot))
                     witness.executions.append(execution)
                     execution.has_died = not self._hold(lambda: witness.is_held(execution))
                     self.wfile.write(b"%d" % execution.count)

@@ -10,6 +10,7 @@ The packer, which chooses the calls of each job, and the interface, which submit
 and keep no record of their own. Its rules:
 
 * A call is in one place: it waits in a lane, or is in one job. Only `_place` moves it.
+* A job keeps making the calls that `copy` has moved out of it, and the first ending counts.
 * A job's stage changes only in `_set_stage`, which logs the reason at the level DEBUG.
 * A job is cancelled when it has lost its last call, and never before. Calls that an earlier program of the
   run has left to it count, although this program may never submit them.
@@ -89,6 +90,7 @@ class Job:
         lane: Where these have waited; None for a task that has its own job.
         name: The project's name for it; "" until it is submitted.
         terms: What it was made with, such as options and packages (boinc/terms.py); empty if unknown.
+        copied: The tasks that it makes too, although their place is elsewhere, by their positions.
     """
 
     task: Task
@@ -98,6 +100,7 @@ class Job:
     stage: Stage = Stage.MADE
     name: str = ""
     terms: frozenset[str] = frozenset()
+    copied: dict[int, Task] = field(default_factory=dict)
 
     @classmethod
     def own(cls, task: Task) -> Job:
@@ -127,6 +130,7 @@ class JobTable:
         self.lock = threading.RLock()
         self.error: PyMWError | None = None
         self._places: dict[Task, Lane | _InJob] = {}  # by call
+        self._originals: dict[Task, dict[Job, int]] = {}  # each copied call's positions in earlier jobs
         self._jobs: dict[Task, Job] = {}  # by Job.task
         self._named: dict[str, Job] = {}
         self._waiting = 0  # calls in lanes
@@ -141,6 +145,17 @@ class JobTable:
         """Return where a call is; None if it has ended, or has not arrived."""
         place = self._places.get(call)
         return place.job if isinstance(place, _InJob) else place
+
+    def position_of(self, call: Task) -> int:
+        """Return the position of a call in its job; 0 if it has no job."""
+        place = self._places.get(call)
+        return place.position if isinstance(place, _InJob) else 0
+
+    def jobs_with(self, call: Task) -> list[Job]:
+        """Return all jobs that may make a call: those from which it was copied, and then its own."""
+        with self.lock:
+            jobs, place = list(self._originals.get(call, ())), self.place_of(call)
+        return [*jobs, place] if isinstance(place, Job) else jobs
 
     def job_of(self, task: Task) -> Job | None:
         """Return the row of a task that the interface has got as a job; None if it is no longer needed."""
@@ -206,12 +221,47 @@ class JobTable:
     def remove(self, call: Task) -> Job | None:
         """Remove a call that is no longer needed. Return its job if that has no other call."""
         with self.lock:
+            self._end_race(call)
             job = self.place_of(call)
             self._place(call, None)
             if not isinstance(job, Job) or job.calls:
                 return None
             self._discard(job, "its last call was cancelled")
             return job
+
+    def finish(self, calls: Iterable[Task]) -> None:
+        """Remove calls that have ended. Their jobs continue as long as they can be first with another."""
+        with self.lock:
+            for call in calls:
+                job = self.place_of(call)
+                if isinstance(job, Job) and job.copied:
+                    self._end_race(call)
+                    self._place(call, None)
+                elif job is not None or call in self._originals:
+                    self.remove(call)
+
+    def copy(self, job: Job, calls: list[Task]) -> None:
+        """Let some calls of a running job wait for further jobs."""
+        assert job.lane is not None
+        with self.lock:
+            for call in calls:
+                position = self.position_of(call)
+                job.copied[position] = call
+                self._originals.setdefault(call, {})[job] = position
+            self.wait_again(calls, job.lane)
+
+    def give_no_job(self, call: Task) -> None:
+        """Take a call out of its lane. A copied one returns to the job that may be making it."""
+        with self.lock:
+            if isinstance(self.place_of(call), Job):
+                return
+            self._place(call, None)
+            if call in self._originals:
+                job = next(iter(self._originals[call]))
+                position = self._drop_original(call, job)
+                del job.copied[position]
+                self._place(call, _InJob(job, position))
+                call.run(job.task.worker)
 
     # Changes of jobs.
 
@@ -390,6 +440,20 @@ class JobTable:
         if place is not None:
             self._places[call] = place
 
+    def _drop_original(self, call: Task, job: Job) -> int:
+        """Forget that a call was copied from a job; return its position there."""
+        positions = self._originals[call]
+        if len(positions) == 1:
+            del self._originals[call]
+        return positions.pop(job)
+
+    def _end_race(self, call: Task) -> None:
+        """Take a call from the jobs from which it was copied."""
+        for job, position in self._originals.pop(call, {}).items():
+            del job.copied[position]
+            if not (job.calls or job.copied):
+                self._discard(job, "the copies of its calls have ended")
+
     def _set_stage(self, job: Job, stage: Stage, reason: str) -> None:
         log.debug("the job %r with %d calls is %s: %s", job.name, len(job.calls), stage.name, reason)
         job.stage = stage
@@ -419,6 +483,8 @@ class JobTable:
             del self._named[job.name]
         self._unconfirmed.discard(job)
         self._to_review.pop(job, None)
+        for call in job.copied.values():
+            self._drop_original(call, job)
         if job.lane is not None:
             job.lane.untaken.pop(job, None)
             job.lane.quiet_since = time.monotonic()

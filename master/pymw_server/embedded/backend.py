@@ -234,6 +234,9 @@ class EmbeddedBackend(Backend):
     def cancel(self, names: Sequence[str]) -> None:
         self._project.cancel(names)
 
+    def recall(self, names: Sequence[str]) -> set[str]:
+        return set(self._project.recall(names))
+
     def forget(self, batch: str) -> None:
         self._project.cancel(batch=batch)
         self._project.forget(batch)

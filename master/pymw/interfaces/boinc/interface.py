@@ -186,6 +186,8 @@ class BOINCInterface(Interface):
         super().open(listener)
         self._jobs.combines_calls = bool(self.job_seconds)
         self._jobs.is_transient = not self.has_run
+        # The jobs of a run never end early, because its program may be away by then.
+        self.recalls_jobs = self._backend.is_embedded and not self.has_run
         if self.label:
             self._batch = labelled(self.label, self._batch)
             self._batches = {self._batch}
@@ -401,6 +403,9 @@ class BOINCInterface(Interface):
         self._held.release(task)
         self._table.remove(task)
 
+    def recall_jobs(self, names: Sequence[str]) -> set[str]:
+        return self._backend.recall(names)
+
     def progress(self, task: Task) -> float:
         """Return the progress on the computer that has done the most."""
         return self._reporter.messages_of(task).progress
@@ -503,6 +508,9 @@ class BOINCInterface(Interface):
 
     def _report_ended(self, jobs: Sequence[FinishedJob]) -> None:
         """Report the ends of jobs, unless the program is leaving: then they stay for a later one."""
+        for cancelled in (self._table.named(job.name) for job in jobs if job.cancelled):
+            if cancelled is not None and self.packer is not None:
+                self.packer.take_back(cancelled)
         part_reader.read_finished(self._backend, self._table, jobs)
         with self._reporting:
             if not self._closing.is_set():
@@ -526,6 +534,8 @@ class BOINCInterface(Interface):
             try:
                 if not self._backend.is_full():
                     self._reporter.tell_cancelled()
+                    if self.packer is not None:
+                        self.packer.send_recalls()
                     self._reporter.tell_agreements(self._batches)
                 if finished := self._backend.poll(_POLL_SECONDS):
                     self._report_ended(finished)

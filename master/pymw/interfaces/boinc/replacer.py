@@ -21,7 +21,6 @@ from pymw.interfaces.boinc.terms import Terms
 from pymw.interfaces.environments import NotReadyError
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.advance import PORTION
-from pymw.interfaces.packing.job import PackedJob
 from pymw.system import doubts
 from pymw.tasks.options import Options
 
@@ -73,12 +72,11 @@ class Replacer:
             self._replace(self._outdated(list(candidates)), "its options or packages have changed")
 
     def stop_cancelled_submits(self) -> None:
-        """Move the companions of cancelled submits into new jobs, because only a whole job can be stopped."""
-        jobs = self._table.submitted(Stage.SENT, Stage.TAKEN).values()
-        to_stop = [job for job in jobs if isinstance(job.task, PackedJob) and job.task.has_cancelled_submit()]
+        """Move the companions of a cancelled submit that runs, because only a whole job can be killed."""
+        packer = self._interface.packer
         with self._turn() as has_turn:
-            if has_turn:
-                self._replace(to_stop, "one of its calls was cancelled")
+            if has_turn and packer is not None:
+                self._replace(packer.unstopped_jobs(), "one of its calls was cancelled")
 
     def replace_wrong_sizes(self) -> None:
         """Let the packer replace waiting jobs whose numbers of calls have turned out wrong."""
@@ -110,8 +108,13 @@ class Replacer:
             self._submitter.replace(waiting, remaining, "its number of calls has turned out wrong")
 
     def copy_overdue(self, most: int) -> None:
-        """Keep up to `most` copies of each overdue job on a stock server."""
+        """Keep up to `most` copies of each overdue job on a stock server.
+
+        An embedded project copies jobs itself, but it cannot leave out the call that holds one up.
+        """
         if self._backend.is_embedded:
+            if self._interface.packer is not None:
+                self._interface.packer.copy_overdue()
             return
         with self._turn() as has_turn:
             if has_turn:

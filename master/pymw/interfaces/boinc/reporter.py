@@ -95,7 +95,11 @@ class Reporter:
             rows = {name: job for name in self._copies.originals(jobs) if (job := self._table.named(name))}
             decisive = self._copies.settle(jobs, {name: job.task for name, job in rows.items()})
             for finished in decisive:
-                self._table.end(rows[finished.name], "the project has reported its end")
+                row = rows[finished.name]
+                if row.stage is not Stage.TAKEN:  # or an Executor could still cancel them, as never begun
+                    for call in list(row.calls.values()):
+                        call.run()
+                self._table.end(row, "the project has reported its end")
         return [(rows[finished.name].task, finished) for finished in decisive]
 
     def _note_worker(self, task: Task, job: FinishedJob) -> None:

@@ -7,7 +7,8 @@ If jobs outlive the program, all calls get theirs in advance (advance.py). Such 
 even after a crash, because only the program could send their remaining calls out again.
 
 On an embedded project, calls also end while their job runs (parts.py). There, calls that the program
-submits one by one may share jobs, too (submits.py).
+submits one by one may share jobs, too (submits.py). The calls behind an overdue one get copies
+(running_calls.py), and a cancel ends a job after its running call (recalls.py).
 """
 
 from __future__ import annotations
@@ -33,11 +34,13 @@ from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.files import parcels
 from pymw.interfaces.base import Interface, Listener, Task
-from pymw.interfaces.job_table import Job, JobSize, Lane
+from pymw.interfaces.job_table import Job, JobSize, Lane, Stage
 from pymw.interfaces.packing import submits
 from pymw.interfaces.packing.advance import PORTION, Reserve
 from pymw.interfaces.packing.calls_per_job import Calls, Group, Limits, Sizes
 from pymw.interfaces.packing.job import GroupJob, PackedJob, calls_of
+from pymw.interfaces.packing.recalls import Recalls
+from pymw.interfaces.packing.running_calls import RunningCalls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.system import doubts
@@ -91,6 +94,8 @@ class Packer(Interface):
         self._own_jobs = Lane()  # the tasks that wait for a job of their own
         self._provisional: weakref.WeakKeyDictionary[Task, Ending] = weakref.WeakKeyDictionary()
         self._computers: dict[str, int] = {}  # the number of processors of each
+        self._running_calls = RunningCalls(self._table)
+        self._recalls = Recalls(interface, self._wait_again)
 
     # Called by the master.
 
@@ -113,7 +118,8 @@ class Packer(Interface):
     def start(self, tasks: list[Task]) -> None:
         """Start tasks, or let them wait until there are enough for a job."""
         with self._lock:
-            self._wait(tasks)
+            self._wait(self._recalls.still_wanted(tasks))
+        self._recalls.cancel_unbegun()
         self._send()
 
     def no_task(self) -> bool:
@@ -146,16 +152,26 @@ class Packer(Interface):
         return singles + [task for calls in calls_by_job.values() for task in calls.values()]
 
     def cancel(self, task: Task) -> None:
-        """Stop a task; its job continues as long as one of its calls is needed."""
+        """Stop a task; its job ends at once without other calls, or else early if it can."""
         with self._lock:
             place = self._table.place_of(task)
             if isinstance(place, Job) and isinstance(place.task, PackedJob):
                 place.task.has_cancelled_call = True
+            jobs = self._table.jobs_with(task)
             emptied = self._table.remove(task)
+            self._recalls.add_jobs(jobs)
         if emptied is not None:
             self._interface.cancel(emptied.task)
         elif place is None:
             self._interface.cancel(task)
+
+    def recall(self, task: Task, waits: bool) -> bool:
+        if self._interface.recalls_jobs:
+            self._recalls.add_call(task, waits)
+        return self._interface.recalls_jobs
+
+    def is_behind(self, task: Task) -> bool:
+        return self._running_calls.is_behind(task)
 
     def plan(self, bundle: CodeBundle, options: Options) -> Plan:
         return self._interface.plan(bundle, options)
@@ -208,7 +224,8 @@ class Packer(Interface):
         for lane, job in ahead.items():
             if job in of_jobs and not of_jobs[job].is_running:
                 in_line[lane] = of_jobs[job]
-        reasons = {task: of_jobs[job] for task, job in jobs.items() if job in of_jobs}
+        explained = self._running_calls.explained
+        reasons = {task: explained(task, of_jobs[job]) for task, job in jobs.items() if job in of_jobs}
         for task, place in places.items():
             if isinstance(place, Lane) and place in in_line:
                 reasons[task] = in_line[place]
@@ -258,7 +275,10 @@ class Packer(Interface):
                 self._warn_of_cancelled_effects(task)
                 ends += self._last_delivered(task)
             ends += self._endings(task, end) if isinstance(task, GroupJob) else [(task, end)]
-        self.listener.ended(ends)
+        first_ends = dict(reversed(ends))  # a job and its copy may end together
+        self._table.finish(first_ends)
+        self.listener.ended(list(reversed(first_ends.items())))
+        self._recalls.cancel_unbegun()
 
     def report_delivered(self, jobs: Sequence[Job]) -> None:
         """Report the ends of the calls that have come in the parts of these unfinished jobs."""
@@ -269,12 +289,38 @@ class Packer(Interface):
             for task, end in ends:
                 self._note_delivery(task, end)
             with self._lock:
-                ends = [(task, end) for task, end in ends if self._table.place_of(task) is job]
-                for task, _ in ends:
-                    self._table.remove(task)
+                ends = [(task, end) for task, end in ends if job in self._table.jobs_with(task)]
+                self._table.finish(task for task, _ in ends)
                 ends = self._without_crashes(job.task, ends)
             if ends:
                 self.listener.ended(ends)
+
+    def copy_overdue(self) -> None:
+        """Let the calls that wait behind an overdue one go to idle processors, too."""
+        taken = list(self._table.submitted(Stage.TAKEN).values())
+        overdue = self._running_calls.look(taken)
+        # Without their number, the project decides: it gives the copies only to a processor that asks.
+        if not overdue or 0 < self._interface.known_processors() <= len(taken):
+            return
+        reasons = self._interface.reasons([job.task for job in overdue])
+        with self._lock:
+            for job in overdue:
+                # The project itself takes care of a job whose computer stands still.
+                if job.task in reasons and reasons[job.task].is_running:
+                    self._copy_later_calls(job)
+        self.listener.room_again()
+
+    def send_recalls(self) -> None:
+        """Tell the project which jobs must begin no further call."""
+        self._recalls.send()
+
+    def take_back(self, job: Job) -> None:
+        """Take the calls from a job that the project has cancelled, if that answers its recall."""
+        self._recalls.take_back([job])
+
+    def unstopped_jobs(self) -> list[Job]:
+        """Return the jobs that keep making cancelled submits, although they were recalled."""
+        return self._recalls.unstopped()
 
     def room_again(self) -> None:
         self.listener.room_again()
@@ -363,8 +409,19 @@ class Packer(Interface):
 
     def _wait_again(self, tasks: list[Task], group: Group, most_calls: float = math.inf) -> None:
         """Put calls that a job has not made before the others of their group."""
-        self._table.wait_again(tasks, group.lane, most_calls)
+        for task in tasks:
+            task.wait_again()
+        self._table.wait_again(self._recalls.still_wanted(tasks), group.lane, most_calls)
         self._submits.note_waiting(group)
+
+    def _copy_later_calls(self, job: Job) -> None:
+        assert isinstance(job.task, PackedJob)
+        later = [call for call in job.open_calls() if self.is_behind(call) and call not in self._recalls]
+        if later:
+            log.info("copying %d calls that wait behind an overdue one in %s", len(later), job.name)
+            job.task.copied = job.copied
+            self._table.copy(job, later)
+            self._wait_again(later, job.task.group)
 
     def _separate_unrepaired(self, calls: list[Task], group: Group) -> None:
         """Give separate jobs to calls that still lack a module, so that the project tries other computers."""
@@ -586,23 +643,27 @@ class Packer(Interface):
             self._note_delivery(task, end)
         delivered = {task for task, _ in ends}
         job.tasks = {position: task for position, task in job.tasks.items() if task not in delivered}
+        job.copied = {position: task for position, task in job.copied.items() if task not in delivered}
         with self._lock:
             return self._without_crashes(job, ends)
 
     def _endings(self, job: GroupJob, end: Ending) -> Iterable[tuple[Task, Ending]]:
         """Without the lock: return how a job's tasks ended, except those that go into other jobs."""
         group, tasks, size = job.group, calls_of(job), len(end.data or b"")
-        for task in tasks:
-            task.worker = job.worker
         ends = job.endings(end, self.read, self._to_keep)
+        computed = {task for task, _ in ends or ()}
+        for task in computed.union(tasks):
+            task.worker = job.worker
+        unfinished = [task for task in tasks if task not in computed]
         with self._lock:
+            if unfinished and isinstance(job, PackedJob):
+                self._recalls.note_begun(_possibly_begun(job, end))
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
             if ends is not None:
                 if ends and end.status in (ending.VALUE, ending.EXCEPTION):
                     _note_measurements(group, end, job.made_calls, size)
-                if len(ends) < len(tasks):
-                    computed = {task for task, _ in ends}
-                    self._wait_again([task for task in tasks if task not in computed], group)
+                if unfinished:
+                    self._wait_again(unfinished, group)
                 return self._without_crashes(job, ends)
             if not tasks or _concerns_all_calls(end):
                 return [(task, replace(end)) for task in tasks]
@@ -628,6 +689,7 @@ class Packer(Interface):
         for task, end in ends:
             if end.status == ending.DIED:
                 log.info("a call has crashed, retrying it in a separate job: %s", end.message)
+                self._recalls.note_begun([task])
                 self._wait_again([task], job.group, most_calls=1)
         return [(task, end) for task, end in ends if end.status != ending.DIED]
 
@@ -639,6 +701,16 @@ class Packer(Interface):
         else:
             self._wait_again([task for task in tasks if task is not faulty], group)
             self._wait_again([faulty], group, most_calls=1)
+
+
+def _possibly_begun(job: PackedJob, end: Ending) -> Iterator[Task]:
+    """Yield the calls of a job that has ended, except those that it has certainly not reached."""
+    faulty = job.faulty(end)
+    for position, task in sorted(job.tasks.items()):
+        if position < job.unbegun:
+            yield task
+        if task is faulty:
+            return
 
 
 def _urgency(waiting: Task | Group) -> float:

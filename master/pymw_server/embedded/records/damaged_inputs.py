@@ -15,8 +15,9 @@ from collections.abc import Iterable
 
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.system import files
+from pymw_packager.project_paths import DOWNLOAD
 
-from pymw_server.embedded.layout import DOWNLOAD, Layout
+from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import input_files, submission
 from pymw_server.embedded.records.input_files import Staged
 

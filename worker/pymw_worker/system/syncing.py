@@ -134,7 +134,7 @@ def _identity(status):
 def _own_descriptors():
     """Return a descriptor for each plain file that this process has open, by its identity."""
     descriptors = {}
-    if _WINDOWS and sys.version_info < (3, 5):  # it has no inodes, and a wrong descriptor may crash it
+    if _WINDOWS:  # it cannot list them, and asking a pipe may wait for its reader
         return descriptors
     for descriptor in map(int, _tried(_listdir, _DESCRIPTORS) or range(_USUAL_DESCRIPTORS)):
         status = _status_of(descriptor)
@@ -152,7 +152,7 @@ def _status_of(descriptor):
 
 def _sync(path, status, own_descriptor):
     """Sync one file or folder. Windows cannot open a folder, but NTFS has a journal of names."""
-    if own_descriptor is not None and not _WINDOWS:
+    if own_descriptor is not None:
         # Closing another descriptor would release this process's locks on the file, such as SQLite's.
         _tried(durable.sync_descriptor, own_descriptor)
         if _identity(_status_of(own_descriptor)) == _identity(status):  # no thread has closed it meanwhile

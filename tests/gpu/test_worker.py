@@ -130,7 +130,7 @@ def test_a_driver_is_found_by_the_library_path_of_the_client(
     monkeypatch.setenv("OCL_ICD_VENDORS", str(vendors))
     monkeypatch.setenv("LD_LIBRARY_PATH", str(home))
     job = jobs(READ, str(home / "secret"), gpu=OPENCL, fields={**SECOND, "gpu_device_num": 0})
-    assert (job.run(), job.value()) == (0, errno.EACCES)
+    assert job.run() == 0 and job.value() in (errno.EACCES, errno.ENOENT)  # the latter without Landlock
     assert job.log().facts["gpu"].startswith("Testpipe")
 
 

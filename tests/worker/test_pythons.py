@@ -55,5 +55,6 @@ def test_suspend_resume_quit_and_continue_from_the_checkpoint(
     assert job.value() == 40
     assert job.succeeded()
     assert job.log().stdout == b"done\n"
-    steps = [int(line) for line in (job.slot / "step").read_text().splitlines()]
+    assert job.log().facts["sandbox-stopped"] == "reading, writing, network"
+    steps = [int(line) for line in (job.task_slot / "step").read_text().splitlines()]
     assert len(steps) <= 41, "no step twice but perhaps the one that was interrupted"

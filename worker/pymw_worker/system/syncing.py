@@ -13,8 +13,8 @@ from pymw_worker.system import durable, paths
 
 _WINDOWS = os.name == "nt"
 _REPARSE_POINT = 0x400  # the attribute of a junction, which may lead anywhere
-# Windows syncs only a file that is open for writing.
-_FLAGS = (os.O_RDWR if _WINDOWS else os.O_RDONLY) | getattr(os, "O_NONBLOCK", 0)
+# Windows syncs only a file that is open for writing. In text mode it would remove a final Ctrl-Z from it.
+_FLAGS = os.O_RDWR | os.O_BINARY if _WINDOWS else os.O_RDONLY | os.O_NONBLOCK
 # The file is gone or closed to us, or its file system cannot sync. No later try would do better.
 _HARMLESS_NAMES = "ENOENT ENOTDIR ELOOP ESTALE ENAMETOOLONG EACCES EPERM EBADF EINVAL ENOSYS ENOTSUP EROFS"
 _HARMLESS = [getattr(errno, name) for name in _HARMLESS_NAMES.split() if hasattr(errno, name)]

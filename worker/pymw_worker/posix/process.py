@@ -322,6 +322,10 @@ class Capture(object):
         """Return the last bytes so far, at most this many."""
         return self._tail.last(size)
 
+    def quiet_seconds(self):
+        """Return how long the pipe may stay unread after a `read`."""
+        return 0.0
+
     def read(self):
         """Read the next bytes. Call it when some are available."""
         try:
@@ -351,6 +355,9 @@ def wait(captures, seconds, alarm=None):
             if capture.descriptor in ready:
                 capture.read()
         if alarm in ready:
+            return
+        pause = min([capture.quiet_seconds() for capture in captures] + [deadline - clock.now()])
+        if ready and pause > 0.0 and _ready([], pause, alarm):
             return
         left = deadline - clock.now()
 

@@ -16,7 +16,8 @@ _NOTHING = "".encode("ascii")
 _OPENING = call_ends.OPENING.encode("ascii")
 _CLOSING = ";".encode("ascii")
 _MARK = re.compile(_OPENING + "([a-z])([ +/=0-9A-Za-z]{1,490});".encode("ascii"))
-_NUMBERS = re.compile("[0-9]{1,15}( [0-9]{1,15} [0-9]{1,15})?\\Z")
+_NUMBERS = re.compile("[0-9]{1,15}( [0-9]{1,15}){1,2}\\Z".encode("ascii"))
+_LONGEST_QUIET = 0.02  # seconds
 _MOST_TRACED = 1 << 20  # bytes of tracebacks; the oldest give way, as they have mostly left in parts
 
 
@@ -49,8 +50,9 @@ class MarkedTail(log.Tail):
         self.first_end = None
         self.next_call = None
         self.marked = 0
+        self._count = 0  # of the job's calls
         self._unclosed = _NOTHING  # the last bytes, if a mark begins with them
-        self._trace = log.Tail(_MOST_TRACED)
+        self._trace = None  # the Tail of the running call's traceback
         self._traced = deque()  # the ends that have a traceback
         self._traced_bytes = 0
 
@@ -67,6 +69,17 @@ class MarkedTail(log.Tail):
         data, cut = log.Tail.read(self)
         return data + self._unclosed, cut
 
+    def quiet_seconds(self):
+        """Return how long further marks may wait: waking up for each would slow down short calls.
+
+        That must neither delay the job's end, nor let a task that prints much wait at a full pipe.
+        """
+        last = self.ends and self.ends.get(self.next_call - 1)
+        if not last or self._total + self._traced_bytes > log.PIECE:
+            return 0.0
+        seconds_left = (self._count - self.next_call) * last.elapsed / 1e6
+        return min(_LONGEST_QUIET, seconds_left / 2)
+
     def _print(self, data):
         if data:
             log.Tail.add(self, data)
@@ -74,11 +87,11 @@ class MarkedTail(log.Tail):
     def _take_mark(self, kind, words):
         if kind == call_ends.TRACE:
             self._take_trace(words)
-        elif _NUMBERS.match(words.decode("ascii")):
+        elif _NUMBERS.match(words):
             numbers = list(map(int, words.split()))
             if kind == call_ends.FIRST:
-                self.next_call = numbers[0]
-            elif numbers[1:] and numbers[0] < call_logs.MOST_CALLS:
+                self.next_call, self._count = numbers[:2]
+            elif numbers[2:] and numbers[0] < call_logs.MOST_CALLS:
                 self._take_end(*numbers)
 
     def _take_trace(self, words):
@@ -87,16 +100,17 @@ class MarkedTail(log.Tail):
         except binascii.Error:
             return
         if piece:
+            self._trace = self._trace or log.Tail(_MOST_TRACED)
             self._trace.add(piece)
 
     def _take_end(self, position, elapsed, cpu):
-        traceback, _ = self._trace.read()
+        traceback = self._trace.read()[0] if self._trace else _NOTHING
         end = self.ends[position] = _End(self.marked, self._total, elapsed, cpu, traceback)
         self.first_end = self.first_end or end
         self.marked = self._total
         self.next_call = position + 1  # last: on Windows, another thread reads the ends before it
         if traceback:
-            self._trace = log.Tail(_MOST_TRACED)
+            self._trace = None
             self._traced.append(end)
             self._traced_bytes += len(traceback)
         while self._traced_bytes > _MOST_TRACED:
@@ -123,6 +137,9 @@ class Capture(process.Capture):
     def __init__(self, pipe, tail=None):
         self.marks = tail or MarkedTail()
         process.Capture.__init__(self, pipe, tail=self.marks)
+
+    def quiet_seconds(self):
+        return 0.0 if self.closed else self.marks.quiet_seconds()
 
 
 class _Stream(object):
@@ -151,6 +168,8 @@ class _Stream(object):
         own = self.tail.ends.get(position)
         if own is None:
             return self._earlier_ends.get(position)
+        if not self._earlier_bytes:
+            return own
         start, stop = self._earlier_bytes + own.start, self._earlier_bytes + own.stop
         if own is self.tail.first_end:  # that call may have printed before it was interrupted
             start = self._earlier_marked

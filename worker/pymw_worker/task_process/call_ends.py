@@ -18,7 +18,7 @@ from pymw_worker.task_process import leaving, left_files
 
 # A mark has this opening, its kind, its text, and a semicolon. Windows would change a line break.
 OPENING = "\0pymw 7c1e5b09 "
-FIRST = "f"  # the position of the process's first call
+FIRST = "f"  # the position of the process's first call, and the number of the job's calls
 TRACE = "t"  # a piece of the running call's traceback, in base64; only in stderr
 END = "e"  # the call's position, and its microseconds on the clock and of the processor
 LONGEST = 512  # bytes of a mark: POSIX lets no other process write into the middle of that many
@@ -36,28 +36,30 @@ class Marks(object):
 
     Args:
         first: the position of the next call.
+        count: the number of the job's calls.
         has_futures: whether the program has submitted the calls one by one. A call that is unfit to share its
             job then gets no mark, and the program repeats it separately.
     """
 
-    def __init__(self, slot, first, has_futures):
+    def __init__(self, slot, first, count, has_futures):
         self._fitness = _Fitness(slot) if has_futures else None
         self._c_libraries = leaving.c_libraries()
         self._pipes = _pipes()
-        self._began = self._cpu = 0.0
-        self._write([], _mark(FIRST, "%d" % first))
+        self._began = 0.0
+        self._cpu = _cpu_seconds()
+        self._write([], _mark(FIRST, "%d %d" % (first, count)))
 
     def begin(self):
         """Take note that a call begins."""
         if self._fitness:
             self._fitness.begin()
-        self._cpu = _cpu_seconds()
         self._began = _clock()
 
     def end(self, position, traceback):
         """Mark the end of a call; return whether the job may continue."""
         elapsed = _microseconds(_clock() - self._began)
-        cpu = _microseconds(_cpu_seconds() - self._cpu)
+        earlier_cpu, self._cpu = self._cpu, _cpu_seconds()
+        cpu = _microseconds(self._cpu - earlier_cpu)
         if self._fitness and not self._fitness.holds():
             return False
         _flush(self._c_libraries)

@@ -78,13 +78,13 @@ class Calls(object):
         if task_changes is not None:
             task_changes.begin_series()
         try:
-            return self._call_all(ended, stops, survives, self._marks(ended, token))
+            return self._call_all(ended, stops, survives, self._marks(ended, len(calls), token))
         finally:
             ended.close()
             if task_changes is not None:
                 task_changes.end_series()
 
-    def _marks(self, ended, token):
+    def _marks(self, ended, count, token):
         """Return the Marks of task_process/call_ends.py; None if the calls get no records of their own."""
         slot = os.environ.get(names.SLOT_VARIABLE)
         if not (slot and (token or self._has_separate_tasks)) or sys.platform == "wasi":
@@ -93,7 +93,7 @@ class Calls(object):
             from pymw_worker.task_process.call_ends import Marks
         except ImportError:
             return token and _OlderMarks(slot, token)
-        return Marks(slot, ended.first + len(ended.values), bool(token))
+        return Marks(slot, ended.first + len(ended.values), count, bool(token))
 
     def _call_all(self, ended, stops, survives, marks):
         function, getpid, process = self.function, os.getpid, os.getpid()

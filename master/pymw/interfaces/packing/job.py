@@ -185,6 +185,7 @@ class PackedJob(GroupJob):
             if (record := result.record(position)) is None:
                 continue
             if self.parts.lacks_output(position, logged.get(position)):
+                assert isinstance(self.group, SubmitGroup)
                 self.group.needs_own_jobs = True
                 continue
             if to_keep and record.status == ending.VALUE and record.data is None:

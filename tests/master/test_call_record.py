@@ -110,3 +110,8 @@ def test_a_job_s_findings_come_first_with_a_call_whose_files_are_reported(status
     ]
     ends = job.PackedJob._endings_of(SimpleNamespace(parts=Parts()), finished)
     assert [end.status for _, end in ends] == [ending.EXCEPTION, ending.VALUE, status]
+
+
+def test_a_failure_in_an_older_worker_s_part_has_its_traceback():
+    record = parts.Record(parts.FAILURE, pickle.dumps(("KeyError", "7", None, "in solve")))
+    assert grouped_calls.of_part(record, pickle.loads).traceback == "in solve"

@@ -6,6 +6,7 @@ import random
 import sys
 import time
 from contextlib import closing
+from functools import partial
 
 import psutil
 import pymw
@@ -118,6 +119,26 @@ def test_each_future_has_what_the_plain_call_gives(keeping, packed, script, seed
             assert (type(error) if error else future.result(), future.stdout, future.stderr) == plain
     assert sorted(map(id, called_back)) == sorted(map(id, expected))
     assert sum(map(len, packed)) > len(expected) / 3
+
+
+def test_submits_of_different_partials_keep_their_own_functions(keeping, packed, script):
+    with pymw.Master(**keeping) as master:
+        functions = [partial(script["divide"], out=f"partial {index}") for index in range(8)]
+        submit_together(master, functions[0], [])
+        with master._dispatcher._lock:
+            futures = [master.submit(function, 1) for function in functions * 4]
+        assert [finished(future).stdout for future in futures] == [f"partial {n % 8}" for n in range(32)]
+    assert packed
+
+
+def test_failures_beyond_the_room_of_one_log_keep_their_tracebacks(keeping, packed):
+    def fail(number):
+        raise ValueError(str(number) * 100_000 if number > 1 else "")
+
+    with pymw.Master(**keeping) as master:
+        futures = submit_together(master, fail, [(number,) for number in range(10, 30)])
+        assert all(", in fail\n" in finished(future).traceback for future in futures)
+    assert packed
 
 
 @pytest.mark.parametrize("way", ["Executor", "Pool", "submit_task"])

@@ -18,6 +18,8 @@ from pathlib import Path
 import pymw
 
 NUMBERS = range(4)
+ARGUMENTS = list(NUMBERS)  # of the calls; a program may replace them
+BATCH_SIZE = "auto"  # of joblib; the same
 PATIENCE = 240  # seconds after which a step has failed, on the busiest machine
 
 
@@ -30,6 +32,7 @@ def outcome_of(getter, *arguments):
 
 def with_output(future, outcome):
     print(future.stdout, future.stderr)
+    print("execution time:", future.execution_time)
     return outcome
 
 
@@ -39,7 +42,7 @@ def with_output(future, outcome):
 @contextmanager
 def by_submit(call, options):
     with pymw.Master(**options) as master:
-        futures = [master.submit(call, number) for number in NUMBERS]
+        futures = [master.submit(call, each) for each in ARGUMENTS]
         outcomes = (with_output(future, outcome_of(future.result)) for future in futures)
         yield outcomes, lambda: [future.cancel() for future in reversed(futures)]
 
@@ -47,7 +50,7 @@ def by_submit(call, options):
 @contextmanager
 def by_map(call, options, chunksize=None):
     with pymw.Master(**options) as master:
-        yield master.map(call, NUMBERS, chunksize=chunksize, errors="return"), master.cancel
+        yield master.map(call, ARGUMENTS, chunksize=chunksize, errors="return"), master.cancel
 
 
 def by_chunksize(call, options):
@@ -57,14 +60,14 @@ def by_chunksize(call, options):
 @contextmanager
 def by_pool(call, options):
     with pymw.Pool(options.pop("max_workers", None), **options) as pool:
-        values = pool.imap(call, NUMBERS)
-        yield (outcome_of(next, values) for _ in NUMBERS), pool.terminate
+        values = pool.imap(call, ARGUMENTS)
+        yield (outcome_of(next, values) for _ in ARGUMENTS), pool.terminate
 
 
 @contextmanager
 def by_executor(call, options):
     with pymw.Executor(**options) as executor:
-        yield executor.map(call, NUMBERS), executor.cancel
+        yield executor.map(call, ARGUMENTS), executor.cancel
 
 
 @contextmanager
@@ -72,17 +75,17 @@ def by_joblib(call, options):
     import joblib
 
     # A callback submits the last call, unless the program must be able to go away.
-    ahead = "all" if road()["keeping"] == "away" else len(NUMBERS) - 1
+    ahead = "all" if road()["keeping"] == "away" or has_chunks() else len(ARGUMENTS) - 1
     with joblib.parallel_config("pymw", n_jobs=options.pop("max_workers", 2), **options):
-        parallel = joblib.Parallel(return_as="generator", pre_dispatch=ahead)
-        with closing(parallel(joblib.delayed(call)(number) for number in NUMBERS)) as values:
+        parallel = joblib.Parallel(return_as="generator", pre_dispatch=ahead, batch_size=BATCH_SIZE)
+        with closing(parallel(joblib.delayed(call)(each) for each in ARGUMENTS)) as values:
             yield values, values.close
 
 
 @contextmanager
 def by_submit_task(call, options):
     master = pymw.PyMW_Master(loglevel=logging.WARNING, **options)
-    tasks = [master.submit_task(call, input_data=(number,)) for number in NUMBERS]
+    tasks = [master.submit_task(call, input_data=(each,)) for each in ARGUMENTS]
 
     def value_of(task):
         return master.get_result(task)[1]
@@ -92,6 +95,11 @@ def by_submit_task(call, options):
 
 def road():
     return json.loads(Path("../road.json").read_text())
+
+
+def has_chunks():
+    way = road()["way"]
+    return way == "chunksize" or (way == "joblib" and BATCH_SIZE != "auto")
 
 
 def tell(event, *details):
@@ -109,7 +117,7 @@ def report(outcome):
 
 
 def die_when_allowed(record):
-    count = "." if road()["way"] == "chunksize" else len(NUMBERS)  # a chunk counts as one
+    count = "." if has_chunks() else len(ARGUMENTS)  # a chunk counts as one
     if re.match(f"the project has all {count} .* you may now stop", record.getMessage()):
         os.kill(os.getpid(), signal.SIGKILL)
     return True
@@ -157,8 +165,8 @@ def run(call, cancels=False, in_terminal=False, **options):
     given = road()
     if "project" in given["options"]:
         hurry()
-        if given["is_first_start"] and given["way"] != "chunksize":
-            gather(len(NUMBERS) - (given["way"] == "joblib"))
+        if given["is_first_start"] and not has_chunks():
+            gather(len(ARGUMENTS) - (given["way"] == "joblib"))
     if given["leaves"]:
         logging.getLogger("pymw").addFilter(die_when_allowed)
     if in_terminal and not given["way"].startswith("submit"):  # these ways print what their futures have

@@ -33,6 +33,9 @@ MAY_BE_REFUSED_FIRST = Limit(
 )
 IS_NOT_CHECKED = Limit("agreement.md#spot-checks", lambda road: road.option == "spot_check")
 SUBMITS_TRAVEL_ALONE = Limit("interfaces.md#short-calls", lambda road: road.has_futures)
+BATCHES_TRAVEL_ALONE = Limit(
+    "interfaces.md#short-calls", lambda road: road.way == "joblib" and road.place.has_shared_disk
+)
 GETS_NEW_PROCESS = Limit("interfaces.md#processes-that-are-kept", lambda road: road.option == "keep_process")
 HAS_NO_PARTS = Limit("interfaces.md#short-calls", lambda road: not road.has_parts)
 GETS_NO_COPIES = Limit(

@@ -4,6 +4,7 @@ A program defines `call(number)`, which reports to the witness with `begin(numbe
 `driver.run` with its options. A check may depend on the road only through a limit of limits.py.
 """
 
+import re
 import shutil
 from collections.abc import Callable
 from decimal import Context
@@ -124,6 +125,71 @@ def exceptions(trip: Trip) -> None:
     assert ", in solve\n" in shown
     assert shown.count("In the map's call at index 1: call(1)") == (not limits.IS_NO_MAP.applies(trip.road))
     assert trip.counts[1] == 1 + limits.HAS_FINISHED.applies(trip.road), "only a new start repeats it"
+
+
+@promise("what-travels.md#if-a-task-changes-a-variable")
+def changed_variable(trip: Trip) -> None:
+    """The first call leaves the variable alone, and comparing it takes longer than the calls."""
+    trip.holds = holds_none
+    trip.run("""
+        TABLE = dict.fromkeys(range(50_000), 0)
+
+        def call(number):
+            size = len(TABLE)
+            if number == 1:
+                TABLE["new"] = 1
+            if number >= 2:
+                begin(number)
+            return size
+
+        driver.run(call)
+    """)
+    trip.expect([50_000] * 4)
+    assert "earlier task" not in trip.output
+
+
+@promise("what-travels.md#if-a-task-changes-a-variable")
+def changed_argument(trip: Trip) -> None:
+    trip.holds = holds_none
+    trip.run("""
+        def call(seen):
+            begin(0)
+            seen.append("call")
+            return seen
+
+        driver.ARGUMENTS, driver.BATCH_SIZE = [["program"]] * 4, 2
+        driver.run(call)
+    """)
+    trip.expect([["program", "call"]] * 4)
+
+
+@promise("interfaces.md#short-calls", unless=(limits.ENDS_AT_EXCEPTION, limits.IS_NOT_CHECKED))
+def records(trip: Trip) -> None:
+    """Each of many failures has its traceback and its time, in a part as in its job's result."""
+    road = trip.road
+    count = 60 if road.has_project and road.has_groups and road.way != "chunksize" else len(NUMBERS)
+    trip.run(f"""
+        import time
+
+        def solve(number):
+            raise ValueError(f"call {{number}} at {{time.perf_counter()}}")
+
+        def call(number):
+            begin(number)
+            time.sleep(0.02 * (number == 1))
+            solve(number)
+
+        driver.ARGUMENTS = range({count})
+        driver.run(call)
+    """)
+    assert len(trip.outcomes) == count
+    for number, outcome in enumerate(trip.outcomes):
+        assert re.search(rf", in solve\n( .*\n)*ValueError: call {number} at ", outcome.shown)
+    if road.groups_submits:  # each call lies between the ends of its neighbours
+        ends = [float(re.search(r" at ([\d.]+)", outcome.text)[1]) for outcome in trip.outcomes]
+        seconds = list(map(float, re.findall("execution time: (.*)", trip.output)))
+        assert seconds[1] >= 0.02
+        assert all(seconds[number] < ends[number + 1] - ends[number - 1] for number in (1, 2))
 
 
 @promise("programs.md#options", unless=(limits.RETRIES_NEED_PROGRAM,))
@@ -265,7 +331,7 @@ def crash(trip: Trip) -> None:
 @promise("interfaces.md#short-calls", unless=(limits.REPEATS_GROUP, limits.IS_NOT_CHECKED))
 def effects(trip: Trip) -> None:
     """A finished call is not repeated because its neighbour fails."""
-    trip.may_group = not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
+    trip.may_group &= not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
     trip.holds = holds_none
     trip.run("""
         def call(number):
@@ -280,7 +346,7 @@ def effects(trip: Trip) -> None:
 
 @promise("long-tasks.md#checkpoints")
 def checkpoints(trip: Trip) -> None:
-    trip.may_group = not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
+    trip.may_group &= not limits.SUBMITS_TRAVEL_ALONE.applies(trip.road)
     is_restarted = not limits.IS_NOT_RESTARTED.applies(trip.road)
     victims = list(trip.site.clients) if is_restarted else []
 

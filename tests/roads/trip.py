@@ -32,7 +32,7 @@ class Trip:
         output: The stdout and stderr of its latest start.
         holds: Says whether a call must wait in `begin`. By default, the last call of a group waits until the
             others have come back. Otherwise calls as short as these would never travel in parts.
-        may_group: False if the promise's own options let calls travel one by one on this road.
+        may_group: False if a limit lets the calls travel one by one.
     """
 
     def __init__(self, road: Road, folder: Path, witness: Witness, site: Site | None) -> None:
@@ -41,7 +41,7 @@ class Trip:
         self.folder.mkdir()
         self.output = ""
         self.holds: Callable[[Execution], bool] = self.waits_for_parts
-        self.may_group = True
+        self.may_group = not limits.BATCHES_TRAVEL_ALONE.applies(road)
         self._outputs: list[str] = []  # of all starts
         self._is_leaving = self._is_away = False
         witness.is_held = lambda execution: self._is_leaving or self.holds(execution)

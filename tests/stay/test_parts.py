@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pymw_worker import names
 from pymw_worker.errors import FormatError
-from pymw_worker.formats import container, journal, log, outcome, parts
+from pymw_worker.formats import call_logs, container, journal, log, outcome, parts
 from pymw_worker.stay import messages
 from pymw_worker.stay.messages import Answer
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.moderate
 CALLS = """
 import os, time
 from pymw_worker import checkpoint
-from pymw_worker.wrappers.calls import Calls
+from pymw_worker.wrappers.calls import Calls, OneOrSeveral
 
 def wait():
     open("../waiting", "w").close()
@@ -33,8 +33,11 @@ def note(word):
     print(word)
     return open("../notes").read().split()
 
-def task(expressions, in_parts=True):
-    return Calls(lambda text: eval(text))([(each,) for each in expressions], None, False, True, in_parts)
+def task(expressions, in_parts=True, has_records=False):
+    arguments = [(each,) for each in expressions], None, False, True, in_parts
+    if has_records:
+        return OneOrSeveral(lambda text: eval(text))(*arguments, pymw_calls=True)
+    return Calls(lambda text: eval(text))(*arguments)
 """
 DAMAGE = "from pymw_worker.supervisor.job_layers import JobLayers;JobLayers.were_damaged=lambda _:True"
 
@@ -194,6 +197,25 @@ def test_no_call_runs_again_after_a_crash(carriers, is_guest, keep):
     assert values == [["a"], None, None, list("abc"), None, list("abcd")]
     assert [failures[position][0] for position in (2, 3, 5)] == ["TypeError", "(crashed)", "(crashed)"]
     assert log_in(done).stdout == b"a\nb\nc\nd\n"
+
+
+@pytest.mark.parametrize("keep", ["", "first"])
+@pytest.mark.slow
+def test_each_call_has_its_record_in_a_part_and_in_the_log(carriers, project, keep):
+    calls = ["print('a', end='')", "os.write(1, b'b') and os.abort()", "os.system('echo c') + {}[7]"]
+    redirects = "os.dup2(os.open('own', os.O_WRONLY | os.O_CREAT), 1)"
+    calls += ["wait()", f"os.write(1, b'd') and {redirects}", "open('own').read()"]
+    carrier = carriers().begin()
+    job = as_guest(carrier, 0, calls, True, True, keep=keep)
+    carrier.attend(lambda: 2 in project.calls(), "three calls")
+    release(carrier)
+    done = carrier.hear(job, messages.DONE)
+    for packed in b"".join(part.log.calls for part in project.parts), log_in(done).calls:
+        records = call_logs.read(packed)
+        assert [records[position].stdout for position in range(3)] == [(b"a", 0), (b"b", 0), (b"c\n", 0)]
+        assert b"KeyError: 7" in records[2].traceback and not records[0].traceback
+    assert log_in(done).stdout == b"d", "a call that redirects its stream has no record"
+    assert value_in(done)[1][5] == "", "no mark goes into its file"
 
 
 def stop_at_the_wait(carrier):

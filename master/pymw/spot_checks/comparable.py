@@ -72,7 +72,10 @@ def _with_stand_ins(value: Any) -> Description:
     """Pickle a value, and read it with stand-ins. The volunteer's own pickle depends on its Python."""
     forms = _Forms()
     data = values._dumps(value, forms)
-    builders = {f"{__name__}._kept_array": forms.arrays.__getitem__, f"{__name__}._record": _record}
+    builders: dict[str, stand_ins.Build] = {
+        f"{__name__}._kept_array": forms.arrays.__getitem__,
+        f"{__name__}._record": _record,
+    }
     return Description(stand_ins.describe(data, builders), len(data))
 
 
@@ -88,11 +91,11 @@ class _Forms(Forms):
     """Keeps arrays out of the pickle, and gives the elements of named tuples their names."""
 
     def __init__(self) -> None:
-        super().__init__(None, False)
+        super().__init__(None, False)  # type: ignore[no-untyped-call]
         self.arrays: list[Any] = []
 
     def _reducer(self, kind: type) -> Any:
-        usual = super()._reducer(kind)
+        usual = super()._reducer(kind)  # type: ignore[no-untyped-call]
         if numpy is not None and kind is numpy.ndarray:
             return lambda array: self._keep(array) if _is_plain_array(array) else usual(array)
         if numpy is not None and issubclass(kind, numpy.ndarray) and kind not in copyreg.dispatch_table:

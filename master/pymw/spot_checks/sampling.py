@@ -186,7 +186,8 @@ class Sampler:
         _, form = self._identity(task.work)
         if form == SCRIPT:
             name = args[0]
-            self._of_tasks[task] = Function(name, dict(task.options.files)[name])
+            paths = dict(file for file in task.options.files if file is not True)
+            self._of_tasks[task] = Function(name, paths.get(name))
         elif form == BATCH:  # in a run, all of joblib's tasks have the same function
             called, *_ = args[0].items[0]
             called = getattr(called, "function", called)  # scikit-learn wraps its functions

@@ -320,7 +320,7 @@ def test_each_script_is_checked_by_the_value_that_the_program_gets(run, tmp_path
         )
     output = run("""
         repeat_only_twice()
-        master = pymw.PyMW_Master(**options)
+        master = pymw.PyMW_Master(files=True, **options)
         for name in ("right.py", "wrong.py"): master.get_result(master.submit_task(name, 1.5))
     """)
     assert "wrong.py(1.5) differs" in output and "value is 2.5 there, and 1.5 here" in output

@@ -113,6 +113,8 @@ def test_the_readme_s_program_succeeds_whenever_it_is_started(
             assert program.returncode == 0, complaints
             assert float(printed) == pytest.approx(expected)
             assert "pymw-package" not in complaints
+            (summary,) = [line for line in complaints.splitlines() if line.startswith("Spot checks:")]
+            assert f"`{summary}`" in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 def mistyped():  # type: ignore[no-untyped-def]

@@ -125,8 +125,9 @@ class Machine:
 
     def tell(self) -> str:
         """Return the end of its journal, or of its console if it does not answer."""
+        journal = "journalctl -o cat | grep -iv 'request\\|getaddrinfo' | tail -n 50"
         with suppress(AssertionError, subprocess.TimeoutExpired):
-            return self.run("journalctl -n 100; tail /var/lib/boinc-client/slots/*/stderr.txt; :", seconds=60)
+            return self.run(f"{journal}; tail /var/lib/boinc/slots/*/stderr.txt; true", seconds=60)
         return self._console_text()[-3000:]
 
     def _console_text(self) -> str:

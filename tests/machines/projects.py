@@ -13,9 +13,10 @@ from tests.embedded import command
 from tests.embedded.conftest import Lab
 from tests.embedded.server import Server
 from tests.machines.machine import SECONDS, USER, Cables, Machine
+from tests.support.packages import QUICK_PACKAGE
 from tests.support.waiting import wait_for
 
-DATA = "/var/lib/boinc-client"  # of BOINC's service
+DATA = "/var/lib/boinc"  # of BOINC's service
 
 
 class Projects:
@@ -27,20 +28,26 @@ class Projects:
         self.cables = Cables(outgoing={port: port})
         self._folder = folder
 
-    def template(self, platform: str) -> Path:
-        """Return a project that was never served, with a build of pymw-package."""
-        project = self._folder / platform
+    def template(self, platform: str, is_quick: bool = True) -> Path:
+        """Return a project that was never served, with a build of pymw-package.
+
+        Args:
+            is_quick: Whether its Python is compressed less than users' builds do it.
+        """
+        project = self._folder / (f"quick-{platform}" if is_quick else platform)
         if not project.exists():
             command.run("create", project, "--no-accounts", "--url", self.url, seconds=SECONDS)
-            build = [Path(sys.executable).with_name("pymw-package"), "--platform", platform, "--network"]
+            python = Path(sys.executable)
+            build = [python, "-c", QUICK_PACKAGE] if is_quick else [python.with_name("pymw-package")]
+            build += ["--platform", platform, "--network"]
             build += ["--key", project / "keys/task.pub", "--output", project / "apps"]
             subprocess.run(build, check=True, timeout=SECONDS)
         return project
 
     @contextmanager
-    def served(self, platform: str, folder: Path) -> Iterator[Lab]:
+    def served(self, platform: str, folder: Path, is_quick: bool = True) -> Iterator[Lab]:
         """Yield a project in `folder`/lab, whose server runs."""
-        copy = shutil.copytree(self.template(platform), folder / "lab")
+        copy = shutil.copytree(self.template(platform, is_quick), folder / "lab")
         with Project.open(copy) as project, ExitStack() as ending:
             lab = Lab(project, Server(copy, self.port), folder)
             ending.callback(lab.server.kill)

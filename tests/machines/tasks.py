@@ -5,7 +5,10 @@ def trespass(path, port):
     """Return the acts that work on a test's file outside of the task's folder, and on the project's port."""
     import contextlib
     import os
+    import re
     import socket
+
+    clients_slot = re.match(r".*/slots/\d+", os.path.realpath("."))[0]
 
     def send(kind):
         with socket.socket(socket.AF_INET, kind) as connection:
@@ -19,8 +22,8 @@ def trespass(path, port):
         "utime": lambda: os.utime(path, (0, 0)),
         "create": lambda: os.open(path + ".new", os.O_CREAT),
         "remove": lambda: os.unlink(path),  # noqa: PTH108
-        "link in the slot": lambda: os.symlink(path, "../planted_link"),  # noqa: PTH211
-        "pipe in the slot": lambda: os.mkfifo("../planted_pipe"),
+        "link in the slot": lambda: os.symlink(path, clients_slot + "/planted_link"),  # noqa: PTH211
+        "pipe in the slot": lambda: os.mkfifo(clients_slot + "/planted_pipe"),
         "tcp": lambda: send(socket.SOCK_STREAM),
         "udp": lambda: send(socket.SOCK_DGRAM),
     }

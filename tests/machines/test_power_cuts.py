@@ -66,7 +66,7 @@ def test_ten_power_cuts(python: str, projects: Projects, tmp_path: Path, reached
     print(f"PYMW_MACHINES_SEED={seed}")
     chance = random.Random(seed)
     with (
-        projects.served(systems.PENTIUM_III.platform, tmp_path) as lab,
+        projects.served(systems.PENTIUM_III.platform, tmp_path, is_quick=False) as lab,
         line_to(projects.port) as line,
         booted(systems.PENTIUM_III, tmp_path / "old", Cables(outgoing={projects.port: line.port})) as machine,
         attached(machine, lab),

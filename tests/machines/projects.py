@@ -64,6 +64,7 @@ class Projects:
 def attached(machine: Machine, lab: Lab) -> Iterator[None]:
     """In this block, BOINC's service works for the project, with Debian's settings."""
     url = lab.project.settings.url
+    machine.run("systemctl start boinc-client")  # Debian 11 does not enable it
     _boinccmd(machine, f"--project_attach {url} {lab.project.volunteer_key()}")
     try:
         wait_for(lab.project.hosts, "the client's first request", SECONDS)

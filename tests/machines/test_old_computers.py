@@ -57,7 +57,11 @@ def typed(line: str, folder: Path) -> str:
 def test_a_task_gives_way_to_the_owners_program(
     pentium: Machine, projects: Projects, tmp_path: Path, reached: Reached
 ) -> None:
-    reached(**pentium.columns(), tried="memory runs out beside the owner's program")
+    reached(**pentium.columns(), tried="memory runs out beside the owner's program, with `OOMPolicy=continue`")
+    # As volunteers.md advises. By default, systemd stops a whole service after such a kill.
+    override = "/etc/systemd/system/boinc-client.service.d/override.conf"
+    pentium.run(f"install -D -m 644 /dev/stdin {override}", b"[Service]\nOOMPolicy=continue\n")
+    pentium.run("systemctl daemon-reload")
     with (
         projects.served(pentium.system.platform, tmp_path) as lab,
         attached(pentium, lab),
@@ -66,10 +70,10 @@ def test_a_task_gives_way_to_the_owners_program(
         pentium.run(f'systemd-run --unit owner python3 -c "{OWNERS_PROGRAM}"')
         pentium.wait_until("[ -e /run/opened ]")
         future = master.submit(tasks.take_memory, 280)
-        pentium.run("grep -q 'Killed process' /dev/kmsg")
-        # systemd's default would stop the whole service when one of its processes is killed.
-        pentium.wait_until("sleep 5; journalctl --unit boinc-client | grep -i postponed")
+        pentium.run("grep -qi 'postponed' <(journalctl --follow --unit boinc-client); kill $!")
+        assert pentium.run("dmesg").count("Killed process") >= 3
         pentium.run("systemctl is-active owner && systemctl is-active boinc-client && systemctl stop owner")
+        pentium.run("systemctl restart boinc-client")  # it would otherwise wait for ten minutes
         assert future.result(SECONDS) == 280
         assert Outcome.CLIENT_ERROR not in {line.outcome for line in books.lines(lab.project)}
 

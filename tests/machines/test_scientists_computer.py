@@ -124,7 +124,6 @@ def test_no_client_runs_into_inputs_that_a_server_has_lost(
     machine.cut_power()
     machine.boot()
     machine.wait_until(is_serving)
-    print(machine.run("journalctl --boot --unit lab"))
 
     with Project.open(template) as project:
         client = Volunteer(tmp_path / "client", projects.url, project.volunteer_key(), 1)
@@ -134,6 +133,7 @@ def test_no_client_runs_into_inputs_that_a_server_has_lost(
         wait_for(lambda: program.poll() is not None, "the program's end", SECONDS, client.log)
     finally:
         client.stop(10)
+    assert "input files are lost" in machine.run("journalctl --boot --unit lab")
     assert "total 600000" in log.read_text()
     complaints = ("Giving up", "failed download", "wrong size", "Checksum or signature error")
     assert not any(complaint in client.log() for complaint in complaints), client.log()

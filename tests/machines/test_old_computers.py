@@ -57,7 +57,9 @@ def typed(line: str, folder: Path) -> str:
 def test_a_task_gives_way_to_the_owners_program(
     pentium: Machine, projects: Projects, tmp_path: Path, reached: Reached
 ) -> None:
-    reached(**pentium.columns(), tried="memory runs out beside the owner's program, with `OOMPolicy=continue`")
+    reached(
+        **pentium.columns(), tried="memory runs out beside the owner's program, with `OOMPolicy=continue`"
+    )
     # As volunteers.md advises. By default, systemd stops a whole service after such a kill.
     override = "/etc/systemd/system/boinc-client.service.d/override.conf"
     pentium.run(f"install -D -m 644 /dev/stdin {override}", b"[Service]\nOOMPolicy=continue\n")

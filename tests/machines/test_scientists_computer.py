@@ -25,12 +25,12 @@ import os, pymw
 def square(number):
     return number * number
 
-def setting(number):
-    return os.environ.get("ONLY_" + "HERE", "unset")
+def place(number):
+    return len(os.getcwd())
 
 with pymw.Master("generic", spot_check=True) as master:
     master.submit(square, 3).result()
-    master.submit(setting, 3).result()
+    master.submit(place, 3).result()
 """
 WRITING = """
 import json, pathlib, time, pymw
@@ -83,9 +83,9 @@ def machine(
 def test_spot_checks_repeat_calls(machine: Machine, reached: Reached) -> None:
     reached(**machine.columns(), tried="spot checks")
     scientist.save(machine, "checked.py", CHECKED)
-    output = machine.run_as_user(f"ONLY_HERE=1 {PYTHON} checked.py 2>&1")
+    output = machine.run_as_user(f"{PYTHON} checked.py 2>&1")
     assert "Spot checks: 1 value agreed" in output, output
-    assert "setting(3) differs" in output, output
+    assert "place(3) differs" in output, output
 
 
 @pytest.mark.parametrize("machine", ["debian12"], indirect=True)

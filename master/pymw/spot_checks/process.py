@@ -109,12 +109,20 @@ def _call(request: Request, slot: Path, reply: Reply) -> None:
 def _calls_in(form: str, args: Any, kwargs: Any) -> Any:
     """Return the args and kwargs of each call that a task makes."""
     if form == CHUNK:
-        return map(calls.load, args[0])
+        return [_as_written(*calls.load(call)) for call in args[0]]
     if form == BATCH:
         return [call for _, *call in args[0].items]
     if form == SCRIPT:
         return [([pickle.loads(args[1])], {})]
     return [(args, kwargs)]
+
+
+def _as_written(args: Any, kwargs: Any) -> Any:
+    """Return a call's args and kwargs without what executor/joblib_batch.py has added."""
+    match args:
+        case [(type(__name__="BatchedCalls"), _, count, keywords), _, *given]:
+            return given[:count], dict(zip(keywords, given[count:], strict=True))
+    return args, kwargs
 
 
 def _shown(args: tuple[Any, ...], kwargs: dict[str, Any]) -> str:

@@ -85,6 +85,16 @@ def test_a_batch_of_joblib_counts_as_its_calls(run):
     assert "3 values agreed (3 from generic), 0 differed, and 3 stayed unchecked" in output
 
 
+def test_a_doubt_has_the_arguments_of_joblib_s_call(run):
+    output = run("""
+        import joblib
+        repeat_only_twice()
+        with joblib.parallel_config("pymw", **options):
+            joblib.Parallel(2, batch_size=2, pre_dispatch="all")([joblib.delayed(wrong)(number=7)] * 4)
+    """)
+    assert "wrong(number=7) differs" in output and "2 differed" in output
+
+
 def test_the_map_command_takes_it(tmp_path):
     (tmp_path / "a.txt").write_text("text")
     words = "map --interface generic --spot-check -- cat {} ::: a.txt"

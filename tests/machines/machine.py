@@ -17,6 +17,7 @@ from tests.support.require import require
 from tests.support.waiting import wait_for
 
 SECONDS = 900  # for any one step: an emulated processor is slow, and the real one may be busy
+INSIDE = "10.0.2.15"  # the address of every guest
 OUTSIDE = "10.0.2.100"  # the address at which a guest finds its ports of this computer
 USER = "ada"  # has no privileges
 

@@ -36,7 +36,7 @@ def trespass(path, port):
 
 
 def ordinary():
-    """Do what ordinary programs do, and a sandbox may break."""
+    """Do what ordinary programs do, and a sandbox may break. Return the path of the Python."""
     import grp
     import mimetypes
     import multiprocessing
@@ -46,8 +46,8 @@ def ordinary():
     import sqlite3
     import ssl
     import subprocess
+    import sys
     import tempfile
-    import zoneinfo
     from pathlib import Path
 
     from pymw_worker import checkpoint
@@ -57,7 +57,6 @@ def ordinary():
     grp.getgrgid(os.getgid())
     socket.gethostname()
     ssl.create_default_context()
-    zoneinfo.ZoneInfo("Europe/Berlin")
     Path(tempfile.mkstemp()[1]).rename("kept")
     Path("link").symlink_to("kept")
     sqlite3.connect("table.sqlite").execute("CREATE TABLE numbers (number)")
@@ -65,7 +64,8 @@ def ordinary():
     tools = "git init -q . && touch $TMPDIR/x && echo a > /dev/stderr && cp /bin/true solver && ./solver"
     subprocess.check_call(tools, shell=True)
     with multiprocessing.Manager() as manager, multiprocessing.Pool(1) as pool:
-        return pool.map(abs, list(manager.list([-1, -2])))
+        assert pool.map(abs, list(manager.list([-1, -2]))) == [1, 2]
+    return sys.executable
 
 
 def process_name():

@@ -50,7 +50,8 @@ def try_sandbox(machine: Machine, lab: Lab, user: str, folder: str) -> None:
             future = submitter.submit(tasks.trespass, path, lab.server.port)
             assert future.result(SECONDS) == stated_gap, future.log
             assert future.log["sandbox-stopped"] == "reading, writing, network"
-        assert master.submit(tasks.ordinary).result(SECONDS) == [1, 2]
+        # After a refusal in the system's Python, the embedded one would try.
+        assert master.submit(tasks.ordinary).result(SECONDS).startswith("/usr/bin/")
         processes = [keeping.submit(tasks.process_name).result(SECONDS) for _ in range(4)]
         assert len(set(processes)) < len(processes), "no process was kept"
         online = master.options(network=True).submit(tasks.trespass, path, lab.server.port)

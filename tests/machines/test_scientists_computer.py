@@ -10,7 +10,7 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.machines import scientist, systems
-from tests.machines.machine import SECONDS, Cables, Machine, booted
+from tests.machines.machine import INSIDE, SECONDS, Cables, Machine, booted
 from tests.machines.projects import Projects
 from tests.machines.scientist import PYTHON
 from tests.reach.plugin import Reached
@@ -93,7 +93,8 @@ def test_the_finished_calls_of_a_run_have_their_files(machine: Machine, reached:
     reached(**machine.columns(), tried="a power cut during a run on `multicore`")
     scientist.save(machine, "writing.py", WRITING)
     machine.log_in(f"{PYTHON} writing.py", machine.folder / "writing.log")
-    machine.wait_until("[ -e ~ada/20.txt ]")
+    # In the worst case, the disk has the run's values, and nothing else that was not synced.
+    machine.wait_until("[ -e ~ada/15.txt ] && sync ~ada/pymw_runs/files/*-wal")
     machine.cut_power()
     machine.boot()
     values, files = json.loads(machine.run_as_user(f"{PYTHON} writing.py"))
@@ -124,6 +125,8 @@ def test_no_client_runs_into_inputs_that_a_server_has_lost(
     machine.cut_power()
     machine.boot()
     machine.wait_until(is_serving)
+    port = projects.port  # with this URL, the server listens only on the guest's loopback
+    machine.run(f"systemd-run socat TCP-LISTEN:{port},bind={INSIDE},fork,reuseaddr TCP:127.0.0.1:{port}")
 
     with Project.open(template) as project:
         client = Volunteer(tmp_path / "client", projects.url, project.volunteer_key(), 1)

@@ -214,6 +214,34 @@ def test_cuda_can_name_its_threads(jobs: Jobs, kernel: str, path: str) -> None:
     assert value(jobs(source), KERNELS[kernel] + NVIDIA % path, "--full-sandbox") == 1
 
 
+def test_root_s_task_gets_a_view_in_another_user_s_directory(jobs: Jobs, data: Path) -> None:
+    job = jobs(RETURN)
+    os.chown(data, 54321, 54321)
+    data.chmod(0o700)
+    value(job, WITHOUT_LANDLOCK)
+    assert job.log().facts["sandbox"].startswith("view")
+    assert job.log().facts["sandbox-stopped"] == EVERYTHING
+
+
+def test_a_task_runs_where_its_view_cannot_be_entered(jobs: Jobs) -> None:
+    job = jobs(ORDINARY)
+    without_new_roots = FILTER % (155, 155, ENOSYS) + FILTER % (161, 161, ENOSYS)  # pivot_root, chroot
+    assert value(job, WITHOUT_LANDLOCK + without_new_roots)
+    assert job.log().facts["sandbox-stopped"] == "writing, network"
+
+
+def test_a_view_has_only_the_public_parts_of_the_settings(jobs: Jobs) -> None:
+    source = """
+import os
+def task():
+    os.chdir("/etc/ssl")
+    return sorted(filter(os.path.exists, os.listdir()))
+"""
+    fill = "cd /etc/ssl; umask 22; touch key public; chmod 640 key; ln -s key to_key; ln -s public to_public"
+    etc = MOUNTS % ["-t tmpfs none /etc/ssl"] + f"subprocess.check_call({fill!r}, shell=True)"
+    assert value(jobs(source), etc + WITHOUT_LANDLOCK) == ["public", "to_public"]
+
+
 def test_a_refused_scope_costs_only_the_scopes(jobs: Jobs) -> None:
     job = jobs(RETURN)
     value(job, CLAIMING % 6 + WITHOUT_NAMESPACES, "--full-sandbox")

@@ -101,20 +101,29 @@ def _public_parts(paths):
 
     Some settings are private keys (/etc/ssl/private), and a client may run as root, as in a container.
     """
-    return [rule for path in paths for rule in _public(path, os.stat)]
+    return [rule for path in paths for rule in _public(path)]
 
 
-def _public(path, look=os.lstat):
+def _public(path):
     try:
-        mode = look(path).st_mode
+        mode = os.stat(path).st_mode
     except EnvironmentError:
         return []
     if not mode & stat.S_IROTH:
         return []
     if stat.S_ISDIR(mode):
-        paths = [path + "/" + name for name in names_in(path)]
+        paths = _all_but_links(path)  # a rule for a link would open its target
         parts = [part for each in paths for part in _public(each)]
         if parts != [(each, READ) for each in paths]:
-            # A rule for a link would open its target.
-            return [(path, LIST)] + [part for part in parts if not os.path.islink(part[0])]
+            return [(path, LIST)] + parts
     return [(path, READ)]
+
+
+def _all_but_links(folder):
+    if not hasattr(os, "scandir"):  # which saves looking at each of hundreds of certificates
+        paths = [folder + "/" + name for name in names_in(folder)]
+        return [path for path in paths if not os.path.islink(path)]
+    try:
+        return [entry.path for entry in os.scandir(folder) if not entry.is_symlink()]  # novm
+    except EnvironmentError:
+        return []

@@ -188,6 +188,16 @@ def test_a_long_pause_is_not_silence_but_a_computer_that_is_switched_off_is_soon
     assert lab.server.silent(lab.now) == {busy.hostid}
 
 
+def test_a_program_is_not_told_to_wait_for_a_client_whose_worker_will_ask_first(lab):
+    client = lab.with_guest()
+    lab.wait(150)
+    client.ask()
+    assert client.workers[0].ask(DONE, lab.now) == NOTHING
+    lab.now += 1
+    (reason,) = waiting.of_workunits(lab.server.db, lab.server.settings, [lab.submit()], lab.now).values()
+    assert (client.pause, reason.kind) == (75, "queue")
+
+
 def test_a_quiet_client_is_back_in_time_for_the_successor_of_its_stay(lab):
     client = lab.with_guest()
     lab.wait(20 * MINUTE)

@@ -64,11 +64,12 @@ SELECT id AS workunit, job, function, calls - delivered AS calls, delivered FROM
 _FIRST_UNSENT = f"""
 SELECT card, program, priority FROM result INDEXED BY result_workunit
 WHERE workunit = ? AND state = {State.UNSENT:d} LIMIT 1"""
-# Of the computers with an idle processor, the one that asks next.
+# Of the computers with an idle processor, the one that asks next. Workers that stay would ask sooner.
 _NEXT_IDLE = f"""
 SELECT last_rpc, last_rpc + period AS due FROM host
 WHERE last_rpc >= :since AND {attendance.IS_ON_TIME} AND paused_since IS NULL AND processors > (
     SELECT total(width) FROM result WHERE host = host.id AND state = {State.IN_PROGRESS:d} AND card = '')
+    AND processors > (SELECT count(*) FROM stay WHERE host = host.id AND {stays.STAYING})
 ORDER BY due LIMIT 1"""
 
 _SAMPLE = 50  # workunits of each group whose reasons are looked up

@@ -1,7 +1,8 @@
 """The files that a client holds for its stays: guests use them, and the client fetches those that they lack.
 
 A client downloads a sticky file even if no job names it, and each repetition renews the file's lifetime
-(client/cs_files.cpp). So a worker never downloads a layer or shared data, and no stay ends for them.
+(client/cs_files.cpp). So a worker never downloads a layer or shared data. A stay ends for them only if its
+client would not ask soon (fitting.py).
 
     worker asks           a job fits, but lacks a layer      `expect`: the job waits
     client's request      reply: the layer's <file_info>     `take`

@@ -5,6 +5,7 @@ import random
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import joblib
 import numpy as np
@@ -111,6 +112,11 @@ def test_a_batch_reports_a_crash_and_an_argument_that_cannot_be_sent():
         parallel(joblib.delayed(list)(each) for each in ["a", (x for x in "b"), "c", "d"])
     with pytest.raises(TerminatedWorkerError):
         parallel(joblib.delayed(abs if i else os._exit)(i) for i in range(4))
+
+
+def test_a_batch_runs_on_threads():
+    with ThreadPoolExecutor(2) as threads, joblib.parallel_config("pymw", n_jobs=2, interface=threads):
+        assert joblib.Parallel(batch_size=2)(joblib.delayed(sum)([1], i) for i in range(4)) == [1, 2, 3, 4]
 
 
 def test_max_workers_is_refused_with_joblib_s_name_for_it():

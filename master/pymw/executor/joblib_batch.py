@@ -84,13 +84,15 @@ def _packed_calls(tasks: Tasks, batch: Any) -> list[Any]:
         places = [value if _is_plain(value) else ... for value in values]
         objects = [value for value, place in zip(values, places, strict=True) if place is ...]
         key = len(args), keywords, *map(id, objects)
+        shape = type(batch), nested_backend, len(args), keywords
         if key not in by_objects:
-            shape = type(batch), nested_backend, len(args), keywords
             by_objects[key] = tasks.pack((shape, *objects))
         call = by_objects[key]
-        if isinstance(call, PackedCall):  # and not an ArgumentError
+        if isinstance(call, PackedCall):
             _, pickled = call.item
             call = call._replace(item=[(..., *places), pickled])  # see `load` in wrappers/calls.py
+        elif isinstance(call, tuple):  # threads get the arguments themselves
+            call = shape, *values
         calls.append(call)
     return calls
 

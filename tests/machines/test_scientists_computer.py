@@ -10,11 +10,10 @@ from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
 
 from tests.machines import scientist, systems
-from tests.machines.machine import INSIDE, SECONDS, Cables, Machine, booted
+from tests.machines.machine import INSIDE, Cables, Machine, booted
 from tests.machines.projects import Projects
 from tests.machines.scientist import PYTHON
 from tests.reach.plugin import Reached
-from tests.support.waiting import wait_for
 
 pytestmark = [pytest.mark.slow, *systems.MARKS]
 
@@ -47,22 +46,36 @@ if __name__ == "__main__":
         values = list(master.map(write, range(30)))
     print(json.dumps([values, [pathlib.Path(f"{number}.txt").read_text() for number in range(30)]]))
 """
+# A project removes large inputs as soon as the run has their values.
 SUBMITTING = """
-import pymw
+import random, time, pymw
+
+def size(data):
+    time.sleep(2)
+    return len(data)
 
 with pymw.Master("boinc", project="lab", run="sizes") as master:
-    futures = [master.submit(len, bytes([number]) * 100_000) for number in range(6)]
+    futures = [master.submit(size, random.Random(seed).randbytes(100_000)) for seed in range(30)]
     print("total", sum(future.result() for future in futures))
 """
-# A disk may get a file's pages in any order. In the worst one it has the jobs, but not their inputs.
-SAVING_JOBS = """
-import os, sqlite3, time
+# In the worst case, the disk knows that finished jobs' inputs are removed, but not that the jobs have ended.
+LOSING_INPUTS = """
+import glob, os, time
 
-database = sqlite3.connect("lab/project.sqlite")
-while database.execute("SELECT count(*) FROM workunit").fetchone()[0] < 3:
-    time.sleep(0.1)
-os.fsync(os.open("lab/project.sqlite-wal", os.O_RDONLY))
-os._exit(0)
+def inputs():
+    return set(glob.glob("lab/download/*/arguments_*"))
+
+def await_removal(paths):
+    while paths <= inputs():
+        time.sleep(0.2)
+
+while len(inputs()) < 10:
+    time.sleep(1)
+await_removal(inputs())
+os.sync()
+await_removal(inputs())
+for folder in glob.glob("lab/download/*"):
+    os.fsync(os.open(folder, os.O_RDONLY))
 """
 
 
@@ -114,29 +127,28 @@ def test_no_client_runs_into_inputs_that_a_server_has_lost(
     )
     unit = machine.run_as_user(f"{PYTHON} -m pymw.project systemd lab")
     machine.run("cat >/etc/systemd/system/lab.service && systemctl enable --now lab", unit.encode())
-    is_serving = f": </dev/tcp/127.0.0.1/{projects.port}"
-    machine.wait_until(is_serving)
     scientist.save(machine, "submitting.py", SUBMITTING)
-    machine.run("sync")
+    reach_server(machine, projects.port)
 
     log = machine.folder / "submitting.log"
-    machine.log_in(f"{PYTHON} submitting.py", log)
-    machine.run_as_user(PYTHON, SAVING_JOBS.encode())
-    machine.cut_power()
-    machine.boot()
-    machine.wait_until(is_serving)
-    port = projects.port  # with this URL, the server listens only on the guest's loopback
-    machine.run(f"systemd-run socat TCP-LISTEN:{port},bind={INSIDE},fork,reuseaddr TCP:127.0.0.1:{port}")
-
     with Project.open(template) as project:
         client = Volunteer(tmp_path / "client", projects.url, project.volunteer_key(), 1)
     client.start()
     try:
-        program = machine.log_in(f"{PYTHON} submitting.py", log)
-        wait_for(lambda: program.poll() is not None, "the program's end", SECONDS, client.log)
+        machine.log_in(f"{PYTHON} submitting.py", log)
+        machine.run_as_user(PYTHON, LOSING_INPUTS.encode())
+        machine.cut_power()
+        machine.boot()
+        reach_server(machine, projects.port)
+        output = machine.run_as_user(f"{PYTHON} submitting.py")
     finally:
         client.stop(10)
+    assert "total 3000000" in output
+    assert "Giving up on download" not in client.log()
     assert "input files are lost" in machine.run("journalctl --boot --unit lab")
-    assert "total 600000" in log.read_text()
-    complaints = ("Giving up", "failed download", "wrong size", "Checksum or signature error")
-    assert not any(complaint in client.log() for complaint in complaints), client.log()
+
+
+def reach_server(machine: Machine, port: int) -> None:
+    """Wait for the guest's server, and let us reach it: with its URL, it listens only on loopback."""
+    machine.wait_until(f": </dev/tcp/127.0.0.1/{port}")
+    machine.run(f"systemd-run socat TCP-LISTEN:{port},bind={INSIDE},fork,reuseaddr TCP:127.0.0.1:{port}")

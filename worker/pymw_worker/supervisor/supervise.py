@@ -141,7 +141,8 @@ class Supervisor(object):
         self._scratch = self._workspace.scratch
         self._all_kills = 0
         self._suspended = False
-        self._first_call = parts.first_call(slot.logical_names())
+        self._logical_names = slot.logical_names()
+        self._first_call = parts.first_call(self._logical_names)
         self.checkpoints = 0
         self.journal = None
 
@@ -546,6 +547,8 @@ class Supervisor(object):
         before, self._checkpoint = self._checkpoint, mark
         has_saved = mark not in (None, before)  # a runtime skips one if the disk is full
         if has_saved:
+            if before is None and self._slot.has_client:
+                lost_inputs.prevent(self._slot, self._logical_names)
             self._runner.saved()
             self.checkpoints += 1
             # The client detects a checkpoint by an increase; a waiting task may have used no CPU time.

@@ -89,6 +89,8 @@ def test_the_refusal_of_numpy_leads_to_a_value(
         advice = re.search(r"pymw-package [^`\n]*", typed("python program.py", tmp_path))
         assert advice
         assert "written" in typed(advice[0], tmp_path)
+        # The server looks for new versions every few seconds.
+        wait_for(lambda: "/1.01/" in lab.server.log.read_text(), "the new app version", SECONDS)
         assert VALUE in typed("python program.py", tmp_path)
 
 

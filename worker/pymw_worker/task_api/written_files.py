@@ -4,8 +4,6 @@ The user's directories may have millions of files, so they are never searched. F
 or other processes have opened stay unknown.
 """
 
-from __future__ import with_statement
-
 import os
 import threading
 
@@ -45,20 +43,26 @@ if hasattr(os, "register_at_fork"):
 
 def begin():
     """Note the files that any thread writes from now on."""
-    with _state.lock:
+    _state.lock.acquire()
+    try:
         _state.watchers += 1
         for function, listener in _LISTENERS:
             function.listen(listener)
+    finally:
+        _state.lock.release()
 
 
 def end():
     """Undo one `begin`."""
-    with _state.lock:
+    _state.lock.acquire()
+    try:
         _state.watchers -= 1
         if not _state.watchers:
             _state.unsynced = set()
             for function, listener in _LISTENERS:
                 function.forget(listener)
+    finally:
+        _state.lock.release()
 
 
 def sync(*own_folders):
@@ -66,11 +70,14 @@ def sync(*own_folders):
     if not _state.unsynced:
         return
     prefixes = tuple([os.path.join(folder, "") for folder in own_folders if folder])
-    with _state.lock:
+    _state.lock.acquire()
+    try:
         noted = set(_state.unsynced)
         files = [path for path in noted if not path.startswith(prefixes)]
         still_open = _state.syncer.sync_files(files) if files else ()
         _state.unsynced -= noted.difference(still_open)
+    finally:
+        _state.lock.release()
 
 
 def _after_open(file, mode="r", *args, **kwargs):
@@ -86,9 +93,12 @@ def _after_os_open(path, flags, mode=None, dir_fd=None):
 def _after_naming(src, dst, src_dir_fd=None, dst_dir_fd=None, follow_symlinks=True):
     old, new = _absolute(src, src_dir_fd), _absolute(dst, dst_dir_fd)
     if old and new and os.path.isdir(new):
-        with _state.lock:
+        _state.lock.acquire()
+        try:
             moved = [path for path in _state.unsynced if path.startswith(old + os.sep)]
             _state.unsynced.update([new + path[len(old) :] for path in moved])
+        finally:
+            _state.lock.release()
     _note(new)
 
 
@@ -107,11 +117,14 @@ def _absolute(file, folder_descriptor=None):
 def _note(path):
     if path is None or "__pycache__" in path:
         return
-    with _state.lock:
+    _state.lock.acquire()
+    try:
         _state.unsynced.add(path)
         if len(_state.unsynced) > _state.limit:  # a long call may make temporary files without end
             _state.unsynced = set(filter(os.path.exists, _state.unsynced))
             _state.limit = _MANY + 2 * len(_state.unsynced)
+    finally:
+        _state.lock.release()
 
 
 _LISTENERS = (

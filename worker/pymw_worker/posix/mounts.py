@@ -88,7 +88,7 @@ def _remount(path, flags):
         _mount("none", path, _REMOUNT | _BIND | _READ_ONLY | flags)
     except EnvironmentError:
         # The table also has mounts that others cover, and those that this user cannot reach.
-        if os.path.ismount(path) and not os.statvfs(path).f_flag & _READ_ONLY:
+        if os.path.ismount(path) and not os.statvfs(path).f_flag & _READ_ONLY:  # novm
             raise
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copyreg
+import sys
 from array import array as standard_array
 from collections.abc import Iterator
 from functools import cached_property
@@ -38,7 +39,7 @@ class Comparable:
         match self.value:
             case SimpleNamespace(returncode=int(), stdout=str() | bytes(), stderr=str() | bytes()):
                 return not (self.value.stdout or self.value.stderr)
-        return all(part is None or (type(part) in _CONTAINERS and part) for part in _parts(self.value, False))
+        return all(map(_says_nothing, _parts(self.value, False)))
 
     @cached_property
     def description(self) -> Description:
@@ -62,6 +63,13 @@ def _parts(value: Any, with_keys: bool) -> Iterator[Any]:
                 met.add(id(part))
                 is_dict = type(part) is dict
                 levels.append(chain(part.values(), part if with_keys else ()) if is_dict else iter(part))
+
+
+def _says_nothing(part: Any) -> bool:
+    """Return whether a part is None, wholly masked, or only a container for further parts."""
+    if isinstance(part, getattr(sys.modules.get("numpy.ma"), "MaskedArray", ())):
+        return bool(part.size and part.recordmask.all())
+    return part is None or (type(part) in _CONTAINERS and bool(part))
 
 
 def _is_plain_array(value: Any) -> bool:
@@ -101,9 +109,14 @@ class _Forms(Forms):
         if numpy is not None and issubclass(kind, numpy.ndarray) and kind not in copyreg.dispatch_table:
             return usual or _of_array_subclass
         if kind is standard_array:  # as bytes, its numbers could not differ by rounding
-            return lambda array: (list, (array.tolist(),))
+            return self._of_standard_array
         is_named_tuple = issubclass(kind, tuple) and type(getattr(kind, "_fields", None)) is tuple
         return _of_named_tuple if is_named_tuple else usual
+
+    def _of_standard_array(self, array: Any) -> tuple[Any, ...]:
+        if numpy is None or array.typecode in "uw":  # these are characters
+            return list, (array.tolist(),)
+        return self._keep(numpy.asarray(array))
 
     def _keep(self, array: Any) -> tuple[Any, ...]:
         self.arrays.append(array)

@@ -7,6 +7,7 @@ saves it, or may lack the same optional file.
 from __future__ import annotations
 
 import os
+import re
 import stat
 from contextlib import suppress
 from pathlib import Path
@@ -41,9 +42,13 @@ class Inputs:
     def check_used(self, used: dict[str, list[str]]) -> None:
         """Raise UncheckedError if the call has seen a younger file, or has missed one of the program's."""
         self.check_sent()
-        files = (Path(path) for path in used[uses.FOUND] if not self._is_own(path))
+        files = [Path(path) for path in used[uses.FOUND] if not self._is_own(path)]
         listed = (Path(path) for path in used[uses.LISTED] if not self._is_own(path))
         if any(map(self._has_changed, files)) or any(map(self._has_new_entry, listed)):
+            raise UncheckedError(reasons.CHANGED)
+        steps = {step for path in files if path not in self._originals for step in (path, *path.parents)}
+        mapped = _mapped_for_writing()
+        if any(map(self._is_new_link, steps)) or not mapped.isdisjoint(map(os.path.realpath, files)):
             raise UncheckedError(reasons.CHANGED)
         if not self._sample.is_in_place:
             self._check_copy(used)
@@ -70,6 +75,9 @@ class Inputs:
         except OSError:  # it is gone
             return True
         return stat.S_ISREG(status.st_mode) and self._is_young(status)
+
+    def _is_new_link(self, path: Path) -> bool:
+        return path.is_symlink() and self._is_young(path.lstat())
 
     def _has_new_entry(self, directory: Path) -> bool:
         if not directory.is_dir() or not self._is_young(directory.stat()):
@@ -104,6 +112,14 @@ class Inputs:
 
     def _original(self, name: str) -> Path:
         return Path(os.path.normpath(file_names.path_of(name, self._directory)))
+
+
+def _mapped_for_writing() -> set[str]:
+    """Return the files that the program can change through its memory, which may leave their times alone."""
+    with suppress(OSError):  # only Linux tells
+        table = os.fsdecode(Path("/proc/self/maps").read_bytes())
+        return set(re.findall(r"(?m)^\S+ .w.s [^/\n]*(/.*)$", table))
+    return set()
 
 
 def _entries(directory: Path) -> list[Path]:

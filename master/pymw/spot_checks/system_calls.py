@@ -173,14 +173,21 @@ class Listener:
                 self._journal.add(uses.LISTED, _directory(thread, arguments[0]))
         elif path := _path(call, thread, arguments):
             if call.action is _Action.OPEN:
+                # Reading from a named pipe would take its bytes away from the program.
+                if self._journal.is_users(path) and _is_pipe(path):
+                    raise reasons.UncheckedError(reasons.CONNECTS)
                 self._journal.add_opening(path, arguments[call.path + 1])
             elif call.action is _Action.CREATE:
                 self._journal.add_creation(path)
             elif call.action is _Action.CHANGE:
                 self._journal.add(uses.WRITTEN, path)
             # The user may edit a module: `import` asks for its file, but takes the text that was sent.
-            elif not path.endswith(".py"):
+            elif not (path.endswith(".py") and os.access(path, os.F_OK)):
                 self._journal.add_reading(path)
+
+
+def _is_pipe(path: str) -> bool:
+    return os.access(path, os.F_OK) and Path(path).is_fifo()
 
 
 def _path(call: _Call, thread: int, arguments: list[int]) -> str:

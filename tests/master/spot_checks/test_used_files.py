@@ -53,6 +53,39 @@ def test_a_saved_answer_is_not_read_back(run):
     assert "0 values agreed, 0 differed" in output and output.count("(its input files have changed)") == 4
 
 
+def test_links_memmaps_pipes_scripts_and_masks_give_no_agreement(run):
+    output = run("""
+        import mmap
+        def saved(name):
+            while is_check() and not os.path.isdir("saved"): time.sleep(0.05)
+            return Path(name).read_text() if is_check() else "false"
+        def linked(): return saved("best")
+        def mapped(): return saved("table")
+        def piped(): return bool(not is_check() or open("pipe", "rb", 0).read(3))
+        def optional(stem): return os.path.exists(stem + ".py")
+        def masked():
+            import numpy
+            return numpy.ma.array([0.5], mask=True)
+        for name in ("old.txt", "table", "local.py"): Path(name).write_text("false")
+        table = mmap.mmap(os.open("table", os.O_RDWR), 0)
+        os.mkfifo("pipe")
+        pipe = os.open("pipe", os.O_RDWR | os.O_NONBLOCK)
+        os.write(pipe, b"job")
+        with checked() as master:
+            for function in (linked, mapped, piped, masked): master.submit(function).result()
+            master.options(files=["old.txt"]).submit(optional, "local").result()
+            os.symlink("old.txt", "best"), os.mkdir("saved")
+        assert os.read(pipe, 3) == b"job"
+    """)
+    assert dict(re.findall(r"(\w+) on generic \((.*?)\)", output)) == {
+        "linked": "its input files have changed",
+        "mapped": "its input files have changed",
+        "piped": "it connects to a service",
+        "masked": "it returns nothing to compare",
+        "optional": "a direct call would see local.py, which was not sent",
+    }
+
+
 @pytest.mark.parametrize("has_listener", [True, False])
 def test_a_call_that_locks_or_connects_is_unchecked_even_if_it_catches_the_error(
     run, tmp_path, monkeypatch, has_listener

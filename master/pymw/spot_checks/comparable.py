@@ -67,7 +67,8 @@ def _parts(value: Any, with_keys: bool) -> Iterator[Any]:
 
 def _says_nothing(part: Any) -> bool:
     """Return whether a part is None, wholly masked, or only a container for further parts."""
-    if isinstance(part, getattr(sys.modules.get("numpy.ma"), "MaskedArray", ())):
+    masked_array: Any = getattr(sys.modules.get("numpy.ma"), "MaskedArray", ())
+    if isinstance(part, masked_array):
         return bool(part.size and part.recordmask.all())
     return part is None or (type(part) in _CONTAINERS and bool(part))
 

@@ -21,6 +21,8 @@ NOT_RUN = [
         "pymw project create lab --url https",
         "needs a certificate of Let's Encrypt",
     ),
+    ("docs/contributors/testing.md", "make machines", "the tests do not run themselves"),
+    ("docs/scientists/interfaces.md", "py -m venv", "needs PowerShell"),
     ("docs/scientists/gpu.md", "import numpy", "needs a GPU; tests/gpu has software devices"),
     ("docs/scientists/wasi.md", "pymw-package", "builds a Python, which takes minutes; tests/wasi does it"),
     ("docs/owners/browser.md", "", "needs a browser, or a stock server; tests/wasi has a browser"),

@@ -63,3 +63,16 @@ def test_no_part_has_the_job_s_last_call(tmp_path, monkeypatch, running, sent):
     monkeypatch.setattr(reader, "_log", lambda calls: None)
     assert len(reader.next_part(0, None).records) == sent
     assert reader.next_part(sent, None) is None
+
+
+def test_the_first_part_waits_once_for_pipes_that_have_not_been_read(tmp_path, monkeypatch):
+    """A submit that leaves without its record would end only with its whole job."""
+    files = SimpleNamespace(journal=tmp_path / "journal", outbox=str(tmp_path), path=tmp_path.joinpath)
+    record = parts.Record(parts.VALUE, b"1")
+    files.journal.write_bytes(journal.pack(record, 0) + journal.pack(record, 1))
+    files.path(names.CALL_NUMBER).write_bytes(b"3")
+    unread = SimpleNamespace(), SimpleNamespace()
+    reader = JournalReader(0, files, unread, SimpleNamespace(seconds=float), None, None)
+    monkeypatch.setattr(reader, "_log", lambda calls: None)
+    assert reader.next_part(0, None) is None
+    assert len(reader.next_part(0, None).records) == 2

@@ -171,7 +171,10 @@ class JournalReader(object):
 
     def _awaits_marks(self, position):
         """Return whether a call's marks are still in the pipes. It waits once, as they may never come."""
-        if position != self.recorder.next_call() or position == self._awaited:
+        unmarked = self.recorder.next_call()
+        if unmarked is None and self._captures and self._awaited is None:
+            unmarked = position  # even the process's first mark may still be there
+        if position != unmarked or position == self._awaited:
             return False
         self._awaited = position
         return True

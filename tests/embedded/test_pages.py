@@ -69,7 +69,8 @@ def test_where_no_account_can_be_made_the_page_does_not_say_so(project: Project)
     page = read(site, "/pymw/")
     site.close()
     assert "create_account" not in page and "Ask its owner" in page
-    assert "Add project" not in page and "in two steps" in page and page.count("<h3>") == 2
+    assert "Create an account" not in page and "key as the password" in page
+    assert "in two steps" in page and page.count("<h3>") == 2
 
 
 @pytest.mark.parametrize(

@@ -18,11 +18,11 @@ from tests.join.daemons import sshd
 from tests.join.watching import folder_in, has_left, number_in, record_of, wait_on
 from tests.support.soak import more
 from tests.support.waiting import wait_for
-from tests.worker.restricted import WITH_ONLY_SECCOMP
+from tests.worker.restricted import WITHOUT_LANDLOCK
 
 pytestmark = pytest.mark.slow
 
-WITH_OLD_KERNEL = (sys.executable, "-c", f"{WITH_ONLY_SECCOMP}import os, sys; os.execvp('env', sys.argv[1:])")
+WITH_OLD_KERNEL = (sys.executable, "-c", f"{WITHOUT_LANDLOCK}import os, sys; os.execvp('env', sys.argv[1:])")
 
 
 @pytest.mark.parametrize("variables", ["SLURM_JOB_ID=7 SLURMD_NODENAME=desk7", *more("")])

@@ -118,7 +118,7 @@ def _enter_namespaces(slot, needed, has_landlock):
         return namespaces.enter(True) and not capabilities.is_locked_out(slot, needed)
 
     # Root needs no user namespace to mount. But without Landlock, only that keeps a task from the mounts of
-    # other processes in /proc/PID/root.
+    # other processes, to which their links in /proc lead.
     is_root = os.geteuid() == 0
     if is_root and not has_landlock and trials.works_in_fork(reaches_files_as_user):
         return namespaces.enter(True)

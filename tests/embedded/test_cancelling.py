@@ -1,4 +1,7 @@
-"""A task that is cancelled while its job is being submitted does not stay in the project."""
+"""A task that is cancelled while its job is being submitted does not stay in the project.
+
+An Executor's task that has begun is not cancelled at all.
+"""
 
 import queue
 import threading
@@ -8,6 +11,7 @@ import pytest
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.embedded.project import Project
 
+from tests.embedded.volunteering import work_on, work_on_all
 from tests.support.waiting import wait_for
 
 
@@ -30,3 +34,20 @@ def test_a_task_is_cancelled_before_the_project_has_its_job(
         futures.put(master.submit(abs, -1))
         assert submitted.wait(30)
         wait_for(lambda: not project.counts().results_unsent, "the job to be cancelled", 30, str)
+
+
+@pytest.mark.slow
+def test_an_executor_does_not_cancel_a_call_that_has_begun_and_is_retried(project, new_client, tmp_path):
+    client = new_client()
+    executor = pymw.Executor(interface="boinc", project=project.folder, environment=False, retries=1)
+    try:
+        future = executor.submit(divmod, 1, 0)
+        wait_for(lambda: project.counts().results_unsent, "the job", 120, str)
+        reply = client.ask()
+        assert not future.cancel()
+        work_on(reply, project, client, tmp_path, 0)
+        wait_for(lambda: future.done() or project.counts().results_unsent, "the next job", 120, str)
+        work_on_all(project, client, tmp_path, 0)
+        assert isinstance(future.exception(120), ZeroDivisionError)
+    finally:
+        executor.kill_workers()

@@ -24,7 +24,11 @@ def work(project: Project, client: FakeVolunteer, folder: Path, rounds_to: float
 
 def work_on_all(project: Project, client: FakeVolunteer, folder: Path, rounds_to: float) -> int:
     """Do the same with all tasks for this client; return their number."""
-    reply = client.ask()
+    return work_on(client.ask(), project, client, folder, rounds_to)
+
+
+def work_on(reply: Reply, project: Project, client: FakeVolunteer, folder: Path, rounds_to: float) -> int:
+    """Do the same with the tasks of a reply that the client has got."""
     files = dict[str, list[tuple[str, str]]]()
     for workunit in reply.blocks("workunit"):
         files[Reply(workunit).value("name")] = re.findall(

@@ -118,6 +118,7 @@ class Packer(Interface):
     def start(self, tasks: list[Task]) -> None:
         """Start tasks, or let them wait until there are enough for a job."""
         with self._lock:
+            self._recalls.note_begun(task for task in tasks if task.attempts > 1)
             self._wait(self._recalls.still_wanted(tasks))
         self._recalls.cancel_unbegun()
         self._send()

@@ -39,6 +39,9 @@ UNDONE = [
     ("", "globals()[f'a{_}'] = 1; return len(globals())"),
     ("class K: pass", "size = len(dir(K)); K.last = _; return size"),
     ("def f(): pass", "size = len(dir(f)); setattr(f, f'a{_}', 1); return size"),
+    ("D = {1: 0, 2: 0}", "first = next(iter(D)); D[first] = D.pop(first); return first"),
+    ("D = collections.OrderedDict(a=0, b=0)", "first = next(iter(D)); D.move_to_end(first); return first"),
+    ("class K: n = 0\nGRAPH = {K(): 1}", "(node,) = GRAPH; node.n += 1; return node.n"),
     ("n = 0", "global n, scratch; n += 1; scratch = _; return n"),
     ("", "old = os.environ.get('STEP'); os.environ['STEP'] = '1'; return old"),
     ("", "old = os.getcwd(); os.chdir('..'); return old"),
@@ -90,6 +93,12 @@ LARGE = [
     ("BIG = {'a': numpy.ones(300_000), 'b': list(range(9000))}", "BIG['a'][-1] = 2", "BIG['a'][-1]"),
     ("BIG = dict.fromkeys(range(5000), 0)", "del BIG[7]", "len(BIG)"),
     ("BIG = numpy.ones(300_000)", "BIG[0] = 2", "BIG[0]"),
+]
+# The same for changes that a library makes inside an expression.
+IN_LIBRARIES = [
+    ("BIG = -numpy.arange(300_001.0)", "numpy.median(BIG, overwrite_input=True)", "BIG[0]"),
+    ("import random; BIG = list(range(20_000))", "random.Random(1).shuffle(BIG)", "BIG[0]"),
+    ("BIG = iter(list(range(20_000)))", "max(BIG)", "BIG.__length_hint__()"),
 ]
 SEEN = {}
 total = 0
@@ -167,6 +176,18 @@ def check_large(is_imported):
             assert {master.submit(function, n).result() for n in range(8)} == {function(0)}, change
 
 
+def check_in_libraries():
+    for definitions, change, read in IN_LIBRARIES:
+        function = function_for(definitions, f"return {read}, _ == 5 and {change}", is_imported=False)
+        values, messages = calls_of(function, range(8))
+        assert values[-1] == values[0] and not messages, (change, values, messages)
+    body = "return BIG[0], _ == 5 and BIG.subtract([0])"
+    without_sign = function_for("BIG = collections.Counter(range(20_000))", body, is_imported=False)
+    values, messages = calls_of(without_sign, range(8))
+    assert values[-1] == values[0] or ".BIG, which an earlier task" in messages[0], values
+    assert calls_of(without_sign, range(8))[0][-1] == values[0]  # now the process knows better
+
+
 pool = sys.argv[1]
 if pool == "joblib":
     import joblib
@@ -192,6 +213,7 @@ def raise_on_singularity(_):
 if pool == "multicore":
     check_large(is_imported=False)
     check_large(is_imported=True)
+    check_in_libraries()
     writer = function_for("def read(_): return last", "global last; last = _", is_imported=True)
     assert calls_of(writer, range(2)) == ([None] * 2, [])
     assert ".last, which an earlier" in calls_of(sys.modules[writer.__module__].read, [0])[1][0]

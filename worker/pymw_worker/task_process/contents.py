@@ -21,7 +21,7 @@ import pickle
 import sys
 import types
 
-VERSION = 2
+VERSION = 3
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -154,11 +154,17 @@ class Contents(object):
         return parts
 
     def _note_dictionary(self, name, dictionary):
-        copy = dict(dict.items(dictionary))  # the methods of a subclass may have effects
+        base = _base_of(dictionary)
+        copy = dict(base.items(dictionary))
         self._containers.append((name, dictionary, copy))
-        self._views += [dict.keys(dictionary), dict.values(dictionary)]
+        self._views += [base.keys(dictionary), base.values(dictionary)]
         self._copies += [copy.keys(), copy.values()]
-        return copy.items()
+        own_kinds = [kind for kind in set(map(type, copy)) if kind.__module__ in self._own_modules]
+        if not own_kinds:
+            return copy.items()
+        # A key may have attributes that its hash ignores, as the node of a graph does.
+        own_keys = [(None, key) for key in copy if type(key) in own_kinds]
+        return list(copy.items()) + own_keys
 
     def _note_sequence(self, name, sequence):
         copy = list(sequence)
@@ -183,10 +189,16 @@ class _Slots(object):
         return len(gc.get_referents(self._obj))
 
 
+def _base_of(dictionary):
+    """Return the class that knows a dictionary's order. The methods of a subclass may have effects."""
+    ordered = collections.OrderedDict  # novm
+    return ordered if issubclass(type(dictionary), ordered) else dict
+
+
 def _changes_of(name, container, copy, caches):
     """Return the kinds of the changes in one container."""
     if type(copy) is dict:
-        return _changes_of_dictionary(name, dict(dict.items(container)), copy, caches)
+        return _changes_of_dictionary(name, dict(_base_of(container).items(container)), copy, caches)
     if len(container) == len(copy) and all(map(operator.is_, container, copy)):
         return []
     was_empty = all([element is None for element in copy])
@@ -204,6 +216,9 @@ def _changes_of_dictionary(name, now, before, caches):
         if value is not old_value:
             kind = kind_of_assignment(key, old_value, caches)
             kinds.append(FILLED if kind == ADDED and is_cache else kind)
+    # A cache may sort its entries by their last use.
+    if not (kinds or is_cache) and list(now) != list(before):
+        return [OVERWRITTEN]
     return kinds
 
 

@@ -19,6 +19,8 @@ A global or attribute that a call defines is a variable too, whose value in the 
 Comparing large contents after each of many short calls takes most of the time. That is the price of a right
 value if the function may change them, and the change would be undone. Otherwise the calls of one task may go
 unchecked, but the task ends with a comparison. If that finds a change, calls may have read it.
+A library may change contents without any sign in the function's code. The comparison at the task's end finds
+that too, unless they are very large, and from then on they are compared after each call.
 Contents whose changes stay may grow with each call. They are read again only as often as time allows.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
@@ -36,9 +38,10 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 5
+VERSION = 6
 
 _SMALL = 300  # elements of contents that are compared after every call
+_MODERATE = 100000  # elements of contents that are compared after every task with several calls
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
 _HUGE = 1000000  # elements of a pool's contents that get only that share, whatever the task's code does
 
@@ -88,6 +91,7 @@ class _WatchedGroup(object):
         contents: The Contents of these values; None until they are noted.
         overwritten: The variables that a call has overwritten, and that stay so.
         has_kept_changes: Whether any change of a call has stayed.
+        was_undone: Whether any change of a call has been undone, so that others may follow.
         is_due: Whether the contents are compared after the next call, however long that takes.
         unchecked_calls: How many calls have ended since they were last compared.
         last_size: The size of the contents when they were last noted.
@@ -103,6 +107,7 @@ class _WatchedGroup(object):
         self.contents = None
         self.overwritten = set()
         self.has_kept_changes = False
+        self.was_undone = False
         self.is_due = True
         self.unchecked_calls = 0
         self.last_size = 0
@@ -281,8 +286,15 @@ class TaskChanges(object):
         """Return whether a group is watched only because a replaced pool would carry its changes on."""
         return self._state.pool is not None and (watched.is_imported or not self._plan.restores)
 
-    def _may_change(self, watched):
+    def _needs_last_comparison(self, watched):
         """Return whether a group's contents must be compared before the task ends."""
+        is_restored = self._restores and not watched.is_imported
+        if is_restored and watched.contents.size <= _MODERATE:
+            return True
+        return self._may_change(watched)
+
+    def _may_change(self, watched):
+        """Return whether the task's code shows a sign of changing a group's contents."""
         return self._plan.may_change and not (self._is_of_pool(watched) and watched.contents.size > _HUGE)
 
     def _find_namespaces(self):
@@ -336,7 +348,7 @@ class TaskChanges(object):
             watched.unchecked_calls += 1
             if not self._may_postpone(watched):
                 self._add_changed_contents(watched, changes)
-            elif self._may_change(watched):
+            elif _series and self._needs_last_comparison(watched):
                 _unsure.add(self)
         if changes or self._reloaded:
             self._decide(changes)
@@ -344,7 +356,8 @@ class TaskChanges(object):
     def _compare_unchecked(self):
         changes = {}
         for watched in self._mutable:
-            if watched.unchecked_calls and watched.contents is not None and self._may_change(watched):
+            is_unchecked = watched.unchecked_calls and watched.contents is not None
+            if is_unchecked and self._needs_last_comparison(watched):
                 self._add_changed_contents(watched, changes)
         if changes:
             self._decide(changes)
@@ -358,7 +371,7 @@ class TaskChanges(object):
 
     def _may_postpone(self, watched):
         """Return whether large contents wait for a later comparison, because these have taken their time."""
-        if watched.contents.size <= _SMALL or watched.is_due:
+        if watched.contents.size <= _SMALL or watched.is_due or (watched.was_undone and self._restores):
             return False
         may_need_undoing = self._restores and not (watched.is_imported or watched.is_only_read)
         if self._may_change(watched) and (may_need_undoing or not _series):
@@ -394,7 +407,7 @@ class TaskChanges(object):
             watched.contents = None
             if self._restores and not watched.is_imported:
                 self._stale.add(watched.group)
-                watched.is_due = True
+                watched.is_due = watched.was_undone = True
                 self._state.disown(watched.group)
             else:
                 self._keep(watched, changes[watched], bool(filled or has_own_cache))

@@ -16,7 +16,7 @@ from __future__ import annotations
 import ast
 import builtins
 import sys
-from collections import Counter, defaultdict, deque
+from collections import Counter, OrderedDict, defaultdict, deque
 from collections.abc import Iterator
 from functools import cached_property, lru_cache
 from types import FunctionType, MappingProxyType
@@ -50,6 +50,7 @@ _CHANGING_CALLS = (
     "append",
     "fit",
     "heap",
+    "insort",
     "next",
     "partial_fit",
     "pop",
@@ -60,9 +61,14 @@ _CHANGING_CALLS = (
 # The methods that change a built-in container, which a lambda or a comprehension calls for their effect.
 _CHANGING_METHODS = {
     name
-    for kind in (dict, list, set, deque)
+    for kind in (OrderedDict, list, set, deque)
     for name in set(dir(kind)) - {*dir(MappingProxyType), *dir(tuple), *dir(frozenset)}
 }
+# The same for the functions and methods of `operator`, `random` and numpy.
+_CHANGING_METHODS |= {"delitem", "iadd", "imul", "ior", "isub", "setitem", "shuffle"}
+_CHANGING_METHODS |= {"copyto", "fill", "fill_diagonal", "place", "put", "put_along_axis", "putmask"}
+# With keywords that begin like this, numpy, scipy, pandas and scikit-learn work in an argument's memory.
+_CHANGING_KEYWORDS = ("copy", "in_place", "inplace", "output", "overwrite")
 
 
 class _ChosenGroups(NamedTuple):
@@ -164,13 +170,16 @@ def _may_change_objects(snapshot: Snapshot) -> bool:
     code = snapshot.code
     if code.may_write or code.assigned or not code.names.isdisjoint(_DEFINING_NAMES):
         return True
-    if any(names_of(function.code).deletes for function in snapshot.reached.codes):
-        return True
+    for function in snapshot.reached.codes:
+        names = names_of(function.code)
+        if names.deletes or any(keyword.startswith(_CHANGING_KEYWORDS) for keyword in names.keywords):
+            return True
     return any(name.startswith(_CHANGING_CALLS) or name in _CHANGING_METHODS for name in code.names)
 
 
 def _changes_when_read(group: Group) -> bool:
-    return defaultdict in map(type, group.objects.values())
+    kinds = set(map(type, group.objects.values()))
+    return any(issubclass(kind, defaultdict) or hasattr(kind, "__next__") for kind in kinds)
 
 
 def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:

@@ -43,6 +43,7 @@ class Names(NamedTuple):
         lookups: The ways in which it looks up names that it computes.
         may_write: Whether it may write to an array.
         deletes: Whether it deletes an item or an attribute.
+        keywords: The keywords of its calls, and the strings in other constant tuples.
         tested: The globals and attributes that it may use as caches.
         assigned_first: The globals and their attributes that it always assigns before it reads them.
     """
@@ -57,6 +58,7 @@ class Names(NamedTuple):
     lookups: frozenset[Lookup]
     may_write: bool
     deletes: bool
+    keywords: frozenset[str]
     tested: frozenset[str]
     assigned_first: frozenset[str]
 
@@ -93,6 +95,7 @@ def _names_without_inner_code(code: CodeType) -> Names:
         if step.opname in GLOBAL_READS and following.opname not in ATTRIBUTE_OPERATIONS
     )
     words = instructions.as_words(all_steps)
+    tuples = [constant for constant in code.co_consts if type(constant) is tuple]
     return Names(
         read=loaded - arguments_of("STORE_NAME"),  # a class's body reads its own attributes in the same way
         globals=possible_globals,
@@ -104,6 +107,7 @@ def _names_without_inner_code(code: CodeType) -> Names:
         lookups=instructions.lookups_in(words),
         may_write=instructions.may_write(words, code),
         deletes=bool(arguments_of("DELETE_SUBSCR", "DELETE_ATTR")),
+        keywords=frozenset(word for each in tuples for word in each if type(word) is str),
         tested=instructions.tested_names(words, code),
         assigned_first=instructions.assigned_first(steps),
     )

@@ -28,6 +28,7 @@ from tests.embedded.site import Site, read
 from tests.embedded.situations import tidy
 from tests.support.packages import Packages
 from tests.support.waiting import wait_for
+from tests.worker.job import RETURN, Job
 
 pytestmark = pytest.mark.slow
 
@@ -186,6 +187,24 @@ def test_a_volunteer_s_damaged_layer_is_downloaded_again_once(
     computer.work()
     tidy(project)
     assert project.finished(["job"])
+
+
+def test_early_power_failures_fail_no_job_unless_they_never_end(
+    project: Project, new_client: NewClient, submit: Submit, tmp_path: Path
+) -> None:
+    job = Job(tmp_path / "client", RETURN)
+    with closing(job):
+        (job.slot / "pymw_bundle").write_bytes(b"")
+        job.run()
+    damaged_download = unloadable("the code bundle is damaged", "damaged")
+    client = new_client()
+    submit()
+    for number, stderr in enumerate([job.stderr(), damaged_download, *[job.stderr()] * 10]):
+        assert client.ask().values("wu_name") == ["wu"]
+        client.fail(f"wu_{number}", 0, stderr)
+        client.ask(0)
+        tidy(project)
+    assert project.finished(["wu"])
 
 
 def test_a_damaged_layer_stays_until_the_client_has_forgotten_all_of_its_tasks(

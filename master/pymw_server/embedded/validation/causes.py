@@ -43,7 +43,9 @@ _DAMAGE = re.compile(
 # A module that exists but does not load may only lack a library of this one computer.
 _ABSENT = "No module named"
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
-_WAS_DAMAGED = f"SELECT 1 FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
+_DAMAGES = f"SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
+_POWER_FAILURE = "as after a power failure"  # the worker's words (supervisor/lost_inputs.py)
+_MOST_POWER_FAILURES = 10  # a computer that empties its links more often has another fault
 # A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
 _REPAIRS = 3
 # A client before 8.0 finds one damaged file at each start, so a failure with a new reason is progress.
@@ -84,9 +86,7 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
     kind = endings.unloadable_kind(stderr) if is_unloadable else None
     is_damaged = kind == Unloadable.DAMAGED or (is_unloadable and _DAMAGE.search(stderr))
     if exit_status == DOWNLOAD_FAILED or is_damaged:
-        # If a new copy is damaged too, the computer is at fault.
-        is_repeated = db.execute(_WAS_DAMAGED, (result["workunit"], result["host"])).fetchone()
-        return Cause.OTHER if is_repeated else Cause.DAMAGED
+        return Cause.DAMAGED if _is_excused(db, result, endings.cause(exit_status, stderr)) else Cause.OTHER
     if kind == Unloadable.BUSY:
         return Cause.BUSY
     if kind == Unloadable.MODULE and _ABSENT in stderr:
@@ -94,6 +94,15 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
         has_python = db.execute(_HAS_PYTHON, (result["app_version"],)).fetchone()
         return Cause.PLATFORM if has_python else Cause.OTHER
     return Cause.OTHER
+
+
+def _is_excused(db: sqlite3.Connection, result: sqlite3.Row, problem: str) -> bool:
+    """Return whether a computer may try again after it has found a damaged file."""
+    earlier = [row["problem"] for row in db.execute(_DAMAGES, (result["workunit"], result["host"]))]
+    power_failures = sum(_POWER_FAILURE in each for each in earlier)
+    if _POWER_FAILURE in problem:
+        return power_failures < _MOST_POWER_FAILURES
+    return len(earlier) == power_failures  # if a new copy is damaged too, the computer is at fault
 
 
 def note_if_postponed(db: sqlite3.Connection, result: int) -> None:

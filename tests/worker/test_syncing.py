@@ -127,6 +127,21 @@ def test_on_a_shared_disk_only_opened_files_are_synced_until_they_are_closed(dis
     assert lost(disk, study) == [study / "input"]
 
 
+@pytest.mark.parametrize(("target", "written"), [("far/new/file", "link"), ("far/new", "link/file")])
+def test_new_links_and_the_names_behind_links_are_synced(disk, target, written):
+    Path("far/new").mkdir(parents=True)
+    Path("links").mkdir()
+    Path("link").symlink_to(target)
+    written_files.begin()
+    try:
+        Path(written).write_text("1")
+        Path("links/latest").symlink_to("../link")
+        written_files.sync()
+    finally:
+        written_files.end()
+    assert not lost(disk)
+
+
 IN_SANDBOX = """
 import os
 from pymw_worker import checkpoint

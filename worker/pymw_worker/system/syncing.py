@@ -67,7 +67,8 @@ class Syncer(object):
         descriptors = _own_descriptors()  # first: a file that is closed later may have grown
         statuses = _statuses(files)
         still_open = [path for path, (status, _) in statuses.items() if _identity(status) in descriptors]
-        folders = set(map(os.path.dirname, statuses))
+        behind_links = [os.path.realpath(path) for path in statuses if _is_link(path)]
+        folders = set(map(os.path.dirname, list(statuses) + behind_links))
         statuses.update(_statuses(folders))
         self._sync_changed(statuses, descriptors)
         for folder in folders:
@@ -89,6 +90,9 @@ class Syncer(object):
         status = _tried(_stat, folder)
         if status is None or parent == folder or (folder, status.st_ino) in self._named:
             return
+        target = os.path.realpath(folder) if _is_link(folder) else folder
+        if target != folder:
+            self._sync_name(target)
         above = _tried(_stat, parent)
         if above is not None and above.st_dev == status.st_dev:
             _sync(parent, above, None)
@@ -112,6 +116,11 @@ def _statuses(files):
         if _is_plain(status):
             statuses[path] = status, _stamp(status)
     return statuses
+
+
+def _is_link(path):
+    status = _tried(_lstat, path)
+    return status is not None and stat.S_ISLNK(status.st_mode)
 
 
 def _is_plain(status):

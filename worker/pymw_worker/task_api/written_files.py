@@ -102,6 +102,12 @@ def _after_naming(src, dst, src_dir_fd=None, dst_dir_fd=None, follow_symlinks=Tr
     _note(new)
 
 
+def _after_symlink(src, dst, target_is_directory=False, dir_fd=None):
+    link = _absolute(dst, dir_fd)
+    if link:  # it is saved with its folder; the final separator lets `sync` recognize the task's own
+        _note(os.path.join(os.path.dirname(link), ""))
+
+
 def _absolute(file, folder_descriptor=None):
     """Return the path that stays valid when the task changes its directory; None if there is none."""
     try:
@@ -133,4 +139,5 @@ _LISTENERS = (
     (watched_functions.RENAME, _after_naming),
     (watched_functions.REPLACE, _after_naming),
     (watched_functions.LINK, _after_naming),
+    (watched_functions.SYMLINK, _after_symlink),
 )

@@ -40,6 +40,10 @@ class TestMulticore(Shared, Conformance):
         future.result(SOON)
         assert future.progress == 1.0
 
+    def test_a_task_dies_before_the_program_when_memory_runs_out(self, narrow: pymw.Master) -> None:
+        pid = narrow.submit(os.getpid).result(SOON)
+        assert Path(f"/proc/{pid}/oom_score_adj").read_text() == "1000\n"
+
     def test_an_idle_process_that_is_killed_is_replaced(self, narrow: pymw.Master) -> None:
         first = narrow.submit(os.getpid).result(SOON)
         os.kill(first, signal.SIGKILL)

@@ -78,3 +78,11 @@ def test_the_suggested_command_builds_what_the_server_does_not(ordered, caplog, 
     caplog.clear()
     assert ordered() == set()
     assert "will not build" not in caplog.text
+
+
+def test_the_command_that_replaces_app_versions_keeps_the_network(ordered, tmp_path):
+    for version, option in ("1.00", "--network"), ("1.01", ""):
+        build(f"--app-version {version} {option}")
+        with Project.open(tmp_path / "lab") as project:
+            project.add_version(tmp_path / "lab/apps/pymw" / version / OWNERS)
+            assert ("--network" in project.replacing_command()) == bool(option)

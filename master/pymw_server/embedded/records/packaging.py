@@ -44,9 +44,11 @@ def command(
 
 
 def replacing(db: sqlite3.Connection, layout: Layout, settings: Settings) -> str:
-    """Return the command that replaces all app versions with a Python."""
-    versions = app_versions.all_versions(db)
-    return command(db, layout, settings, [version.platform for version in versions if not version.runtime])
+    """Return the command that replaces all app versions with a Python. Tasks keep the network."""
+    versions = [version for version in app_versions.all_versions(db) if not version.runtime]
+    plain = command(db, layout, settings, [version.platform for version in versions])
+    has_network = any(version.has_network for version in app_versions.newest(versions))
+    return f"{plain} --network" if has_network else plain
 
 
 def renewable(db: sqlite3.Connection, layout: Layout) -> list[str]:

@@ -40,6 +40,8 @@ PENTIUM_III = System(
     megabytes=768,
     platform="i686-pc-linux-gnu",
 )
+# Debian's numpy for 32 bits needs SSE2, which came after the Pentium III.
+CORE_DUO = replace(PENTIUM_III, name="Debian 12, Core Duo (32 bits)", processor="coreduo")
 DEBIAN_11 = System(name="Debian 11", image=("bullseye", "amd64"))
 DEBIAN_12 = System(name="Debian 12", image=("bookworm", "amd64", "nfs-kernel-server"))
 DEBIAN_13 = System(name="Debian 13", image=("trixie", "amd64"))

@@ -37,9 +37,9 @@ VALUE = "-0.51958826"
 OWNERS_PROGRAM = "import time; document = b'x' * (440 << 20); open('/run/opened', 'w'); time.sleep(3600)"
 
 
-@pytest.fixture(scope="module")
-def pentium(projects: Projects, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    with booted(systems.PENTIUM_III, tmp_path_factory.mktemp("pentium") / "old", projects.cables) as running:
+@pytest.fixture
+def pentium(projects: Projects, tmp_path: Path) -> Iterator[Machine]:
+    with booted(systems.PENTIUM_III, tmp_path / "old", projects.cables) as running:
         yield running
 
 
@@ -80,12 +80,14 @@ def test_a_task_gives_way_to_the_owners_program(
         assert Outcome.CLIENT_ERROR not in {line.outcome for line in books.lines(lab.project)}
 
 
-def test_the_refusal_of_numpy_leads_to_a_value(
-    pentium: Machine, projects: Projects, tmp_path: Path, reached: Reached
-) -> None:
-    reached(**pentium.columns(), tried="the README's program, with Debian's numpy built in")
+def test_the_refusal_of_numpy_leads_to_a_value(projects: Projects, tmp_path: Path, reached: Reached) -> None:
     (tmp_path / "program.py").write_text(PROGRAM)
-    with projects.served(pentium.system.platform, tmp_path) as lab, attached(pentium, lab):
+    with (
+        projects.served(systems.CORE_DUO.platform, tmp_path) as lab,
+        booted(systems.CORE_DUO, tmp_path / "old", projects.cables) as machine,
+        attached(machine, lab),
+    ):
+        reached(**machine.columns(), tried="the README's program, with Debian's numpy built in")
         advice = re.search(r"pymw-package [^`\n]*", typed("python program.py", tmp_path))
         assert advice
         assert "written" in typed(advice[0], tmp_path)

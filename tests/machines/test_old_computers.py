@@ -106,13 +106,16 @@ def test_no_call_fails_beside_a_core_2(projects: Projects, tmp_path: Path, reach
         ThreadPoolExecutor() as terminal,
     ):
         reached(**machine.columns(), tried="a newer computer takes the calls whose numpy cannot run here")
+        newer = lab.add_client()
+        wait_for(lambda: len(lab.project.hosts()) == 2, "the newer computer's first request", SECONDS)
+        # A real processor would otherwise finish all calls before the emulated one has begun.
+        assert newer.answer("--project", projects.url, "nomorework") is not None
         program = terminal.submit(typed, "python program.py", tmp_path)
 
         def has_failed() -> bool:
             assert not program.done(), program.result()
             return Outcome.CLIENT_ERROR in {line.outcome for line in books.lines(lab.project)}
 
-        # A real processor would otherwise finish all calls before the emulated one has begun.
         wait_for(has_failed, "the Core 2's first failure", SECONDS)
-        lab.add_client()
+        assert newer.answer("--project", projects.url, "allowmorework") is not None
         assert VALUE in program.result()

@@ -2,11 +2,15 @@
 
 import random
 import runpy
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
+import joblib
 import pymw
 import pytest
+from joblib.parallel import BatchedCalls
 from pymw.files import named_files, used_paths
 from pymw.files.alike_calls import AlikeCalls
 from pymw.files.search import Search
@@ -105,3 +109,60 @@ def test_slow_readings_lead_to_the_list(monkeypatch, caplog):
     with pymw.Master("multicore", max_workers=1, files=True, run="counts") as master:
         assert list(master.map(count, range(4))) == list("0123")
     assert caplog.text.count("files=['0.txt']") == 1
+
+
+def test_the_advice_names_the_function_of_joblib_s_calls(monkeypatch, caplog):
+    monkeypatch.setattr(named_files, "_SLOW_READING", 0)
+    monkeypatch.setattr(named_files, "_SECONDS_BEFORE_ADVICE", 0)
+    with pymw.Master("multicore", max_workers=1, files=True, run="counts") as master:
+        assert master.submit(BatchedCalls.__call__, batch_of(count, 1)).result() == ["1"]
+    assert "the source of count for" in caplog.text
+
+
+def batch_of(function, *args):
+    return BatchedCalls([joblib.delayed(function)(*args)], joblib.parallel.SequentialBackend())
+
+
+@dataclass(frozen=True)
+class Scene:
+    number: int
+    texture: str = "wood.txt"
+
+
+SPECIAL = Scene(3)
+FILES = {SPECIAL: "3.txt"}
+OF_SCENES = [
+    lambda scene: open(scene.texture),
+    lambda scene: open(f"{scene.number}.txt"),
+    lambda scene: open("3.txt" if scene.number > 2 else "0.txt"),
+    lambda scene: open("3.txt" if scene is SPECIAL else "0.txt"),
+    lambda scene: open("3.txt" if scene == SPECIAL else "0.txt"),
+    lambda scene: open("3.txt" if scene in FILES else "0.txt"),
+    lambda scene: open("3.txt" if scene in [SPECIAL] else "0.txt"),
+    lambda scene: open(FILES.get(scene, "0.txt")),
+    lambda scene: open(str.format("{0.number}.txt", scene)),
+    lambda scene: open("{number}.txt".format(**vars(scene))),
+]
+
+
+def open_for(scene):
+    return OF_SCENES[0](scene)
+
+
+@pytest.mark.parametrize("in_batch", [False, True])
+@pytest.mark.parametrize("opener", OF_SCENES)
+def test_records_and_batches_get_the_files_of_the_plain_way(opener, in_batch, monkeypatch):
+    is_constant = opener is OF_SCENES[0]
+    monkeypatch.setitem(globals(), "OF_SCENES", [opener])
+    function = BatchedCalls.__call__ if in_batch else open_for
+    code = code_bundle.pickled(len)
+    read = Mock(wraps=partial(reading.of_call, function, general=reading.FunctionUses()))
+    calls, sent = AlikeCalls(), set()
+    scenes = [*map(Scene, (0, 1, 2, 1, 3)), SPECIAL, Scene(0, "2.txt")]
+    for scene in scenes:
+        args = (batch_of(open_for, scene) if in_batch else scene,)
+        needed = files_of(read(args, {}))
+        sent |= needed
+        assert needed <= files_of(calls.uses_of(function, code, args, {}, read)) <= sent
+    if is_constant:
+        assert (sent, read.call_count - len(scenes)) == ({"wood.txt", "2.txt"}, 4)

@@ -30,9 +30,10 @@ from pymw.executor.process_pool import Executor
 from pymw.future import Future
 from pymw.interfaces import registry
 from pymw.interfaces.multicore import MulticoreInterface
+from pymw.programs import joblib_batches
 from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import ReplacedPool
-from pymw.programs.user_function import UserFunction, shown_name
+from pymw.programs.user_function import UserFunction
 from pymw.system.thread_state import Origin
 from pymw.tasks.declarations import Interfaces
 
@@ -71,7 +72,7 @@ class _Pool(Executor):
         """Submit a batch of several calls as one task; return None if its calls need `submit_each`."""
         if len(batch) == 1 or self._looks_at_named_files(self._options) or self._failure is not None:
             return None
-        name = _name_of(batch)
+        name = joblib_batches.name_of(batch)
         call = self._of_chunks.setdefault(name, one_call(name))
         with suppress(FunctionError):  # `submit` reports it
             master = self.for_many_calls(shares_jobs=False)
@@ -91,7 +92,7 @@ class _Pool(Executor):
     def _caller_of(self, batch: Any) -> Callable[..., Any]:
         """Return what calls a batch, under the name of its first function, by which messages know it."""
         call: Callable[..., Any] = type(batch).__call__
-        name = _name_of(batch)
+        name = joblib_batches.name_of(batch)
         if name not in self._callers:
             if self._run is None:  # otherwise the keys of stored tasks have joblib's function and its name
                 call = partial(call)
@@ -245,11 +246,6 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
                 call.abort()
         for future in list(self._futures):  # and not those of other calls on the same executor
             future.stop()
-
-
-def _name_of(batch: Any) -> str:
-    function, *_ = batch.items[0]
-    return shown_name(getattr(function, "function", function))  # scikit-learn wraps its functions
 
 
 def _joined(futures: list[Future[Any]]) -> AnyFuture[Any]:

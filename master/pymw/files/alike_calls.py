@@ -12,6 +12,7 @@ call, later calls get that call's uses. So no file leaves the computer that a re
 
 from __future__ import annotations
 
+import copy
 import hashlib
 import pickle
 from collections.abc import Callable, Hashable, Mapping
@@ -25,7 +26,9 @@ from pymw_packager import process_environment
 from pymw.files.uses.reading import CallUses
 from pymw.files.uses.record import Kind
 from pymw.files.uses.values import NUMBER, Several
+from pymw.programs import joblib_batches
 from pymw.programs.code_bundle import CodeBundle
+from pymw.programs.own_modules.module_origin import is_own
 from pymw.system import current_folder
 
 Read = Callable[[tuple[Any, ...], Mapping[str, Any]], CallUses]
@@ -37,6 +40,10 @@ _MAX_ELEMENTS = 32
 _MAX_DEPTH = 3
 _OF_LISTINGS = (Kind.LIST, Kind.SKIP, Kind.FOLDER)  # an empty listing is only the last
 _FOLLOW_LINKS = frozenset(["resolve", "realpath"])
+# With one of these, an instance is more than its attributes, or a copy would run the program's code.
+_NOT_OF_RECORDS = frozenset(
+    ["__del__", "__getattr__", "__getattribute__", "__getstate__", "__reduce__", "__reduce_ex__", "__slots__"]
+)
 
 
 @dataclass
@@ -83,17 +90,33 @@ class AlikeCalls:
 
 
 def _without_numbers(value: Any, depth: int = 0) -> Any:
-    """Return a value with NUMBER in the place of each number, also within small containers."""
+    """Return a value with NUMBER in the place of each number, also within small containers and records."""
     kind = type(value)
     if kind is not bool and kind.__module__ in ("builtins", "numpy") and issubclass(kind, Real):
         return NUMBER
     if kind is range:
         return Several(NUMBER)
+    if joblib_batches.is_batch(value):
+        batch = copy.copy(value)
+        batch.items = [tuple(map(_without_numbers, call)) for call in value.items]
+        return batch
+    if depth < _MAX_DEPTH and _is_record(kind):
+        record = object.__new__(kind)
+        vars(record).update(_without_numbers(vars(value).copy(), depth))
+        return record
     if kind not in (tuple, list, dict) or len(value) > _MAX_ELEMENTS or depth >= _MAX_DEPTH:
         return value
     if kind is dict:
         return {key: _without_numbers(element, depth + 1) for key, element in value.items()}
     return kind(_without_numbers(element, depth + 1) for element in value)
+
+
+def _is_record(kind: type) -> bool:
+    """Return whether a class is a plain one of the program, such as a dataclass of parameters."""
+    if kind.__new__ is not object.__new__ or not kind.__dictoffset__:
+        return False
+    classes = kind.__mro__[:-1]
+    return all(is_own(cls.__module__) and _NOT_OF_RECORDS.isdisjoint(vars(cls).copy()) for cls in classes)
 
 
 def _key(function: object, code: CodeBundle, arguments: object) -> Hashable | None:

@@ -45,6 +45,7 @@ from pymw.files.uses.reading import CallUses, FunctionUses
 from pymw.files.uses.record import Use
 from pymw.files.uses.values import UNKNOWN
 from pymw.future import Future
+from pymw.programs import joblib_batches
 from pymw.programs.bundles import older_workers
 from pymw.programs.changes import fingerprint
 from pymw.programs.code_bundle import CodeBundle
@@ -284,19 +285,20 @@ class NamedFiles:
         start = time.thread_time()
         uses = self._reader.of_call(work.function, args, kwargs, general)
         seconds = time.thread_time() - start
-        if seconds < _SLOW_READING or self._advice.has_warned(work.name):
+        name = joblib_batches.name_of(args[0]) if args and joblib_batches.is_batch(args[0]) else work.name
+        if seconds < _SLOW_READING or self._advice.has_warned(name):
             return uses
-        self._reading_seconds[work.name] += seconds
-        total = self._reading_seconds[work.name]
+        self._reading_seconds[name] += seconds
+        total = self._reading_seconds[name]
         if total >= _SECONDS_BEFORE_ADVICE:
             inputs = used_paths.inputs(uses.shared | uses.own, search, are_of_function=False)
             names = sorted({each.name for each in inputs})[:_ADVISED_FILES]
             message = (
-                f"files=True has taken {total:.0f} s, because it reads the source of {work.name} for each "
+                f"files=True has taken {total:.0f} s, because it reads the source of {name} for each "
                 f"call. List the input files of all calls instead, as in files={names!r}, and any output "
                 "files in outputs="
             )
-            self._advice.warn(terminal.visible(message), topic=work.name)
+            self._advice.warn(terminal.visible(message), topic=name)
         return uses
 
     def _warn_of_objects(

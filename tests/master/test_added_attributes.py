@@ -2,18 +2,30 @@
 
 import pickle
 import threading
+from functools import cached_property
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
 import pymw
 import pytest
+from pymw.interfaces.pool import returned
 from pymw.programs.pickles import pickling
+from pymw_worker.pickling import omitted_attributes
 
 pytestmark = pytest.mark.moderate
 
 
 class Signal(np.ndarray):
     unit = "m"
+
+    @cached_property
+    def peak(self):
+        return int(self.max())
+
+
+class Slotted(np.ndarray):
+    __slots__ = ("origin",)
 
 
 class Selective(np.ndarray):
@@ -28,6 +40,7 @@ MAKERS = {
     "dates": lambda: pd.date_range("2020", periods=2),
     "subclass": lambda: np.arange(3).view(Signal),
     "large": lambda: np.arange(500_000).view(Signal),
+    "slotted": lambda: np.arange(3).view(Slotted),
     "masked": lambda: np.ma.array([1, 2], mask=[0, 1]),
 }
 
@@ -77,3 +90,42 @@ def test_a_class_with_its_own_pickling_decides():
     value = np.arange(3).view(Selective)
     value.cache = 1
     assert not vars(pickle.loads(pickling.dumps(value)[0]))
+
+
+def test_a_table_s_private_attribute_arrives():
+    table = MAKERS["frame"]()
+    table._source = "lab"
+    assert pickle.loads(pickling.dumps(table)[0])._source == "lab"
+
+
+@pytest.fixture
+def lost(monkeypatch):
+    names = []
+    monkeypatch.setattr(omitted_attributes, "_receivers", [names.append])
+    return names
+
+
+@pytest.mark.parametrize("portable", [False, True])
+@pytest.mark.parametrize("kind", MAKERS)
+def test_a_returned_value_reports_only_what_it_loses(kind, portable, lost):
+    value = MAKERS[kind]()
+    for cached in "str", "peak":
+        getattr(value, cached, None)
+    returned.dumps(value, portable)
+    assert not lost
+    value.origin = "lab"
+    returned.dumps({"fits": [SimpleNamespace(data=value)]}, portable)
+    assert lost == [f"{type(value).__name__}.origin"]
+
+
+class Model:
+    def __setstate__(self, state):
+        vars(self).update(state)
+        self.table.origin = "lab"
+
+
+def test_an_object_may_restore_the_attributes_of_its_tables(lost):
+    model = Model()
+    model.__setstate__({"table": MAKERS["frame"]()})
+    assert pickle.loads(returned.dumps(model)).table.origin == "lab"
+    assert not lost

@@ -356,3 +356,24 @@ def test_what_pickle_finds_by_name_keeps_its_identity_and_the_rest_warns_once(tm
         files = {"main.py": RULES + WITH_RULES.replace(", rules\n", ", __main__ as rules\n")}
     said = run(tmp_path, files, interface).stderr
     assert [part.count("define it with def") for part in said.split("without names")] == [0, 1], said
+
+
+RETURNS_RULES = """
+import pymw
+SCALE = 1
+def scale(): return SCALE
+def choose(): return [scale, Rules.double, Rules.bound, Rules.plain, Rules.Inner.half]
+def closure():
+    def scaled(): return scale()
+    return scaled
+with pymw.Master("multicore", max_workers=1) as master:
+    assert master.submit(choose).result() == choose()
+    assert list(master.map(lambda rule: rule, choose(), chunksize=2)) == choose()
+    copy = master.submit(closure).result()
+    SCALE = 2
+    assert copy() == 1
+"""
+
+
+def test_a_returned_function_is_the_program_s_own_if_it_has_a_name(tmp_path):
+    run(tmp_path, {"main.py": RULES + RETURNS_RULES}, "multicore")

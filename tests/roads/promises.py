@@ -538,3 +538,35 @@ def synced_files(trip: Trip) -> None:
         driver.run(call, **{options})
     """)
     trip.expect([True] * len(NUMBERS))
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def identities_and_attributes(trip: Trip) -> None:
+    (trip.folder / "rules.py").write_text(
+        "class Rules:\n    @staticmethod\n    def double(x): return 2 * x\n"
+    )
+    trip.run("""
+        import numpy
+        from rules import Rules
+
+        def with_unit(unit):
+            array = numpy.ma.array([1.5])
+            array.unit = unit
+            return array
+
+        LENGTHS = with_unit("mm")
+
+        def call(argument):
+            number, rule, times = argument
+            begin(number)
+            assert rule is Rules.double
+            return with_unit("kg") if number == 1 else (LENGTHS.unit, times.unit)
+
+        driver.ARGUMENTS = [(number, Rules.double, with_unit(number)) for number in driver.NUMBERS]
+        driver.run(call)
+    """)
+    texts = [outcome.text for outcome in trip.outcomes]
+    assert texts.pop(1).startswith("masked_array(data=[1.5]")
+    assert texts == ["('mm', 0)", "('mm', 2)", "('mm', 3)"]
+    assert trip.output.count("without the attribute MaskedArray.unit") == 1
+    assert "define it with def" not in trip.output

@@ -8,7 +8,7 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw_worker.task_process import call_checks
+from pymw_worker.task_process import call_checks, findings
 
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
@@ -54,6 +54,10 @@ _MESSAGES = {
     call_checks.UNSENT_MODULE: (
         "{function} seems to import {name} by a name that it computes, and so does not get what the program "
         "has changed in that module: add '{name}' to the option modules"
+    ),
+    findings.LOST_ATTRIBUTE: (
+        "the value of {function} arrives without the attribute {name}, which numpy and pandas do not pickle: "
+        "return the attribute separately if you need it, and delete it from the table or array"
     ),
 }
 

@@ -12,7 +12,16 @@ import sys
 import types
 
 from pymw_worker import old_paths, text
-from pymw_worker.pickling import arrays, frames, instances, molecules, raised, tables, zones
+from pymw_worker.pickling import (
+    arrays,
+    frames,
+    instances,
+    molecules,
+    omitted_attributes,
+    raised,
+    tables,
+    zones,
+)
 
 __name__ = old_paths.name_in_pickles(__name__)
 
@@ -43,6 +52,7 @@ class Forms(object):
         if text.PYTHON_3:
             self.table = self.table.copy()
         self.has_errors = False
+        self.may_omit_attributes = False
         self._can_pickle = can_pickle
         self.copies = instances.Copies() if restore else None
 
@@ -51,6 +61,8 @@ class Forms(object):
         # A class that is made at run time may have none, and the class of Cython's functions a descriptor.
         if not isinstance(kind.__module__, (str, text.TEXT)):
             return True
+        if omitted_attributes.are_possible_in(kind):
+            self.may_omit_attributes = True
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
         is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)

@@ -26,7 +26,7 @@ import types
 
 from pymw_worker import text
 from pymw_worker.errors import Unreturnable
-from pymw_worker.pickling import state_comparison, value_paths
+from pymw_worker.pickling import omitted_attributes, state_comparison, value_paths
 from pymw_worker.pickling.reducers import Forms
 
 if text.PYTHON_3:
@@ -110,6 +110,8 @@ def _can_pickle(value):
 
 def _dumps(value, forms):
     data = _within_limits(value, forms)
+    if forms.may_omit_attributes:
+        omitted_attributes.report(value)
     if forms.copies is not None and forms.copies.give_up_if_entangled():
         return _within_limits(value, forms)
     return data

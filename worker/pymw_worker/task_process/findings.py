@@ -13,7 +13,10 @@ from os import open as open_descriptor
 
 from pymw_worker import names, text
 from pymw_worker.formats import log
+from pymw_worker.pickling import omitted_attributes
 from pymw_worker.system import durable
+
+LOST_ATTRIBUTE = "lost-attribute"  # a finding like those of call_checks.py, but about a returned value
 
 # The most bytes of each file. Together they fit into one stream of a log.
 _LIMITS = {names.FINDINGS: log.KEPT // 4, names.FILE_REPORT: log.KEPT * 3 // 4}
@@ -80,6 +83,7 @@ def of_files(lines):
 def begin_process(slot):
     """Let `of_process` write into this slot."""
     _receivers[names.FINDINGS] = _File(slot, names.FINDINGS).add
+    omitted_attributes.report_to(_of_lost_attribute)
 
 
 def begin_job(slot):
@@ -90,6 +94,13 @@ def begin_job(slot):
 def send_to(receiver):
     """Pass all further lists of lines to a function, in a process that has no supervisor."""
     _receivers[names.FINDINGS] = _receivers[names.FILE_REPORT] = receiver
+    omitted_attributes.report_to(_of_lost_attribute)
+
+
+def _of_lost_attribute(name):
+    from pymw_worker.task_process import call_checks  # few tasks need it
+
+    of_process(["%s%s %s\n" % (call_checks.REPORT, LOST_ATTRIBUTE, name)])
 
 
 class Reader(object):

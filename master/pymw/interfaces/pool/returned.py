@@ -2,7 +2,7 @@
 
 cloudpickle sends the program's classes by value. The program needs its own class back, even when another
 process of it reads the value later (a run): so a class is looked up by its name, and the sent copy is only
-for programs that do not have it.
+for programs that do not have it. The same holds for its functions.
 """
 
 from __future__ import annotations
@@ -15,10 +15,11 @@ import weakref
 from abc import ABCMeta
 from collections.abc import Callable
 from enum import EnumMeta
+from types import FunctionType, MethodType
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import raised, reducers, values
+from pymw_worker.pickling import omitted_attributes, raised, reducers, values
 from pymw_worker.task_process import program_state
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
@@ -34,9 +35,13 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         super().__init__(stream)
         self._can_pickle = can_pickle
         self.has_errors = False
+        self.may_omit_attributes = False
+        self._has_copied_function = False
+        self._is_forgetful: dict[int, bool] = {}  # by the id of a class
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
+        self._note_attributes(obj)
         if raised.has_form(type(obj)):
             self.has_errors = True
             return raised.by_class(obj, self._can_pickle)
@@ -50,32 +55,55 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         finally:
             delattr(obj, slot)
 
+    def _note_attributes(self, obj: Any) -> None:
+        key = id(type(obj))
+        if key not in self._is_forgetful:
+            self._is_forgetful[key] = omitted_attributes.are_possible_in(type(obj))
+        if self._is_forgetful[key] and omitted_attributes.of(obj):
+            self.may_omit_attributes = True
+
     def _reduce(self, obj: Any) -> Any:
         if type(obj) is _SENTINEL:
             return reducers.reduce_sentinel(obj)
         if type(obj) in _NAMED and "<locals>" not in obj.__qualname__:
             if obj not in _reduced:
-                _reduced[obj] = _reduce_class(obj, super().reducer_override(obj))
+                _reduced[obj] = _reduce_definition(obj, super().reducer_override(obj))
             return _reduced[obj]
-        return super().reducer_override(obj)
+        if type(obj) is MethodType and _is_class_method(obj):
+            return getattr, (obj.__self__, obj.__name__)
+        reduced = super().reducer_override(obj)
+        if type(obj) is not FunctionType or reduced is NotImplemented:
+            return reduced
+        # A closure is a copy, and the functions that it calls must share its copies of the variables.
+        self._has_copied_function |= not _is_the_program_s(obj)
+        return reduced if self._has_copied_function else _reduce_definition(obj, reduced)
 
 
-def _reduce_class(cls: type, reduced: Any) -> Any:
-    if reduced is NotImplemented or not _is_the_program_s(cls):
+def _reduce_definition(definition: Any, reduced: Any) -> Any:
+    if reduced is NotImplemented or not _is_the_program_s(definition):
         return reduced
     try:
-        data = cloudpickle.dumps(cls)
+        data = cloudpickle.dumps(definition)
     except Exception:  # for example, it contains a lock: the name must suffice
         data = None
-    return find_class, (cls.__module__, cls.__qualname__, data)
+    return find_class, (definition.__module__, definition.__qualname__, data)
 
 
-def _is_the_program_s(cls: type) -> bool:
-    """Return False for a class that the task has made: the program may have another of that name."""
+def _is_class_method(method: MethodType) -> bool:
+    """Return whether the program finds a method such as `Cell.from_text` by its name."""
+    cls = method.__self__
+    if type(cls) not in _NAMED or type(method.__func__) is not FunctionType or not _is_the_program_s(cls):
+        return False
+    return bool(getattr(cls, method.__name__, None) == method)
+
+
+def _is_the_program_s(definition: Any) -> bool:
+    """Return False for a class or function that the task has made: the program's may be another one."""
+    name = definition.__module__, definition.__qualname__
     state = program_state.entered()
-    if state is not None and (named := state.named.get((cls.__module__, cls.__qualname__))) is not None:
-        return named is cls
-    return _named(cls.__module__, cls.__qualname__) is cls
+    if state is not None and (named := state.named.get(name)) is not None:
+        return named is definition
+    return _named(*name) is definition
 
 
 def _named(module: str, name: str) -> Any:
@@ -86,11 +114,11 @@ def _named(module: str, name: str) -> Any:
 
 
 def find_class(module: str, name: str, data: bytes | None) -> Any:
-    """Return the program's class of this name, otherwise the sent copy. Raises AttributeError."""
-    if isinstance(target := _named(module, name), type):
+    """Return the program's class or function of this name, or else the sent copy. Raises AttributeError."""
+    if isinstance(target := _named(module, name), type | FunctionType):
         return target
     if data is None:
-        raise AttributeError(f"the class {module}.{name} does not exist")
+        raise AttributeError(f"the class or function {module}.{name} does not exist")
     return pickle.loads(data)
 
 
@@ -112,6 +140,8 @@ def dumps(value: Any, portable: bool = False) -> bytes:
             raise
         stream = io.BytesIO()
         _Pickler(stream, _can_pickle).dump(value)
+    if pickler.may_omit_attributes:
+        omitted_attributes.report(value)
     return stream.getvalue()
 
 

@@ -132,28 +132,28 @@ class Scene:
 SPECIAL = Scene(3)
 FILES = {SPECIAL: "3.txt"}
 OF_SCENES = [
-    lambda scene: open(scene.texture),
-    lambda scene: open(f"{scene.number}.txt"),
-    lambda scene: open("3.txt" if scene.number > 2 else "0.txt"),
-    lambda scene: open("3.txt" if scene is SPECIAL else "0.txt"),
-    lambda scene: open("3.txt" if scene == SPECIAL else "0.txt"),
-    lambda scene: open("3.txt" if scene in FILES else "0.txt"),
-    lambda scene: open("3.txt" if scene in [SPECIAL] else "0.txt"),
-    lambda scene: open(FILES.get(scene, "0.txt")),
-    lambda scene: open(str.format("{0.number}.txt", scene)),
-    lambda scene: open("{number}.txt".format(**vars(scene))),
+    lambda scene: scene.texture,
+    lambda scene: f"{scene.number}.txt",
+    lambda scene: "3.txt" if scene.number > 2 else "0.txt",
+    lambda scene: "3.txt" if scene is SPECIAL else "0.txt",
+    lambda scene: "3.txt" if scene == SPECIAL else "0.txt",
+    lambda scene: "3.txt" if scene in FILES else "0.txt",
+    lambda scene: "3.txt" if scene in [SPECIAL] else "0.txt",
+    lambda scene: FILES.get(scene, "0.txt"),
+    lambda scene: str.format("{0.number}.txt", scene),
+    lambda scene: "{number}.txt".format(**vars(scene)),
 ]
 
 
 def open_for(scene):
-    return OF_SCENES[0](scene)
+    return Path(OF_SCENES[0](scene)).read_text()
 
 
 @pytest.mark.parametrize("in_batch", [False, True])
-@pytest.mark.parametrize("opener", OF_SCENES)
-def test_records_and_batches_get_the_files_of_the_plain_way(opener, in_batch, monkeypatch):
-    is_constant = opener is OF_SCENES[0]
-    monkeypatch.setitem(globals(), "OF_SCENES", [opener])
+@pytest.mark.parametrize("path_of", OF_SCENES)
+def test_records_and_batches_get_the_files_of_the_plain_way(path_of, in_batch, monkeypatch):
+    is_constant = path_of is OF_SCENES[0]
+    monkeypatch.setitem(globals(), "OF_SCENES", [path_of])
     function = BatchedCalls.__call__ if in_batch else open_for
     code = code_bundle.pickled(len)
     read = Mock(wraps=partial(reading.of_call, function, general=reading.FunctionUses()))

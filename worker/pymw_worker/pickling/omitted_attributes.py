@@ -12,6 +12,7 @@ _FORGETFUL = ("ndarray", "DataFrame", "Series", "Index")
 _LIBRARIES = ("numpy", "pandas")
 _PICKLING_METHODS = ("__reduce__", "__reduce_ex__", "__getstate__", "__setstate__")
 _OF_MEMMAP = ("filename", "mode", "offset")  # a copy is not in that file
+_OF_MULTI_INDEX = ("sortorder",)  # its pickle has that
 _COLLECTIONS = (list, tuple, set, frozenset)
 _WITHOUT_PARTS = state_comparison.ATOMS + (type, types.ModuleType, types.FunctionType)
 
@@ -31,9 +32,7 @@ def of(obj):
     """Return the attributes of such an instance that are not the library's own."""
     kind = type(obj)
     bases = list(filter(_is_of_libraries, kind.__mro__))
-    handled = _OF_MEMMAP if _is_a(kind, ["memmap"]) else getattr(kind, "_metadata", ())
-    if not isinstance(handled, (list, tuple)):
-        handled = ()
+    handled = _handled_by(kind)
     added = {}
     for name, value in state_comparison.attributes(obj).items():
         if isinstance(name, str) and name not in handled and not _is_internal(name, bases):
@@ -90,6 +89,16 @@ def _parts(obj):
     if not is_record and any(map(_has_own_pickling, kind.__mro__)):
         return ()
     return state_comparison.attributes(obj).values()
+
+
+def _handled_by(kind):
+    """Return the names of the attributes that the library pickles, or omits on purpose."""
+    if _is_a(kind, ["memmap"]):
+        return _OF_MEMMAP
+    if _is_a(kind, ["MultiIndex"]):
+        return _OF_MULTI_INDEX
+    declared = getattr(kind, "_metadata", ())
+    return declared if isinstance(declared, (list, tuple)) else ()
 
 
 def _is_internal(name, bases):

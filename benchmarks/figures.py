@@ -21,7 +21,7 @@ from benchmarks import picture, tables
 
 ROOT = Path(__file__).parents[1]
 PAGE, PICTURE, README = "docs/contributors/figures.md", "docs/contributors/beside-dask.svg", "README.md"
-TIME_LIMIT = 1800  # seconds for one table
+TIME_LIMIT = 2700  # seconds for one table; `traffic` watches its clients for over half an hour
 
 # The module and the arguments that print each table. The quick ones come first.
 COMMANDS = {

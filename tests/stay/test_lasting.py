@@ -259,6 +259,22 @@ def test_a_slow_upload_is_no_silence_and_continues_where_it_broke(carrier, proje
     assert len(project.uploads[-1]) < 600_000
 
 
+def test_a_value_whose_ask_does_not_get_through_is_uploaded(carrier, project):
+    job, reply = project.job("def task():\n    return bytes(900000)"), project.reply
+
+    def drop_long_asks(path, body):
+        return BUSY if path.endswith(messages.ROUTE) and len(body) > 100_000 else reply(path, body)
+
+    project.reply = drop_long_asks
+    ending = carrier.begin().ending_of(job)
+    assert (ending.status, list(ending.outputs)) == (0, [names.LOG])
+    (upload,) = project.uploads
+    assert job.outputs[names.RESULT].file.encode() in upload and bytes(900000) in upload
+    assert not any(ask.stderr for ask in project.signs), "it has reported a failed delivery"
+    assert carrier.call(RETURN, 1) == (1,)
+    assert not list(carrier.project.glob("*spare*"))
+
+
 @pytest.mark.parametrize("step", range(4))
 def test_a_result_is_whole_wherever_keeping_it_was_interrupted(tmp_path, monkeypatch, step):
     spares = Spares({name: str(tmp_path / name) for name in messages.SPARES})

@@ -99,15 +99,25 @@ class Contact(object):
         self.begin_beat(ask)
         self.end_beat(_LAST_WORD_TIMEOUT)
 
-    def ask(self, ask, patience, attend):
-        """Send an Ask, and return the Answer. Raises FormatError; otherwise it is like `insist`."""
+    def ask(self, ask, patience, attend, delivery=None):
+        """Send an Ask, and return the Answer. Raises FormatError; otherwise it is like `insist`.
+
+        Args:
+            delivery: the Delivery of this ask, if it has a guest's result. It may raise EnvironmentError.
+        """
+        can_shorten = delivery is not None and delivery.has_long_ask()
         data = ask.pack()
         try:
             reply = self.insist(
-                lambda: self.post(messages.ROUTE, lambda: [data], len(data), attend), patience, attend
+                lambda: self.post(messages.ROUTE, lambda: [data], len(data), attend),
+                0.0 if can_shorten else patience,
+                attend,
             )
         except Broken:
             error = sys.exc_info()[1]  # in Python 2, a bare `raise` would repeat a later exception
+            if can_shorten and isinstance(error, Unreachable):
+                delivery.shorten(self, patience, attend)
+                return self.ask(ask, patience, attend)
             if ask.outputs and len(data) > _LARGE:
                 self.report_failed_delivery(error)
             raise error

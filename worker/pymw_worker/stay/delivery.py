@@ -6,6 +6,8 @@ import os
 from pymw_worker.stay import messages, uploads
 from pymw_worker.system import durable
 
+_SHORT_ASK = 64 << 10  # bytes of its outputs
+
 
 class Delivery(object):
     """The result of one job.
@@ -21,6 +23,7 @@ class Delivery(object):
         self._files = files
         self._spares = spares
         self._is_kept = False
+        self._outputs = {}
 
     def is_large(self):
         """Return whether some of the outputs must be uploaded before the ask. Raises EnvironmentError."""
@@ -36,9 +39,26 @@ class Delivery(object):
         """
         if self.is_large():
             self.keep()  # first, because Windows moves no file that is being read
-        room, contents = messages.MOST_INLINE, {}
-        by_size = sorted([(os.path.getsize(path), name, path) for name, path in self._files.items()])
-        for size, name, path in by_size:
+        self._outputs = outputs
+        self._fill_ask(self._files, messages.MOST_INLINE, contact, patience, attend)
+
+    def has_long_ask(self):
+        """Return whether `shorten` would take outputs out of the ask."""
+        return sum(map(len, self.ask.outputs.values())) > _SHORT_ASK
+
+    def shorten(self, contact, patience, attend):
+        """Upload all but the small outputs of the ask; otherwise it is like `prepare`.
+
+        An upload resumes where its line has dropped, but an ask begins again. So a repeated ask is short.
+        """
+        self.keep()
+        self._fill_ask(self.ask.outputs, _SHORT_ASK, contact, patience, attend)
+
+    def _fill_ask(self, names, room, contact, patience, attend):
+        outputs, contents = self._outputs, {}
+        by_size = sorted([(os.path.getsize(self._files[name]), name) for name in names])
+        for size, name in by_size:
+            path = self._files[name]
             if size <= room:
                 contents[name] = durable.read_bytes(path)
                 room -= size

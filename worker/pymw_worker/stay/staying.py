@@ -231,7 +231,7 @@ class Stay(object):
         self._keep_at = self._asked_at + ask.wait + _KEEP_AFTER
         # A first attempt is not repeated: the client may have other jobs, and delivers this one.
         patience = self._lease.patience_in_outage() if self._is_open else 0.0
-        answer = self._contact.ask(ask, patience, self._attend)
+        answer = self._contact.ask(ask, patience, self._attend, self._delivery)
         self._is_open, self._keep_at = True, None
         self._memory.obey(answer, has_guest=False)
         delivery, self._delivery = self._delivery, None

@@ -167,7 +167,7 @@ def test_a_program_hears_when_resting_computers_ask_and_they_are_quick_afterward
     assert figures.connected(db, settings, lab.now) == 1
     monkeypatch.setattr("pymw.boinc.protocol.waiting_reasons._CHECK_PERIOD", 0)
     Delays(lambda names: waiting.of_workunits(db, settings, names, lab.now)).look([lab.submit()])
-    assert "the next asks for work in 3 min" in caplog.text
+    assert "the next asks for work within 3 min" in caplog.text
     lab.wait(10 * MINUTE)
     assert client.workers and client.pause <= QUICK
 

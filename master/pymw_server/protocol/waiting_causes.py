@@ -474,7 +474,8 @@ def _of_unsent(job: JobFacts, now: float) -> Reason:
         return Reason("clock", text, True)
     if job.is_untried and not job.is_abandoned and job.next_request > now + _LEAST_REST:
         wait = duration(job.next_request - now)
-        return Reason(RESTING, f"the idle computers pause between requests; the next asks for work in {wait}")
+        text = f"the idle computers pause between requests; the next asks for work within {wait}"
+        return Reason(RESTING, text)
     if job.is_untried:
         return Reason("queue", _of_queue(job))
     if not job.was_sent:

@@ -176,6 +176,12 @@ def check_large(is_imported):
             assert {master.submit(function, n).result() for n in range(8)} == {function(0)}, change
 
 
+def check_table_as_argument():
+    body = "old = BIG[0]; _[0] = 9; return old"
+    function = function_for("BIG = list(range(50_000))", body, is_imported=False)
+    assert calls_of(function, [[0], [0], function.__globals__["BIG"], [0]]) == ([0] * 4, [])
+
+
 def check_in_libraries():
     for definitions, change, read in IN_LIBRARIES:
         function = function_for(definitions, f"return {read}, _ == 5 and {change}", is_imported=False)
@@ -214,6 +220,7 @@ if pool == "multicore":
     check_large(is_imported=False)
     check_large(is_imported=True)
     check_in_libraries()
+    check_table_as_argument()
     writer = function_for("def read(_): return last", "global last; last = _", is_imported=True)
     assert calls_of(writer, range(2)) == ([None] * 2, [])
     assert ".last, which an earlier" in calls_of(sys.modules[writer.__module__].read, [0])[1][0]

@@ -132,6 +132,8 @@ class _WatchedGroup(object):
         """Take note that the variables have got the program's values."""
         self.bindings = []
         self.contents = None
+        if self.is_only_read:  # the next call may have it as an argument, and change it by that name
+            self.is_due = True
         self.overwritten.clear()
         self.has_kept_changes = False
 

@@ -5,6 +5,7 @@ import sys
 from contextlib import suppress
 from types import ModuleType
 
+import numpy
 import pytest
 from pymw.programs.graph import changed_by_tasks, read_only
 from pymw.programs.user_function import UserFunction
@@ -15,11 +16,16 @@ pytestmark = pytest.mark.moderate
 VALUES = ["T[{}]", "len({})", "{}[0]", "({} or {})", "({}, {})", "same({})", "{}.pop()", "({} in {})"]
 VALUES += ["max({}, {})", "[{} for _ in {}]", "({} if {} else {})", "{}.count({})", "(x := {})"]
 STATEMENTS = ["y = {}", "{}[{}] = 7", "{}[{}] += 1", "del {}[{}]", "{}.append(1)", "y = {}; y += [1]"]
+OF_ARRAYS = ["T[{}]", "{}[:]", "{}.T", "({} + {})", "(-{})", "({} < {})", "max({})", "sum({})", "{}.sum(0)"]
+OF_ARRAYS += ["same({})", "({}, {})[1]", "({} if k else {})", "(same if k else abs)({})", "{}.dot({}, {})"]
+WITH_ARRAYS = ["y = {}", "y = {}; y += {}", "{}[{}] += 7", "x += {}; y = x[0]"]
+ARRAY = "__import__('numpy').ones((9, 9))"
 
 
-def filled(chance, form, depth):
-    choices = ["T", "T", "k"] * 4 + VALUES * (depth > 0)
-    return form.format(*(filled(chance, chance.choice(choices), depth - 1) for _ in range(form.count("{}"))))
+def filled(chance, form, depth, values=VALUES):
+    choices = ["T", "T", "k"] * 4 + values * (depth > 0)
+    parts = [filled(chance, chance.choice(choices), depth - 1, values) for _ in range(form.count("{}"))]
+    return form.format(*parts)
 
 
 @pytest.mark.filterwarnings("ignore::SyntaxWarning")
@@ -37,12 +43,32 @@ def test_code_that_only_reads_a_table_leaves_it_as_it_is():
     assert spared > 50
 
 
+def test_code_that_only_reads_an_array_leaves_it_as_it_is():
+    chance, spared = random.Random(1), 0
+    for _ in range(1500):
+        statement = filled(chance, chance.choice(WITH_ARRAYS), 2, OF_ARRAYS)
+        source = f"def f(k, x):\n    {statement}\n    y[0] = 7"
+        variables = {"T": numpy.ones((2, 1), int), "same": lambda value: value}
+        exec(source, variables)
+        with suppress(TypeError, ValueError, LookupError, AttributeError, NameError):
+            variables["f"](1, [])
+        if "T" not in read_only.exposed_names(variables["f"].__code__, of_arrays=True):
+            spared += "T" in source
+            assert variables["T"].tolist() == [[1], [1]], source
+    assert spared > 50
+
+
 @pytest.mark.parametrize(
     ("table", "body", "is_compared"),
     [
         ("{1: (2, 'a')}", "k += T[k % len(T)][0] + T.get(k) + sum(x in T for x in T)", False),
         ("{1: [2]}", "return T[k][0]", False),
         ("{1: [2]}", "T[k][0] += 1", True),
+        (ARRAY, "k += T[k % len(T)][0]; print(float(T[k, 1]), T[:k].mean(), 2 * T @ T, T.shape)", False),
+        (ARRAY, "row = T[k]; row += 1", True),
+        (ARRAY + ".astype(object)", "k += T[k].item(0)", True),
+        (ARRAY + "\ndef mean(row): row /= 9", "return mean(T[k])", True),
+        (ARRAY + "\nclass C:\n def __add__(self, row): row /= 9", "return C() + T[k]", True),
         ("{1: 2}", "del T[k]", True),
         ("[1]", "return k and T.remove(k)", True),
         ("[1]", "globals()['T'][0] = T[0] + 1", True),

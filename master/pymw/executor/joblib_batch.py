@@ -6,9 +6,12 @@ depend on the batch's size. In a chunk each call gets its own copies, but common
 
 from __future__ import annotations
 
+import pickle
 from collections.abc import Callable
 from concurrent.futures import Future as AnyFuture
 from typing import Any
+
+from joblib.parallel import BatchedCalls
 
 from pymw.maps.map_piece import MapPiece, Tasks
 from pymw.programs.changes.immutable import ATOMS
@@ -21,9 +24,9 @@ def one_call(name: str) -> Callable[..., Any]:
     """Return a function with this name that makes one call. It travels by value, as volunteers lack PyMW."""
 
     def call(shape: Any, function: Any, *values: Any) -> Any:
-        batch_class, nested_backend, count, keywords = shape
+        _, nested_backend, count, keywords = shape
         item = function, values[:count], dict(zip(keywords, values[count:]))  # noqa: B905  for any Python
-        return batch_class([item], nested_backend)()[0]
+        return BatchedCalls([item], pickle.loads(nested_backend))()[0]
 
     call.__name__ = name
     return call
@@ -76,6 +79,8 @@ class Chunk(AnyFuture[Any]):
 def _packed_calls(tasks: Tasks, batch: Any) -> list[Any]:
     """Return the calls as Tasks.pack does. Those that differ only in numbers and strings are pickled once."""
     _, (_, nested_backend, *_) = batch.__reduce__()
+    # As an object, it would take longer to pack for each call than most arguments do.
+    pickled_backend = pickle.dumps(nested_backend, 4)
     by_objects: dict[object, Any] = {}
     calls = []
     for function, args, kwargs in batch.items:
@@ -83,14 +88,14 @@ def _packed_calls(tasks: Tasks, batch: Any) -> list[Any]:
         keywords = tuple(kwargs)
         places = [value if _is_plain(value) else ... for value in values]
         objects = [value for value, place in zip(values, places, strict=True) if place is ...]
-        key = len(args), keywords, *map(id, objects)
-        shape = type(batch), nested_backend, len(args), keywords
+        key = tuple(map(id, objects))
+        shape = "BatchedCalls", pickled_backend, len(args), keywords  # spot checks recognize that name
         if key not in by_objects:
-            by_objects[key] = tasks.pack((shape, *objects))
+            by_objects[key] = tasks.pack(tuple(objects))
         call = by_objects[key]
         if isinstance(call, PackedCall):
             _, pickled = call.item
-            call = call._replace(item=[(..., *places), pickled])  # see `load` in wrappers/calls.py
+            call = call._replace(item=[(shape, *places), pickled])  # see `load` in wrappers/calls.py
         elif isinstance(call, tuple):  # threads get the arguments themselves
             call = shape, *values
         calls.append(call)

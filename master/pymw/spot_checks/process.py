@@ -120,7 +120,7 @@ def _calls_in(form: str, args: Any, kwargs: Any) -> Any:
 def _as_written(args: Any, kwargs: Any) -> Any:
     """Return a call's args and kwargs without what executor/joblib_batch.py has added."""
     match args:
-        case [(type(__name__="BatchedCalls"), _, count, keywords), _, *given]:
+        case [(str("BatchedCalls"), bytes(), count, keywords), _, *given]:
             return given[:count], dict(zip(keywords, given[count:], strict=True))
     return args, kwargs
 

@@ -42,6 +42,7 @@ class Cell(NamedTuple):
         way: How the program makes its calls: "map", "Pool", "joblib", or one of LOOPS.
         keeps_process: Whether it sets keep_process=True.
         fits: Whether each call also fits a small model with scikit-learn.
+        is_second_round: Whether as many calls have run before, so that warm processes have their libraries.
         seconds, argument, value: The length of each call, and the bytes that it gets and returns.
     """
 
@@ -53,6 +54,7 @@ class Cell(NamedTuple):
     value: int = 20
     keeps_process: bool = False
     fits: bool = False
+    is_second_round: bool = False
 
     @property
     def function(self) -> Callable[..., bytes]:
@@ -66,7 +68,7 @@ class Cell(NamedTuple):
         varied = [size for size in sizes if getattr(self, size) != self._field_defaults[size]]
         details = "".join(f":{size}={getattr(self, size)}" for size in varied)
         extras = "+run" * self.has_run + "+keep" * self.keeps_process + "+sklearn" * self.fits
-        return self.way + extras + details
+        return self.way + extras + "+again" * self.is_second_round + details
 
     @property
     def title(self) -> str:
@@ -81,7 +83,8 @@ class Cell(NamedTuple):
             f"values of {_size(self.value)}": self.value != Cell().value,
         }
         details = " and ".join(words for words, applies in extras.items() if applies)
-        return f"{self.calls:,} calls of {length} by {way}" + (f", with {details}" if details else "")
+        calls = "further calls" if self.is_second_round else "calls"
+        return f"{self.calls:,} {calls} of {length} by {way}" + (f", with {details}" if details else "")
 
 
 def _size(nbytes: int) -> str:
@@ -113,8 +116,9 @@ def cells() -> Iterator[Cell]:
         yield Cell(way, keeps_process=True, calls=1600, seconds=0.001)
     yield Cell("submit", calls=1600, seconds=0.001)
     yield Cell("submit", has_run=True)
-    for keeps_process in (False, True):
-        yield Cell("submit", keeps_process=keeps_process, fits=True, calls=32)
+    yield Cell("submit", fits=True, calls=32)
+    yield Cell("submit", fits=True, calls=32, is_second_round=True)
+    yield Cell("submit", keeps_process=True, fits=True, calls=32)
     for seconds in (0.001, 0.01, 1.0):
         yield Cell(seconds=seconds)
     yield Cell(calls=16)
@@ -237,7 +241,8 @@ class Times(NamedTuple):
 
 def measure(cell: Cell, volunteers: Volunteers, cluster: Cluster) -> Times:
     """Run a cell once on both pools, and print where the processor time went."""
-    first_calls = Cell(calls=WIDTH)  # they bring the packages, which Dask's workers have already
+    # They bring the packages, which Dask's workers have already.
+    first_calls = cell if cell.is_second_round else Cell(calls=WIDTH)
     with on_dask(cell, cluster) as sweep:
         timed(first_calls, sweep)
         theirs = timed(cell, sweep)

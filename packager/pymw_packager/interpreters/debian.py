@@ -34,6 +34,17 @@ DIST_PACKAGES = "lib/python3/dist-packages"
 # Debian's versions read files of the system, which a volunteer's computer may lack; PyPI's are complete.
 COMPLETE_ON_PYPI = {"python3-tz": "pytz"}
 
+# Debian names a package after its module. These compiled ones have another name on PyPI.
+MODULES = {
+    "pillow": "pil",
+    "pyerfa": "erfa",
+    "pywavelets": "pywt",
+    "pyyaml": "yaml",
+    "pyzmq": "zmq",
+    "scikit-image": "skimage",
+    "scikit-learn": "sklearn",
+}
+
 COMMON_LICENCES = "usr/share/common-licenses"
 
 # Debian's packages of the libraries that wheels expect besides the C library.
@@ -260,7 +271,8 @@ def _default(source: Source) -> str:
 
 def _debian_names(source: Source, pip_arguments: Sequence[str], minor: str) -> list[str]:
     """Return Debian's names of packages; none unless all requests are plain names and Debian has them all."""
-    names = [f"python3-{name.lower()}" for name in pip_arguments if re.fullmatch(r"[\w.-]*\w", name)]
+    plain = [name.lower().replace("_", "-") for name in pip_arguments if re.fullmatch(r"[\w.-]*\w", name)]
+    names = [f"python3-{MODULES.get(name, name)}" for name in plain]
     complete = len(names) == len(pip_arguments) and minor == _default(source) and all(map(source.has, names))
     return names if complete else []
 

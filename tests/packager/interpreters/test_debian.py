@@ -259,6 +259,12 @@ def test_a_module_that_wraps_a_library_with_plug_ins_is_refused(tmp_path: Path) 
         system.install_modules(["python3-openbabel"], tmp_path / "runtime/packages", "3.11")
 
 
+def test_a_package_is_found_although_debian_names_it_after_its_module() -> None:
+    source = apt.for_architecture("i386")
+    names = debian._debian_names(source, ["Scikit_Learn", *debian.MODULES], debian._default(source))
+    assert names[0] == "python3-sklearn"
+
+
 def test_packages_that_read_data_at_fixed_paths_are_refused() -> None:
     source = apt.for_architecture("i386")
     for name, data in (("python3-pyproj", "proj-data"), ("python3-matplotlib", "python-matplotlib-data")):

@@ -12,9 +12,6 @@ const files = system.files;
 const Allocator = std.mem.Allocator;
 const Place = names.Place;
 
-/// From this many files on the whole file system is synced at once, where that can be.
-const many = 30;
-
 /// A task begins anew: there is nothing to keep.
 pub fn begin() !void {
     if (past.own_folder == null) return;
@@ -31,18 +28,17 @@ pub fn next() !past.Generation {
     for (0..folders.all.len) |number| {
         if (rootOf(@intCast(number))) |root| try inventory.take(arena, root);
     }
-    var count: usize = 0;
     for (inventory.items.items) |*item| {
         const before = if (past.last) |last| last.inventory.get(item.place) else null;
         const same = item.kind == .folder or if (before) |old| !old.changed and old.kind == .file and old.size == item.size else false;
         item.changed = !same;
-        if (!same) count += 1 else if (before) |old| item.print = old.print;
+        if (same and before != null) item.print = before.?.print;
     }
-    const at_once = count > many and syncAll();
+    // One `syncfs` would be quicker for many files, but it also writes those of the volunteer's other programs.
     for (inventory.items.items) |*item| if (item.changed) {
         const handle = try openToSync(item.place);
         defer files.close(handle);
-        if (!at_once) try files.sync(handle);
+        try files.sync(handle);
         item.print = try printOf(handle, item.size);
         item.changed = false;
     };
@@ -59,14 +55,6 @@ fn rootOf(folder: u8) ?Place {
 fn openToSync(place: Place) !files.Handle {
     if (files.syncs_written_only) return folders.open(place, .{ .write = true }) catch folders.open(place, .{});
     return folders.open(place, .{});
-}
-
-fn syncAll() bool {
-    for (folders.all) |folder| switch (folder.content) {
-        .real => |handle| if (!files.syncAll(handle)) return false,
-        .members => {},
-    };
-    return true;
 }
 
 /// The snapshot with this checksum is the last one now, whatever becomes of what was kept for the one before. That goes only

@@ -272,6 +272,18 @@ def traced(bench: Bench, calls: str, *more: str) -> Path:
     return trace
 
 
+def test_many_files_are_synced_without_the_rest_of_the_disk(bench: Bench) -> None:
+    trace = traced(bench, "fsync,syncfs,sync")
+    names = [f"step{number}" for number in range(40)]
+    steps = [step for name in names for step in (f"open /w/{name} 1", "close 1")]
+    task = bench.start(*steps, "pause", "say saved x")
+    task.until("pausing")
+    task.send("save")
+    assert task.end()[0] == 0
+    calls = trace.read_text()
+    assert "syncfs(" not in calls and all(f"/{name}>" in calls for name in names)
+
+
 def test_a_new_snapshot_is_synced_before_the_old_one_s_files_are_removed(bench: Bench) -> None:
     trace = traced(bench, "renameat,fsync,unlinkat")
     task = bench.start("open /w/a 1", "write 1 old", "pause", "seek 1 0", "write 1 new", "pause")

@@ -212,11 +212,6 @@ pub fn syncFolder(handle: Handle) Error!void {
 /// Whether only a file that was opened to be written can be synced.
 pub const syncs_written_only = false;
 
-/// The same for all files of a file system, which is quicker for many; false if the system has no such call.
-pub fn syncAll(folder: Handle) bool {
-    return builtin.os.tag == .linux and c.syncfs(folder) == 0;
-}
-
 pub fn makeFolder(folder: Handle, name: []const u8) Error!void {
     const text: Name = try .init(name);
     if (c.mkdirat(folder, text.pointer(), 0o755) != 0) return failure();

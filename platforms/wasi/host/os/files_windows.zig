@@ -226,11 +226,6 @@ pub fn sync(handle: Handle) Error!void {
 /// NTFS keeps folders in its journal; there is nothing to ask for.
 pub fn syncFolder(_: Handle) Error!void {}
 
-/// Only an administrator may sync a volume.
-pub fn syncAll(_: Handle) bool {
-    return false;
-}
-
 pub fn makeFolder(folder: Handle, name: []const u8) Error!void {
     const text: Name = try .init(name);
     close(try openAt(folder, text.words(), w.access.list, w.create, w.options.folder));

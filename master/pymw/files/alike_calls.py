@@ -113,7 +113,8 @@ def _without_numbers(value: Any, depth: int = 0) -> Any:
 
 def _is_record(kind: type) -> bool:
     """Return whether a class is a plain one of the program, such as a dataclass of parameters."""
-    if kind.__new__ is not object.__new__ or not kind.__dictoffset__:
+    create: object = kind.__new__
+    if create is not object.__new__ or not kind.__dictoffset__:
         return False
     classes = kind.__mro__[:-1]
     return all(is_own(cls.__module__) and _NOT_OF_RECORDS.isdisjoint(vars(cls).copy()) for cls in classes)

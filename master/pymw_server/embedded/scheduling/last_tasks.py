@@ -114,7 +114,9 @@ class Speculation:
     def expects_lost_tasks(self) -> bool:
         """Whether a script that has stopped asking has tasks, which will go to others within minutes."""
         forecast = self.forecast
-        for projection in forecast.projections if self._may_copy else ():
+        if not self._may_copy:
+            return False
+        for projection in forecast.projections:
             computer = forecast.computer(projection.row["host"])
             if computer.script_heard is None:
                 continue

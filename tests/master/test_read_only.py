@@ -18,7 +18,8 @@ VALUES += ["max({}, {})", "[{} for _ in {}]", "({} if {} else {})", "{}.count({}
 STATEMENTS = ["y = {}", "{}[{}] = 7", "{}[{}] += 1", "del {}[{}]", "{}.append(1)", "y = {}; y += [1]"]
 OF_ARRAYS = ["T[{}]", "{}[:]", "{}.T", "({} + {})", "(-{})", "({} < {})", "max({})", "sum({})", "{}.sum(0)"]
 OF_ARRAYS += ["same({})", "({}, {})[1]", "({} if k else {})", "(same if k else abs)({})", "{}.dot({}, {})"]
-WITH_ARRAYS = ["y = {}", "y = {}; y += {}", "{}[{}] += 7", "x += {}; y = x[0]"]
+# `0 +` copies the index: with `T[T] += 7`, numpy changes it midway, and writes beyond the array.
+WITH_ARRAYS = ["y = {}", "y = {}; y += {}", "{}[0 + {}] += 7", "x += {}; y = x[0]"]
 ARRAY = "__import__('numpy').ones((9, 9))"
 
 

@@ -42,32 +42,11 @@ def test_kills_within_the_lent_memory_postpone_a_task_until_there_is_room(jobs: 
     assert job.value() == 60_000_000
 
 
-def counting(*kills: int | None) -> str:
-    """Return a statement with which the worker sees these counts of the kernel's kills, in this order."""
-    return f"from pymw_worker.supervisor import postponing;postponing.memory_kills=iter({kills}).__next__"
-
-
-def test_the_kernel_counts_its_kills() -> None:
-    assert isinstance(postponing.memory_kills(), int)
-
-
-@pytest.mark.parametrize(("kills", "status"), [(7, 205), (None, 206)], ids=["counted", "unknown"])
-def test_a_task_that_always_kills_itself_fails_at_its_last_try(
-    jobs: Jobs, kills: int | None, status: int
-) -> None:
-    job = jobs(KILLED)
-    for number in range(postponing.MOST):
-        (job.slot / (postponing.MARK % number)).touch()
-    job.start(first=counting(kills, kills))
-    assert job.wait() == status
-
-
 def test_a_computer_that_never_has_room_gives_the_task_back(jobs: Jobs) -> None:
     job = jobs(KILLED)
     for _ in range(postponing.MOST):
         assert job.run() == 0
-    job.start(first=counting(7, 8))
-    assert job.wait() == 206
+    assert job.run() == 206
     assert "pymw unloadable: busy" in job.stderr()
     assert job.stderr().count("starting the task again") == 2
 

@@ -18,7 +18,6 @@ LATER = 600  # seconds in which memory or disk space may become free
 
 MOST = 5  # postponements of a job
 MARK = "pymw_postponed_%d"  # an empty file in the slot for each: a full disk may still have room for a name
-KERNELS_COUNTERS = "/proc/vmstat"
 
 # Lack of disk space, memory, processes or handles; a file in use; a disk that is away for a moment.
 _PASSING = "ENOSPC EDQUOT ENOMEM EAGAIN EMFILE ENFILE ENOLCK EBUSY ETXTBSY EINTR EIO ESTALE"
@@ -78,24 +77,6 @@ def note_start(slot, client):
     """Tell the project that a job has started again, if it was postponed."""
     if _count(slot):
         live.tell_resumed(client)
-
-
-def is_last_try(slot):
-    """Return whether a job has used up its postponements."""
-    return _count(slot) >= MOST
-
-
-def memory_kills():
-    """Return how many processes Linux has killed for lack of memory; None if the system does not say."""
-    try:
-        stream = open(KERNELS_COUNTERS, "rb")
-        try:
-            words = stream.read().decode("ascii").split()
-        finally:
-            stream.close()
-        return int(words[words.index("oom_kill") + 1])  # since Linux 4.13; it includes those of cgroups
-    except (EnvironmentError, ValueError):
-        return None
 
 
 def _count(slot):

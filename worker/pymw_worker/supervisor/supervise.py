@@ -140,7 +140,6 @@ class Supervisor(object):
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = self._workspace.scratch
         self._all_kills = 0
-        self._memory_kills = postponing.memory_kills() if postponing.is_last_try(slot) else None
         self._suspended = False
         self._logical_names = slot.logical_names()
         self._first_call = parts.first_call(self._logical_names)
@@ -653,7 +652,7 @@ class Supervisor(object):
         """Raise Postponed if the task itself did not cause its end, so that it may succeed later."""
         if self._runner.is_busy(status):
             raise Postponed(LATER, "The computer lacks memory or disk space, or a file is in use.")
-        if status == process.KILLED and not self._has_caused_its_kill():
+        if status == process.KILLED and not self._has_exceeded_lent_memory():
             self._workspace.state.kills = KILLS_ALLOWED  # each later start gets one try
             self._workspace.remember()
             raise Postponed(LATER, "The task was killed; probably other programs need the memory.")
@@ -664,12 +663,9 @@ class Supervisor(object):
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
 
-    def _has_caused_its_kill(self):
-        """Return whether a killed task has exceeded the lent memory, or was not killed for memory at all."""
-        if 0 < self._client.lent_memory < self._tree.memory:
-            return True
-        # Only at the last try: daemons such as earlyoom also kill for memory, which Linux does not count.
-        return self._memory_kills is not None and self._memory_kills == postponing.memory_kills()
+    def _has_exceeded_lent_memory(self):
+        """Return whether the task is known to have had more memory than the client lends to all tasks."""
+        return 0 < self._client.lent_memory < self._tree.memory
 
     def _suspect_python(self, ending):
         """Raise Postponed if the task failed in a damaged Python: the next run gets a new one."""

@@ -166,3 +166,50 @@ def test_records_and_batches_get_the_files_of_the_plain_way(path_of, in_batch, m
         assert needed <= files_of(calls.uses_of(function, code, args, {}, read)) <= sent
     if is_constant:
         assert (sent, read.call_count - len(scenes)) == ({"wood.txt", "2.txt"}, 4)
+
+
+@dataclass
+class Shot:
+    """A record with another record in it, and with code of its own."""
+
+    scene: Scene
+    sizes: tuple
+
+    @property
+    def width(self):
+        return self.sizes[0]
+
+    def clipped(self, limit):
+        return min(self.scene.number, limit)
+
+    def __bool__(self):
+        return self.width > 2
+
+    def __str__(self):
+        return str(self.width)
+
+
+# The function's first argument is a Shot here.
+NUMBERS = ["1", "n.scene.number", "n.width", "n.clipped(2)", "max(n.sizes)", "vars(n.scene)['number']"]
+NUMBERS += ["getattr(n.scene, 'number')", "int(str(n))", "int(f'{n}')", "3 if n else 0", "len(set(n.sizes))"]
+NUMBERS += ["3 if n.sizes == (3, 1) else 0", "3 if n.scene == type(n.scene)(3) else 0"]
+NUMBERS += ["3 if isinstance(n.width, int) else 0", "3 if 3 in n.sizes else 0", "n.sizes.count(3)"]
+
+
+@pytest.mark.slow
+def test_no_call_with_a_record_lacks_a_file_and_no_further_file_leaves():
+    chance, spared = random.Random(5), 0
+    for number in range(150):
+        lines = [f"n, name = ({chance.choice(NUMBERS)}), n.scene.texture"]
+        lines.append(f"{chance.choice(GUARDS)}open({chance.choice(PATHS)})")
+        function = Function("\n    ".join(lines), f"source{number}")
+        function.read = Mock(wraps=function.read)
+        sent = set()
+        for _ in range(12):
+            scene = Scene(chance.randrange(4), chance.choice(["0.txt", "1.txt"]))
+            shot = Shot(scene, (chance.randrange(4), 1))
+            needed = function.plainly(shot, "")
+            sent |= needed
+            assert needed <= function.quickly(shot, "") <= sent, (lines, shot)
+        spared += function.read.call_count < 2 * 12
+    assert spared > 20

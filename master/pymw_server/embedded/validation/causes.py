@@ -19,6 +19,7 @@ from pymw.boinc.protocol.exit_statuses import DOWNLOAD_FAILED, EXCEEDED_MEMORY
 from pymw.boinc.protocol.jobs import Workunit
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
+from pymw_worker.supervisor.lost_inputs import POWER_FAILURE
 
 
 class Cause(Enum):
@@ -44,7 +45,6 @@ _DAMAGE = re.compile(
 _ABSENT = "No module named"
 _HAS_PYTHON = "SELECT 1 FROM app_file WHERE app_version = ? AND name GLOB '*.tar.*'"
 _DAMAGES = f"SELECT problem FROM result WHERE workunit = ? AND host = ? AND cause = '{Cause.DAMAGED.value}'"
-_POWER_FAILURE = "as after a power failure"  # the worker's words (supervisor/lost_inputs.py)
 _MOST_POWER_FAILURES = 10  # a computer that empties its links more often has another fault
 # A client may need a second failure to notice the damage, and fails all tasks until its download has ended.
 _REPAIRS = 3
@@ -99,8 +99,8 @@ def of(db: sqlite3.Connection, result: sqlite3.Row, exit_status: int, stderr: st
 def _is_excused(db: sqlite3.Connection, result: sqlite3.Row, problem: str) -> bool:
     """Return whether a computer may try again after it has found a damaged file."""
     earlier = [row["problem"] for row in db.execute(_DAMAGES, (result["workunit"], result["host"]))]
-    power_failures = sum(_POWER_FAILURE in each for each in earlier)
-    if _POWER_FAILURE in problem:
+    power_failures = sum(POWER_FAILURE in each for each in earlier)
+    if POWER_FAILURE in problem:
         return power_failures < _MOST_POWER_FAILURES
     return len(earlier) == power_failures  # if a new copy is damaged too, the computer is at fault
 

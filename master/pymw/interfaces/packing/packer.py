@@ -660,22 +660,23 @@ class Packer(Interface):
             if unfinished and isinstance(job, PackedJob):
                 self._recalls.note_begun(_possibly_begun(job, end))
             self._note_computer(end.log.get("host", ""), int(_number(end, "processors")))
-            if ends is not None:
-                if ends and end.status in (ending.VALUE, ending.EXCEPTION):
-                    _note_measurements(group, end, job.made_calls, size)
-                if unfinished:
-                    self._wait_again(unfinished, group)
-                return self._without_crashes(job, ends)
-            if not tasks or _concerns_all_calls(end):
-                return [(task, replace(end)) for task in tasks]
-            level = logging.INFO if group.sizes.has_failed else logging.WARNING
-            log.log(
-                level,
-                "a job with %d calls failed, retrying them in smaller jobs: %s",
-                len(tasks),
-                end.message or end.error,
-            )
-            self._divide(group, tasks, job.faulty(end) if isinstance(job, PackedJob) else None)
+            if ends is None:
+                return self._after_failure(job, end, tasks)
+            if ends and end.status in (ending.VALUE, ending.EXCEPTION):
+                _note_measurements(group, end, job.made_calls, size)
+            if unfinished:
+                self._wait_again(unfinished, group)
+            return self._without_crashes(job, ends)
+
+    def _after_failure(self, job: GroupJob, end: Ending, tasks: list[Task]) -> list[tuple[Task, Ending]]:
+        """Return the ends of a failed job's tasks, or queue them again if smaller jobs may succeed."""
+        if not tasks or _concerns_all_calls(end):
+            return [(task, replace(end)) for task in tasks]
+        level = logging.INFO if job.group.sizes.has_failed else logging.WARNING
+        reason = end.message or end.error
+        log.log(level, "a job with %d calls failed, retrying them in smaller jobs: %s", len(tasks), reason)
+        faulty = job.faulty(end) if isinstance(job, PackedJob) else None
+        self._divide(job.group, tasks, faulty)
         return []
 
     def _without_crashes(self, job: GroupJob, ends: list[tuple[Task, Ending]]) -> list[tuple[Task, Ending]]:

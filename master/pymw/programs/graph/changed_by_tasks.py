@@ -86,11 +86,9 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
     may_change = _may_change_objects(snapshot) or any(map(_changes_when_read, groups))
     chosen = _choose_groups(groups, snapshot, workers, may_change, assigned_first)
     owners = _owners_to_watch(snapshot, workers)
-    may_change_process = may_change and bool(snapshot.code.names & _OF_PROCESS)
-    restores_process = restores and may_change_process and not has_caches(snapshot)
+    restores_process = restores and may_change and _needs_process_restored(snapshot)
     if workers.restarts_pool and (workers.keeps_changes or chosen.watched or owners):
-        module = next((name for name in snapshot.modules.by_value if name.startswith(INITIALIZER_MODULE)), "")
-        state = PickledCall(pool_state.with_pool, state, module, _unread_names(snapshot, module))
+        state = _with_pool(state, snapshot)
     if not (chosen.watched or owners or restores_process):
         return state
     # A pool's processes keep their caches, whatever the program empties.
@@ -108,6 +106,17 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
         restores_process,
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
+
+
+def _needs_process_restored(snapshot: Snapshot) -> bool:
+    """Return whether code names the environment or the directory, and has no cache that may rely on them."""
+    return bool(snapshot.code.names & _OF_PROCESS) and not has_caches(snapshot)
+
+
+def _with_pool(state: PickledCall, snapshot: Snapshot) -> PickledCall:
+    """Return a State that stands in for a process of the replaced pool."""
+    module = next((name for name in snapshot.modules.by_value if name.startswith(INITIALIZER_MODULE)), "")
+    return PickledCall(pool_state.with_pool, state, module, _unread_names(snapshot, module))
 
 
 def _choose_groups(

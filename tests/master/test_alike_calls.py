@@ -2,12 +2,14 @@
 
 import random
 import runpy
+from collections import namedtuple
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 
 import joblib
+import numpy
 import pymw
 import pytest
 from joblib.parallel import BatchedCalls
@@ -170,7 +172,7 @@ def test_records_and_batches_get_the_files_of_the_plain_way(path_of, in_batch, m
 
 @dataclass
 class Shot:
-    """A record with another record in it, and with code of its own."""
+    """A record with another record in it, and with methods."""
 
     scene: Scene
     sizes: tuple
@@ -213,3 +215,59 @@ def test_no_call_with_a_record_lacks_a_file_and_no_further_file_leaves():
             assert needed <= function.quickly(shot, "") <= sent, (lines, shot)
         spared += function.read.call_count < 2 * 12
     assert spared > 20
+
+
+Pixel = namedtuple("Pixel", "x y")
+OF_SEQUENCES = ["n[0]", "max(n)", "[x for x in n][0]", "len(n) % 4", "3 if 3 in n else 0", "list(n)[0]"]
+# For each function that wraps a number: expressions that get a number out of its value.
+HOLDERS = {
+    lambda k: numpy.full(k + 1, k): [*OF_SEQUENCES, "n.size - 1", "n.tolist()[0]", "n.shape[0] - 1"],
+    lambda k: numpy.full((2, k + 1), k): ["n[0, 0]", "n[1][0]", "[x for row in n for x in row][0]"],
+    lambda k: [k] * (40 + k): OF_SEQUENCES,
+    lambda k: Pixel(k, 0): [*OF_SEQUENCES, "n.x", "n._asdict()['x']", "3 if n == (3, 0) else 0"],
+    complex: ["int(n.real)", "int(abs(n))", "3 if n == 3 else 0"],
+    numpy.random.default_rng: ["n.integers(4)", "n.choice([1, 2])"],
+    numpy.random.SeedSequence: ["n.entropy"],
+    random.Random: ["n.randrange(4)", "n.choice([1, 2])"],
+}
+
+
+@pytest.mark.parametrize("wrap", HOLDERS)
+def test_arguments_that_hold_only_numbers_take_few_readings(wrap):
+    function = Function(f"return open('wood.txt'), {HOLDERS[wrap][0]}")
+    function.read = Mock(wraps=function.read)
+    assert [function.quickly(wrap(k), "") for k in range(8)] == [{"wood.txt"}] * 8
+    assert function.read.call_count == 3
+
+
+@pytest.mark.slow
+def test_no_call_with_such_an_argument_lacks_a_file_and_no_further_file_leaves():
+    chance = random.Random(5)
+    for number in range(200):
+        wrap = chance.choice(list(HOLDERS))
+        lines = [f"n = {chance.choice(HOLDERS[wrap])}"]
+        lines.append(f"{chance.choice(GUARDS)}open({chance.choice(PATHS)})")
+        function = Function("\n    ".join(lines), f"source{number}")
+        sent = set()
+        for _ in range(8):
+            args = wrap(chance.randrange(4)), "1.txt"
+            needed = function.plainly(*args)
+            sent |= needed
+            assert needed <= function.quickly(*args) <= sent, (lines, args)
+
+
+@pytest.mark.parametrize("condition", ["isinstance(n, list)", "type(n) is list", "n is LONG", "n == LONG"])
+def test_the_type_or_identity_of_such_an_argument_may_choose_a_path(condition):
+    function = Function(f"if {condition}: open('3.txt')\nLONG = [1] * 40")
+    for number in range(3):
+        function.quickly((number,) * 40, "")
+    assert function.quickly(function.function.__globals__["LONG"], "") == {"3.txt"}
+
+
+@pytest.mark.parametrize("condition", ["n is SPECIAL", "n == SPECIAL", "n in [SPECIAL]", "n in {SPECIAL: 1}"])
+def test_a_special_named_tuple_may_choose_a_path(condition):
+    function = Function(f"if {condition}: open('3.txt')")
+    special = function.function.__globals__["SPECIAL"] = Pixel(7, 7)
+    for number in range(3):
+        function.quickly(Pixel(number, 0), "")
+    assert function.quickly(special, "") == {"3.txt"}

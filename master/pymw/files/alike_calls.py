@@ -15,9 +15,11 @@ from __future__ import annotations
 import copy
 import hashlib
 import pickle
+import sys
 from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass
-from numbers import Real
+from numbers import Number
+from random import Random
 from types import FunctionType
 from typing import Any
 
@@ -92,9 +94,9 @@ class AlikeCalls:
 def _without_numbers(value: Any, depth: int = 0) -> Any:
     """Return a value with NUMBER in the place of each number, also within small containers and records."""
     kind = type(value)
-    if kind is not bool and kind.__module__ in ("builtins", "numpy") and issubclass(kind, Real):
+    if _is_number(kind):
         return NUMBER
-    if kind is range:
+    if _holds_only_numbers(value):
         return Several(NUMBER)
     if joblib_batches.is_batch(value):
         batch = copy.copy(value)
@@ -104,11 +106,31 @@ def _without_numbers(value: Any, depth: int = 0) -> Any:
         record = object.__new__(kind)
         vars(record).update(_without_numbers(vars(value).copy(), depth))
         return record
-    if kind not in (tuple, list, dict) or len(value) > _MAX_ELEMENTS or depth >= _MAX_DEPTH:
+    is_container = kind in (tuple, list, dict) or _is_named_tuple(kind)
+    if not is_container or len(value) > _MAX_ELEMENTS or depth >= _MAX_DEPTH:
         return value
     if kind is dict:
         return {key: _without_numbers(element, depth + 1) for key, element in value.items()}
-    return kind(_without_numbers(element, depth + 1) for element in value)
+    elements = [_without_numbers(element, depth + 1) for element in value]
+    return elements if kind is list else tuple.__new__(kind, elements)
+
+
+def _is_number(kind: type) -> bool:
+    return kind is not bool and kind.__module__ in ("builtins", "numpy") and issubclass(kind, Number)
+
+
+def _holds_only_numbers(value: Any) -> bool:
+    """Return whether a value is a collection or a source of numbers, too large or too opaque to copy."""
+    kind = type(value)
+    if kind is getattr(sys.modules.get("numpy"), "ndarray", None):
+        return _is_number(value.dtype.type)
+    if kind in (tuple, list):
+        return len(value) > _MAX_ELEMENTS and all(map(_is_number, set(map(type, value))))
+    return kind is range or kind is Random or str(kind.__module__).startswith("numpy.random.")
+
+
+def _is_named_tuple(kind: type) -> bool:
+    return kind.__bases__ == (tuple,) and "_fields" in vars(kind) and not kind.__dictoffset__
 
 
 def _is_record(kind: type) -> bool:

@@ -105,6 +105,15 @@ def test_many_calls_take_few_readings(monkeypatch):
     assert len(readings) == 3
 
 
+def test_a_map_is_announced_after_few_readings(monkeypatch):
+    monkeypatch.setattr(reading, "of_call", Mock(wraps=reading.of_call))
+    textures = ["wood.txt"] * 400 + ["1.txt", "wood.txt"] * 200
+    calls = [((x, 0), {"texture": name, "label": "oak"}) for x, name in enumerate(textures)]
+    announced = used_paths.Reader().of_map(shade, calls, Search())
+    assert [each.name for each in announced] == ["1.txt", "wood.txt"]
+    assert reading.of_call.call_count < 10
+
+
 def test_slow_readings_lead_to_the_list(monkeypatch, caplog):
     monkeypatch.setattr(named_files, "_SLOW_READING", 0)
     monkeypatch.setattr(named_files, "_SECONDS_BEFORE_ADVICE", 0)

@@ -98,8 +98,11 @@ class Reader:
         # do those like it.
         are_all_read: dict[tuple[object, ...], bool] = {}
         idle_readings = 0  # since the last one that has found a new path
+        read_texts: set[frozenset[str]] = set()
         for number, args in enumerate(calls):
             texts = set(strings.in_values(args))
+            if texts and texts in read_texts and idle_readings >= _MAX_IDLE:
+                continue  # such as the same texture for each row
             shape = len(texts), *map(type, args)
             if are_all_read.get(shape) and number >= _READ_AHEAD:
                 paths.update(map(Wanted, texts))
@@ -108,6 +111,7 @@ class Reader:
                 of_call = _wanted_by_call(texts, uses, search)
                 idle_readings = idle_readings + 1 if of_call <= paths else 0
                 paths |= of_call
+                read_texts.add(frozenset(texts))
                 if shape not in are_all_read:
                     is_plain = bool(texts) and of_call >= set(map(Wanted, texts))
                     are_all_read[shape] = is_plain and not self._chooses(function, args, uses)

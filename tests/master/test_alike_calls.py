@@ -10,6 +10,7 @@ from unittest.mock import Mock
 
 import joblib
 import numpy
+import pandas
 import pymw
 import pytest
 from joblib.parallel import BatchedCalls
@@ -280,3 +281,16 @@ def test_a_special_named_tuple_may_choose_a_path(condition):
     for number in range(3):
         function.quickly(Pixel(number, 0), "")
     assert function.quickly(special, "") == {"3.txt"}
+
+
+class Image(numpy.ndarray):
+    """An array that takes attributes."""
+
+
+@pytest.mark.parametrize("make", [pandas.DataFrame, pandas.Series, lambda row: numpy.array(row).view(Image)])
+def test_an_added_attribute_of_equal_tables_may_choose_a_path(make):
+    function = Function("open(n.source)")
+    for name in ("0.txt", "0.txt", "0.txt", "1.txt"):
+        table = make([1, 2])
+        table.source = name
+        assert function.quickly(table, "") == function.plainly(table, "") == {name}

@@ -24,6 +24,7 @@ from types import FunctionType
 from typing import Any
 
 from pymw_packager import process_environment
+from pymw_worker.pickling import omitted_attributes
 
 from pymw.files.uses.reading import CallUses
 from pymw.files.uses.record import Kind
@@ -31,6 +32,7 @@ from pymw.files.uses.values import NUMBER, Several
 from pymw.programs import joblib_batches
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules.module_origin import is_own
+from pymw.programs.pickles import added_attributes
 from pymw.system import current_folder
 
 Read = Callable[[tuple[Any, ...], Mapping[str, Any]], CallUses]
@@ -40,6 +42,7 @@ _MAX_FORMS = 64
 _MAX_BYTES = 200_000
 _MAX_ELEMENTS = 32
 _MAX_DEPTH = 3
+_PROTOCOL = 5  # which writes arrays without copying them
 _OF_LISTINGS = (Kind.LIST, Kind.SKIP, Kind.FOLDER)  # an empty listing is only the last
 _FOLLOW_LINKS = frozenset(["resolve", "realpath"])
 # With one of these, an instance is more than its attributes, or a copy would run the program's code.
@@ -148,11 +151,20 @@ def _key(function: object, code: CodeBundle, arguments: object) -> Hashable | No
     held = None if type(function) is FunctionType else function
     digest = _LimitedDigest()
     try:
-        pickle.dump((held, arguments), digest, protocol=5)
+        _WholePickler(digest, _PROTOCOL).dump((held, arguments))
     except Exception:
         return None
     environment = frozenset(process_environment.copy().items())
     return code.digest, digest.hash.digest(), current_folder.read(), environment
+
+
+class _WholePickler(pickle.Pickler):
+    """Also writes the attributes that were added to tables and arrays, because one may be a path."""
+
+    def reducer_override(self, obj: Any) -> Any:
+        if not omitted_attributes.are_possible_in(type(obj)):
+            return NotImplemented
+        return added_attributes.completed(obj, obj.__reduce_ex__(_PROTOCOL))
 
 
 class _LimitedDigest:

@@ -14,11 +14,13 @@ import pandas
 import pymw
 import pytest
 from joblib.parallel import BatchedCalls
-from pymw.files import named_files, used_paths
+from pymw.files import data_files, named_files, used_paths
 from pymw.files.alike_calls import AlikeCalls
 from pymw.files.search import Search
 from pymw.files.uses import reading
 from pymw.programs import code_bundle
+
+from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
 
@@ -55,10 +57,14 @@ class Function:
         self.calls = AlikeCalls()
 
     def quickly(self, *args):
-        return files_of(self.calls.uses_of(self.function, self.code, args, {}, self.read))
+        return files_of(self.calls.uses_of(self.function, self.code, args, {}, self.read, guesses))
 
     def plainly(self, *args):
         return files_of(self.read(args, {}))
+
+
+def guesses(uses):
+    return used_paths.state_of_guesses(Search(), uses)
 
 
 def files_of(uses):
@@ -86,6 +92,30 @@ def test_a_directory_is_listed_for_each_call():
     assert [function.quickly(n, "") for n in range(3)] == [set()] * 3
     Path("data/a.txt").write_text("a")
     assert function.quickly(3, "") == {"data/a.txt"}
+
+
+@pytest.mark.parametrize(
+    ("path", "late"),
+    [
+        ("'late.txt'", "late.txt"),
+        ("'wood.txt'", "wood.txt"),
+        ("'data'", "data/late.txt"),
+        ("f'data/{os.getpid()}.txt'", "data/7.txt"),
+        ("'data/map.shp'", "data/map.dbf"),
+    ],
+)
+def test_a_guessed_file_that_is_written_later_leaves_only_with_a_call_that_may_read_it(path, late):
+    Path("data").mkdir()
+    Path("data/map.shp").write_text("")
+    wait_for(lambda: data_files.stamps(["data"]) == data_files.stamps(["data"]))
+    function = Function(f"if n and random.random(): open({path})")
+    function.read = Mock(wraps=function.read)
+    for number in range(1, 9):
+        function.quickly(number, "")
+    assert function.read.call_count == 3
+    Path(late).write_text("private")
+    assert function.quickly(0, "") == set()
+    assert late in function.quickly(1, "")
 
 
 def shade(pixel, scene):
@@ -175,7 +205,7 @@ def test_records_and_batches_get_the_files_of_the_plain_way(path_of, in_batch, m
         args = (batch_of(open_for, scene) if in_batch else scene,)
         needed = files_of(read(args, {}))
         sent |= needed
-        assert needed <= files_of(calls.uses_of(function, code, args, {}, read)) <= sent
+        assert needed <= files_of(calls.uses_of(function, code, args, {}, read, guesses)) <= sent
     if is_constant:
         assert (sent, read.call_count - len(scenes)) == ({"wood.txt", "2.txt"}, 4)
 

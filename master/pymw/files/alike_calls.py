@@ -7,7 +7,9 @@
     master.map(render, range(800))
 
 The function is read once more, with unknown numbers. If that finds the same uses as the reading of a real
-call, later calls get that call's uses. So no file leaves the computer that a real call has not sent.
+call, later calls get that call's uses. A later call's numbers might rule out a file that was only guessed,
+so the uses serve only while the guessed files are unchanged. Thus no file leaves the computer that a real
+call has not sent.
 """
 
 from __future__ import annotations
@@ -58,10 +60,12 @@ class _Form:
     Attributes:
         with_any_numbers: Their reading with unknown numbers, once there is a second call.
         uses: Those of all further calls, once a real call has had the same.
+        guessed: The state of the guessed files at that call.
     """
 
     with_any_numbers: CallUses | None = None
     uses: CallUses | None = None
+    guessed: object = None
 
 
 class AlikeCalls:
@@ -71,9 +75,18 @@ class AlikeCalls:
         self._forms: dict[Hashable, _Form] = {}
 
     def uses_of(
-        self, function: object, code: CodeBundle, args: tuple[Any, ...], kwargs: Mapping[str, Any], read: Read
+        self,
+        function: object,
+        code: CodeBundle,
+        args: tuple[Any, ...],
+        kwargs: Mapping[str, Any],
+        read: Read,
+        state_of_guesses: Callable[[CallUses], object],
     ) -> CallUses:
-        """Return the uses of a call, for which `read` reads the function if necessary."""
+        """Return the uses of a call, for which `read` reads the function if necessary.
+
+        `state_of_guesses` returns a value that changes with the files which some uses send as guesses.
+        """
         any_args, any_kwargs = _without_numbers(args), _without_numbers(dict(kwargs))
         key = _key(function, code, (any_args, any_kwargs))
         if key is None:
@@ -84,13 +97,14 @@ class AlikeCalls:
                 self._forms.clear()
             self._forms[key] = _Form()
             return read(args, kwargs)
-        if form.uses is not None:
+        if form.uses is not None and state_of_guesses(form.uses) == form.guessed:
             return form.uses
         if form.with_any_numbers is None:
             form.with_any_numbers = read(any_args, any_kwargs)
         uses = read(args, kwargs)
         if _are_equal(uses, form.with_any_numbers) and not _depends_on_disk(uses, code):
             form.uses = uses
+            form.guessed = state_of_guesses(uses)
         return uses
 
 

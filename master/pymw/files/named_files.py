@@ -247,7 +247,8 @@ class NamedFiles:
         with self._lock, doubts.Collecting(task.work.doubts):
             function = self._function(task.work, plain)
             read = partial(self._read_call, task.work, function.uses, search)
-            uses = function.calls.uses_of(task.work.function, code, args, kwargs, read)
+            guesses = partial(used_paths.state_of_guesses, search, is_map=self._folders_of_map is not None)
+            uses = function.calls.uses_of(task.work.function, code, args, kwargs, read, guesses)
             search = search.with_old_outputs() if uses.is_complete else search
             shared = self._shared(function, uses, search, in_place)
             named = _own_paths(uses, function, arguments, texts, search)

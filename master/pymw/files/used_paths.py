@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw import terminal
-from pymw.files import strings
+from pymw.files import data_files, strings
 from pymw.files.search import NamedPath, Search, Wanted
 from pymw.files.uses import reading
 from pymw.files.uses.reading import CallUses, FunctionUses
@@ -141,6 +141,15 @@ def inputs(uses: Iterable[Use], search: Search, are_of_function: bool) -> list[N
 def of_inputs(uses: Iterable[Use]) -> frozenset[Use]:
     """Return those uses that may send a file."""
     return frozenset(use for use in uses if use.kind in INPUTS and use.doubt is not Doubt.NEVER)
+
+
+def state_of_guesses(search: Search, uses: CallUses, is_map: bool = False) -> object:
+    """Return a value that differs after any change of the files that a call gets, but may not read."""
+    # A map reads shared files and the contents of folders only once, so their later changes do not leave.
+    read_again = uses.own if is_map else uses.own | uses.shared
+    in_doubt = [use for use in read_again if use.doubt is not Doubt.NONE]
+    guessed = inputs(in_doubt, search.with_old_outputs(), are_of_function=not is_map)
+    return guessed, data_files.stamps(each.path for each in guessed if not (is_map and each.is_folder))
 
 
 def places(uses: Iterable[Use], search: Search) -> set[Path]:

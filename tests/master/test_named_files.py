@@ -2,6 +2,7 @@
 
 import argparse
 import dataclasses
+import datetime
 import functools
 import logging
 import os
@@ -285,6 +286,16 @@ def test_listed_files_go_with_named_ones(generic):
 
 def note_of(future, caplog):
     return "".join(getattr(future.exception(60), "__notes__", ())) or caplog.text  # before Python 3.11
+
+
+def test_a_missed_file_gets_its_line_although_a_string_names_its_directory(generic, caplog):
+    def read(day):
+        return Path(f"tables/{day:%Y-%m-%d}.csv").read_text()
+
+    Path("tables/2020-01-31.csv").write_text("rain")
+    day = datetime.date(2020, 1, 31)
+    assert note_of(generic.submit(read, day), caplog).strip().endswith("files=[True, 'tables/']")
+    assert generic.options(files=[True, "tables/"]).submit(read, day).result(60) == "rain"
 
 
 def test_any_exception_gets_the_line_for_the_files_that_the_task_lacks(generic, caplog):

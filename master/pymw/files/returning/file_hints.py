@@ -297,8 +297,11 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, failure: _F
     """Return the hint for files of the program that a task has not found; "" if there are none."""
     sent = [Path(path) for _, path in options.matched_files()]
     if options.sends_named_files:
-        # An argument is not sent if the code seems only to write there.
-        sent += [path for path in failure.of_call.inside if relative_name(str(path)) not in failure.missed]
+        # A string may name a path that is not sent: the code seems only to write there, or to read a part.
+        missed = [path for path in paths if relative_name(str(path)) in failure.missed]
+        sent += [
+            path for path in failure.of_call.inside if not any(is_among(each, [path]) for each in missed)
+        ]
     lacking = [path for path in paths if not is_among(path, sent)]
     if not lacking:
         return _for_compiled_code([path for path in paths if path.is_absolute()], options)

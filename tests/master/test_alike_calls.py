@@ -266,6 +266,7 @@ HOLDERS = {
     lambda k: [k] * (40 + k): OF_SEQUENCES,
     lambda k: Pixel(k, 0): [*OF_SEQUENCES, "n.x", "n._asdict()['x']", "3 if n == (3, 0) else 0"],
     complex: ["int(n.real)", "int(abs(n))", "3 if n == 3 else 0"],
+    lambda k: numpy.timedelta64(k, "D"): ["(n * 2).astype(int) // 2"],
     numpy.random.default_rng: ["n.integers(4)", "n.choice([1, 2])"],
     numpy.random.SeedSequence: ["n.entropy"],
     random.Random: ["n.randrange(4)", "n.choice([1, 2])"],

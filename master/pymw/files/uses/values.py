@@ -192,7 +192,7 @@ def native(value: object) -> object:
     """Return Python's own value for a whole number of numpy, or for an entry of os.scandir."""
     if is_scalar(value):
         return value
-    if isinstance(value, Integral):
+    if isinstance(value, Integral) and hasattr(value, "__index__"):  # a duration only claims to be one
         return int(value)
     return value.path if isinstance(value, os.DirEntry) else value
 

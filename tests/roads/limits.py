@@ -36,6 +36,7 @@ SUBMITS_TRAVEL_ALONE = Limit("interfaces.md#short-calls", lambda road: road.has_
 BATCHES_TRAVEL_ALONE = Limit(
     "interfaces.md#short-calls", lambda road: road.way == "joblib" and road.place.has_shared_disk
 )
+FILES_TRAVEL_ALONE = Limit("interfaces.md#short-calls", lambda road: road.has_futures or road.way == "joblib")
 GETS_NEW_PROCESS = Limit("interfaces.md#processes-that-are-kept", lambda road: road.option == "keep_process")
 HAS_NO_PARTS = Limit("interfaces.md#short-calls", lambda road: not road.has_parts)
 GETS_NO_COPIES = Limit(

@@ -268,6 +268,22 @@ def files(trip: Trip) -> None:
     assert trip.counts == ONCE_EACH
 
 
+@promise("files.md#see-what-is-sent")
+def files_of_alike_calls(trip: Trip) -> None:
+    trip.may_group &= not limits.FILES_TRAVEL_ALONE.applies(trip.road)
+    for name in ("wood", "stone"):
+        (trip.folder / f"{name}.txt").write_text(name)
+    trip.run("""
+        def call(number):
+            begin(number)
+            texture = open("wood.txt").read()
+            return open("stone.txt").read() if number == 3 else texture
+
+        driver.run(call, files=True)
+    """)
+    trip.expect(["wood", "wood", "wood", "stone"])
+
+
 @promise("files.md#if-a-task-lacks-a-file", unless=(limits.SEES_ALL_FILES, limits.SEES_SHARED_FILES))
 def missing_file(trip: Trip) -> None:
     (trip.folder / "table.csv").write_text("1")

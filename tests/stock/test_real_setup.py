@@ -148,7 +148,7 @@ def test_called_again_the_assimilator_gets_another_folder(real: RealProject, tmp
     assert "FAULT" not in real.setup("--check"), "the assimilator follows"
     real.setup("-p", real.tasks, "--restart", "--project-home", real.folder, cwd=tmp_path)
     assert "FAULT" not in real.setup("--check")
-    assert set(real.state().versions) == set(rows)  # the database chooses their order
+    assert real.state().versions == rows
 
 
 def test_a_file_that_boinc_knows_otherwise_stops_update_versions_and_the_same_call_continues(

@@ -147,7 +147,7 @@ def read_installation(home: ServerHome, database: Database, name: str = APP) -> 
 def _versions(database: Database, app: int) -> tuple[InstalledVersion, ...]:
     rows = database.rows(
         "SELECT v.id, v.version_num, p.name, v.create_time, v.deprecated, v.xml_doc, v.plan_class "
-        "FROM app_version v JOIN platform p ON p.id = v.platformid WHERE v.appid = %s",
+        "FROM app_version v JOIN platform p ON p.id = v.platformid WHERE v.appid = %s ORDER BY v.id",
         (app,),
     )
     versions = []

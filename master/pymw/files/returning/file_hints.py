@@ -297,17 +297,24 @@ def _for_inputs(paths: list[Path], options: Options, as_flags: bool, failure: _F
     """Return the hint for files of the program that a task has not found; "" if there are none."""
     sent = [Path(path) for _, path in options.matched_files()]
     if options.sends_named_files:
-        # A string may name a path that is not sent: the code seems only to write there, or to read a part.
-        missed = [path for path in paths if relative_name(str(path)) in failure.missed]
-        sent += [
-            path for path in failure.of_call.inside if not any(is_among(each, [path]) for each in missed)
-        ]
+        sent += _probably_sent(failure)
     lacking = [path for path in paths if not is_among(path, sent)]
     if not lacking:
         return _for_compiled_code([path for path in paths if path.is_absolute()], options)
     shown = terminal.in_a_line(relative_name(str(lacking[0])) or str(lacking[0]))
     cause = f"The program has {shown}, but the task runs in another directory."
     return f"{cause} {advice_for_inputs(lacking, options, as_flags, failure.of_call)}"
+
+
+def _probably_sent(failure: _Failure) -> list[Path]:
+    """Return the paths that a call names, except those at or below which its task has missed a file.
+
+    A path is not sent if the code seems only to write there. Of a folder, only some files may be sent.
+    """
+    incomplete = set(failure.missed)
+    for name in filter(os.path.exists, failure.missed):
+        incomplete.update(map(str, PurePosixPath(name).parents))
+    return [path for path in failure.of_call.inside if relative_name(str(path)) not in incomplete]
 
 
 def advice_for_inputs(lacking: list[Path], options: Options, as_flags: bool, of_call: Named) -> str:

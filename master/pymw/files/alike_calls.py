@@ -173,7 +173,10 @@ def _key(function: object, code: CodeBundle, arguments: object) -> Hashable | No
 
 
 class _WholePickler(pickle.Pickler):
-    """Also writes the attributes that were added to tables and arrays, because one may be a path."""
+    """Also writes the attributes that were added to tables and arrays, because one may be a path.
+
+    ProgramPickler does that too, but would write the script's classes with their code for each call.
+    """
 
     def reducer_override(self, obj: Any) -> Any:
         if not omitted_attributes.are_possible_in(type(obj)):

@@ -102,7 +102,7 @@ class Reader:
         for number, args in enumerate(calls):
             texts = set(strings.in_values(args))
             if texts and texts in read_texts and idle_readings >= _MAX_IDLE:
-                continue  # such as the same texture for each row
+                continue  # its strings are not new; any further file is announced when the call is submitted
             shape = len(texts), *map(type, args)
             if are_all_read.get(shape) and number >= _READ_AHEAD:
                 paths.update(map(Wanted, texts))

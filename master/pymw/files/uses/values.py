@@ -192,7 +192,8 @@ def native(value: object) -> object:
     """Return Python's own value for a whole number of numpy, or for an entry of os.scandir."""
     if is_scalar(value):
         return value
-    if isinstance(value, Integral) and hasattr(value, "__index__"):  # a duration only claims to be one
+    # numpy.timedelta64 is an Integral too, but it has a unit and no __index__.
+    if isinstance(value, Integral) and hasattr(value, "__index__"):
         return int(value)
     return value.path if isinstance(value, os.DirEntry) else value
 

@@ -2,6 +2,7 @@
 
 import random
 import runpy
+import shutil
 from collections import namedtuple
 from dataclasses import dataclass
 from functools import partial
@@ -14,7 +15,7 @@ import pandas
 import pymw
 import pytest
 from joblib.parallel import BatchedCalls
-from pymw.files import data_files, named_files, used_paths
+from pymw.files import alike_calls, data_files, named_files, used_paths
 from pymw.files.alike_calls import AlikeCalls
 from pymw.files.search import Search
 from pymw.files.uses import reading
@@ -143,6 +144,61 @@ def test_a_map_is_announced_after_few_readings(monkeypatch):
     announced = used_paths.Reader().of_map(shade, calls, Search())
     assert [each.name for each in announced] == ["1.txt", "wood.txt"]
     assert reading.of_call.call_count < 10
+
+
+def test_a_map_announces_only_files_of_its_calls_and_all_that_its_strings_choose():
+    chance = random.Random(5)
+    for number in range(60):
+        guard, path = chance.choice(GUARDS), chance.choice(["name", chance.choice(PATHS)])
+        function = Function(f"{guard}open({path})", f"source{number}")
+        names = chance.choices(["0.txt", "1.txt", "2.txt"], weights=[10, 1, 1], k=20)
+        calls = [(chance.randrange(4), name) for name in names]
+        needed = set().union(*(function.plainly(*args) for args in calls))
+        announced = {each.name for each in used_paths.Reader().of_map(function.function, calls, Search())}
+        assert announced <= needed, (guard, path)
+        if path == "name" and guard in ("", "if name == '1.txt': "):
+            assert announced == needed, (guard, path)
+
+
+# What the code opens, and its argument `name`.
+GUESSED = [("name", "data/0.txt"), ("name", "data"), ("'data/0.txt'", ""), ("'data'", "")]
+
+
+def texts_that_leave(seed, is_map):
+    """Return the texts of all files that some calls get, while the program writes files between the calls."""
+    chance = random.Random(seed)
+    shutil.rmtree("data", ignore_errors=True)
+    Path("data").mkdir()
+    expression, argument = GUESSED[seed % len(GUESSED)]
+    guess = f"if n and random.random() > 1: open({expression})"
+    probe = "return os.popen('cat ????/?.???').read().split()"  # a pattern without letters sends nothing
+    function = Function(f"{guess}\n    {probe}", f"source{seed}").function
+
+    def numbers():
+        yield from (1, 2)  # these give the shared reading
+        for step in range(3):
+            Path(f"data/{chance.randrange(2)}.txt").write_text(f"{step}\n")
+            wait_for(lambda: data_files.stamps(["data"]) == data_files.stamps(["data"]))
+            yield chance.randrange(2)
+
+    with pymw.Master("generic", max_workers=1, files=True) as master:
+        submit = master.for_many_calls().submit if is_map else master.submit
+        futures = []  # without them, the master would forget the function and its readings
+        texts = set()
+        for number in numbers():
+            futures.append(submit(function, number, argument))
+            texts.update(futures[-1].result(60))
+        return texts
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_map", [False, True])
+def test_the_same_texts_leave_as_in_the_plain_way_while_files_change(is_map, monkeypatch):
+    quickly = [texts_that_leave(seed, is_map) for seed in range(12)]
+    monkeypatch.setattr(alike_calls, "_key", lambda *args: None)
+    plainly = [texts_that_leave(seed, is_map) for seed in range(12)]
+    assert quickly == plainly
+    assert any(plainly)
 
 
 def test_slow_readings_lead_to_the_list(monkeypatch, caplog):

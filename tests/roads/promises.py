@@ -284,6 +284,23 @@ def files_of_alike_calls(trip: Trip) -> None:
     trip.expect(["wood", "wood", "wood", "stone"])
 
 
+@promise("files.md#see-what-is-sent")
+def files_of_a_shared_reading(trip: Trip) -> None:
+    trip.may_group &= not limits.FILES_TRAVEL_ALONE.applies(trip.road)
+    (trip.folder / "wood.txt").write_text("wood")
+    trip.run("""
+        import math
+
+        def call(number):
+            begin(number)
+            is_hit = math.cos(number) < 0
+            return open("wood.txt").read() if is_hit else "sky"
+
+        driver.run(call, files=True)
+    """)
+    trip.expect(["sky", "sky", "wood", "wood"])
+
+
 @promise("files.md#if-a-task-lacks-a-file", unless=(limits.SEES_ALL_FILES, limits.SEES_SHARED_FILES))
 def missing_file(trip: Trip) -> None:
     (trip.folder / "table.csv").write_text("1")

@@ -14,7 +14,6 @@ never changed: BOINC knows a file by its name and takes no second one of the sam
 
 import filecmp
 import hashlib
-import os
 import shutil
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -22,6 +21,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pymw_platforms import BROWSER, Platform, PlatformError
+from pymw_worker.system import durable
 
 from pymw_packager import (
     cache,
@@ -280,7 +280,7 @@ def _compressed(
     with error_context(path, "written"), kept.open("rb") as source, path.open("wb") as file:
         shutil.copyfileobj(source, file)
         file.flush()
-        os.fsync(file.fileno())
+        durable.sync_descriptor(file.fileno())
         path.chmod(0o644)
     return payload.Payload(
         path, sha256, sum(file.stat().st_size for file in tree.rglob("*") if file.is_file())

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NoReturn
 
 import platformdirs
+from pymw_worker.system import durable
 
 from pymw_packager import hashing
 from pymw_packager.errors import FormatError, StorageError
@@ -81,7 +82,7 @@ def write_bytes(path: Path, data: bytes, mode: int = 0o644) -> None:
     with error_context(path, "written"), path.open("wb") as file:
         file.write(data)
         file.flush()
-        os.fsync(file.fileno())
+        durable.sync_descriptor(file.fileno())
         path.chmod(mode)
 
 

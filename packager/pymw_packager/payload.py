@@ -22,6 +22,7 @@ from typing import IO, Any
 
 import zstandard
 from pymw_platforms import Platform
+from pymw_worker.system import durable
 
 from pymw_packager import threads as background
 from pymw_packager.errors import FormatError, InterpreterError
@@ -90,7 +91,7 @@ def pack(
         with _CompressingFile(file, _compressor(threads, level or LEVEL)) as output:
             size = write_tar(runtime, output, platform, progress, f"compressing {stem}")
         file.flush()
-        os.fsync(file.fileno())
+        durable.sync_descriptor(file.fileno())
     path = folder / content_name(stem, output.sha256.hexdigest(), ".tar.zst")
     with error_context(path, "written"):
         unnamed.rename(path)

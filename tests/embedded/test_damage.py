@@ -1,6 +1,7 @@
 """A damaged copy neither replaces a good backup nor counts as restored, and `doctor` finds the damage."""
 
 import gzip
+import os
 import random
 import shutil
 import sqlite3
@@ -195,7 +196,7 @@ def test_an_earlier_backup_is_checked_by_gzip(layout, tmp_path):
 def test_a_backup_is_read_back_before_it_replaces_the_older_one(layout, tmp_path, monkeypatch):
     archive = tmp_path / "lab.tar"
     archive.write_bytes(b"older")
-    monkeypatch.setattr(backup.os, "fsync", lambda handle: backup.os.pwrite(handle, b"a bad disk", 20_000))
+    monkeypatch.setattr(os, "fsync", lambda handle: os.pwrite(handle, b"a bad disk", 20_000))
     with pytest.raises(ProjectError, match="does not match its checksum"):
         backup.write(layout, archive)
     assert archive.read_bytes() == b"older"

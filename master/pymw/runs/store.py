@@ -36,7 +36,7 @@ from pymw.runs import run_folder
 from pymw.runs.run_folder import error_context
 from pymw.system import current_folder
 from pymw.system.claims import ClaimedConnection
-from pymw.system.files import sqlite_address, transaction
+from pymw.system.files import sqlite_address, sync_fully, transaction
 from pymw.tasks import call_handles
 from pymw.tasks.ending import Ending
 
@@ -171,6 +171,7 @@ class Store:
     def _connect(self) -> None:
         for _ in range(2):
             self._connections.append(_connect(self.folder))
+            sync_fully(self._connections[-1])
         self._writer, self._reader = self._connections
         if not self._writer.execute("SELECT COUNT(*) FROM sqlite_master").fetchone()[0]:
             self._writer.executescript(_SCHEMA)

@@ -18,6 +18,7 @@ from pathlib import Path
 
 from pymw_packager import locks
 from pymw_packager.files import decoded
+from pymw_worker.system import durable
 
 from pymw.errors import ProjectError, PyMWError
 
@@ -66,7 +67,7 @@ def sync_folder(folder: Path | str) -> None:
         return
     handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(handle)
+        durable.sync_descriptor(handle)
     finally:
         os.close(handle)
 
@@ -101,7 +102,7 @@ class NewFile:
         if mode != PRIVATE:
             self._temporary.chmod(mode)
         if sync:
-            os.fsync(self.file.fileno())
+            durable.sync_descriptor(self.file.fileno())
         self.file.close()  # Windows can't rename an open file
         self._temporary.replace(self._path)
 
@@ -179,6 +180,15 @@ def database_context(database: object, action: str, kind: type[PyMWError]) -> It
         raise kind(f"{database} cannot be {action}: {reason}") from error
     except OSError as error:
         raise kind(f"{database} cannot be {action}: {error.strerror or error}") from error
+
+
+def sync_fully(connection: sqlite3.Connection) -> None:
+    """Make SQLite sync as `durable.sync_descriptor` does. Raises sqlite3.Error.
+
+    On macOS, a power failure could otherwise damage the database. Each connection that may write needs it,
+    and so does one that only reads but is not read-only: the last to close moves the log into the database.
+    """
+    connection.execute("PRAGMA fullfsync = ON")
 
 
 @contextmanager

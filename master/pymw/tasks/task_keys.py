@@ -22,6 +22,7 @@ from pymw_packager.private_keys import TaskKey as TaskKey  # noqa: PLC0414  rele
 from pymw_packager.private_keys import folder as folder  # noqa: PLC0414  released here
 from pymw_worker.errors import FormatError
 from pymw_worker.formats import arguments, bundle, container, manifest, signatures
+from pymw_worker.system import durable
 
 from pymw.errors import KeyFileError
 
@@ -83,7 +84,7 @@ def create(path: Path | None = None, passphrase: str = "") -> PublicKey:
         with os.fdopen(descriptor, "wb") as stream:
             stream.write(pem)
             stream.flush()
-            os.fsync(descriptor)
+            durable.sync_descriptor(descriptor)
         public_key.path.write_text(public_key.line, encoding="utf-8")
     except FileExistsError as error:
         raise KeyFileError(f"the key file {path} already exists: choose another --file") from error

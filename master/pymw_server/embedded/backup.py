@@ -20,6 +20,7 @@ from pathlib import Path
 from pymw.errors import ProjectConflict, ProjectError
 from pymw.system import files
 from pymw.terminal import typed
+from pymw_worker.system import durable
 
 from pymw_server.embedded import backup_archive, integrity, settings, signing_key
 from pymw_server.embedded.integrity import Damage
@@ -72,7 +73,7 @@ def write(layout: Layout, archive: Path, *, allow_damage: bool = False) -> list[
                         writer.add(path, path.relative_to(layout.folder).as_posix())
                 writer.add_last(layout.settings, layout.settings.name)
             new.file.flush()
-            os.fsync(new.file.fileno())
+            durable.sync_descriptor(new.file.fileno())
             backup_archive.verify(Path(new.file.name))
             new.keep()
             files.sync_folder(archive.parent)

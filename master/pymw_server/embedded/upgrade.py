@@ -8,7 +8,6 @@ they refuse the database. So no other code has to reckon with an earlier server 
 from __future__ import annotations
 
 import logging
-import os
 import sqlite3
 import time
 from contextlib import closing
@@ -17,6 +16,7 @@ from pathlib import Path
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.terminal import typed
+from pymw_worker.system import durable
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import accounts, database
@@ -89,7 +89,7 @@ def _keep_copy(db: sqlite3.Connection, path: Path) -> None:
             copy.execute("PRAGMA journal_mode = OFF")
             db.backup(copy)
         with temporary.open("r+b") as file:
-            os.fsync(file.fileno())
+            durable.sync_descriptor(file.fileno())
         temporary.replace(path)
         files.sync_folder(path.parent)
     finally:

@@ -35,6 +35,7 @@ from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.system.files import error_context
 from pymw_packager import locks
+from pymw_worker.system import durable
 from pymw_worker.task_api import reports
 
 JOURNAL, BUNDLES, LOCK = "ended.jsonl", "bundles", ".lock"
@@ -116,7 +117,7 @@ class BatchFolder:
             data = memoryview((b"\n" if torn else b"") + b"".join(lines))
             while data:
                 data = data[os.write(handle, data) :]
-            os.fsync(handle)
+            durable.sync_descriptor(handle)
         finally:
             os.close(handle)
         if end == 0:  # the file is new, so its name must reach the disk too

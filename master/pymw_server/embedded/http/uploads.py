@@ -24,6 +24,7 @@ from pymw.system import files
 from pymw_packager import hashing
 from pymw_worker.formats import log as logs
 from pymw_worker.formats import manifest, outcome
+from pymw_worker.system import durable
 
 from pymw_server.embedded.layout import Layout
 from pymw_server.protocol import code_signing
@@ -298,7 +299,7 @@ class Upload:
             self._close()  # Windows removes no open file
             self._part.unlink()
             raise UploadRefused(LATER, "the MD5 of the uploaded file is wrong")
-        os.fsync(self._file)
+        durable.sync_descriptor(self._file)
         self._close()  # Windows renames no open file
         self._part.replace(self._path)
         files.sync_folder(self._path.parent)  # the client deletes its copy after our answer

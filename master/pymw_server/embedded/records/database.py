@@ -168,6 +168,7 @@ def _open(path: Path) -> sqlite3.Connection:
     connection.hold(claim)
     try:
         connection.row_factory = sqlite3.Row
+        files.sync_fully(connection)
         connection.execute("PRAGMA journal_mode = WAL")
         connection.execute("PRAGMA synchronous = NORMAL")
         connection.execute(f"PRAGMA wal_autocheckpoint = {LOG_BYTES // _PAGE_BYTES}")

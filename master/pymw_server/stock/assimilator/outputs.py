@@ -14,6 +14,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+from pymw_worker.system import durable
+
 _PIECE = 1 << 20  # bytes that are copied at a time
 _NAME = re.compile(rb"\w[\w.\-]{0,254}")
 _MD5 = re.compile(rb"[0-9a-f]{32}")
@@ -106,7 +108,7 @@ def _copy(reading: int, source: Path, target: Path, sync: bool, must_stop: Calla
             file.write(piece)
         file.flush()
         if sync:
-            os.fsync(file.fileno())
+            durable.sync_descriptor(file.fileno())
     return digest.hexdigest()
 
 

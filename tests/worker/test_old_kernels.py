@@ -175,6 +175,13 @@ def test_ordinary_programs_run(jobs: Jobs, kernel: str) -> None:
     assert value(jobs(ORDINARY), KERNELS[kernel])
 
 
+def allow_network(job: Job) -> None:
+    """Give a job the worker of an app version that lets tasks use the network."""
+    name, archive = worker_archive.build("{}.{}".format(*sys.version_info), network=True)
+    job.worker = job.project / name
+    job.worker.write_bytes(archive)
+
+
 def test_a_task_with_the_network_finds_hosts_in_a_view(jobs: Jobs, data: Path) -> None:
     source = """
 import socket
@@ -182,11 +189,9 @@ def task(port):
     socket.create_connection(("localhost", port))
     return open("/etc/resolv.conf").read()
 """
-    name, archive = worker_archive.build("{}.{}".format(*sys.version_info), network=True)
     with socket.create_server(("127.0.0.1", 0)) as server:
         job = jobs(source, server.getsockname()[1], network=True)
-        job.worker = job.project / name
-        job.worker.write_bytes(archive)
+        allow_network(job)
         # As NetworkManager leaves it.
         (data.parent / "resolv.conf").write_text("# managed\n")
         fill = f"ln -s ..{data.parent}/resolv.conf /etc; umask 22; echo 127.0.0.1 localhost > /etc/hosts"
@@ -194,6 +199,48 @@ def task(port):
         etc = MOUNTS % ["-t tmpfs none /etc"] + f"subprocess.check_call({fill!r}, shell=True)"
         assert value(job, etc + WITHOUT_LANDLOCK) == "# managed\n"
     assert job.log().facts["sandbox"] == "view, seccomp, network"
+
+
+# Before the worker starts: an empty /run and /etc, with a socket of the test in the place of each service's.
+WITH_RESOLVERS = (
+    MOUNTS % ["-n -t tmpfs none /run", "-n -t tmpfs none /etc"]
+    + """
+import builtins, os, socket
+assert not os.listdir("/run")
+os.umask(0o22)
+builtins.services = []
+for path in %r:
+    os.makedirs(os.path.dirname(path))
+    services.append(socket.socket(socket.AF_UNIX))
+    services[-1].bind(path)
+    services[-1].listen()
+with open("/run/systemd/resolve/stub-resolv.conf", "w") as file:
+    file.write("# stub")
+os.symlink("../run/systemd/resolve/stub-resolv.conf", "/etc/resolv.conf")
+"""
+)
+RESOLVERS = ["/run/systemd/resolve/io.systemd.Resolve", "/run/nscd/socket"]
+CONNECTS = """
+import os, socket
+def task(paths):
+    assert open("/etc/resolv.conf").read() == "# stub"
+    try:
+        is_listed = bool(os.listdir("/run/systemd/resolve"))
+    except OSError:
+        is_listed = False
+    return is_listed, [path for path in paths if socket.socket(socket.AF_UNIX).connect_ex(path) == 0]
+"""
+
+
+@pytest.mark.parametrize("network", [False, True])
+@pytest.mark.parametrize("kernel", ["Ubuntu 22.04", "new", *more("root")])
+def test_only_a_task_with_the_network_sees_the_resolvers(jobs: Jobs, kernel: str, network: bool) -> None:
+    job = jobs(CONNECTS, RESOLVERS, network=network)
+    allow_network(job)
+    is_listed, reached = value(job, WITH_RESOLVERS % RESOLVERS + KERNELS[kernel])
+    assert is_listed == network
+    if network or kernel != "new":  # before its version 9, Landlock has no rules for these sockets
+        assert reached == (RESOLVERS if network else [])
 
 
 NVIDIA = """

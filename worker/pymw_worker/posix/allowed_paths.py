@@ -21,10 +21,11 @@ WRITING = (OVERWRITE, PLAIN_FILES, SLOT, OWN)
 
 SHARED_MEMORY = "/dev/shm"
 
-# Installed software, and the system's caches for it.
+# Installed software, and the system's caches for it. No folder of a service belongs here: in a view, a task
+# can connect to every socket that it sees.
 READABLE = (
     "/usr /bin /sbin /lib /lib32 /lib64 /libx32 /opt /snap /nix/store /gnu/store /proc /sys "
-    "/var/lib/ca-certificates /var/cache/fontconfig /var/lib/texmf /var/lib/ghostscript /run/systemd/resolve "
+    "/var/lib/ca-certificates /var/cache/fontconfig /var/lib/texmf /var/lib/ghostscript "
     "/etc/httpd/mime.types /etc/httpd/conf/mime.types /etc/apache/mime.types /etc/apache2/mime.types"
 ).split()
 # Names in /etc: tables of the C library, and settings of languages and libraries. Nothing that may hold a
@@ -42,7 +43,8 @@ _DEVICES = ["/dev/" + name for name in "null zero full random urandom pts ptmx t
 _GRAPHICS = ("nvidia", "kfd", "dri", "dxg", "nvmap", "nvhost", "nvgpu", "mali")
 _DRIVER_SETTINGS = ("/etc/nvidia", "/etc/amd", "/etc/glvnd", "/etc/egl", "/run/opengl-driver")
 # Services that libc asks for the names of hosts, and for those of a cluster's users.
-_RESOLVERS = ("/run/systemd/resolve", "/run/nscd", "/var/run/nscd")
+_SYSTEMD_RESOLVER = "/run/systemd/resolve"  # /etc/resolv.conf may lead to a file there that it often replaces
+_RESOLVERS = (_SYSTEMD_RESOLVER, "/run/nscd", "/var/run/nscd")
 _USER_NAMES = ("/var/lib/sss/pipes/nss", "/var/run/nslcd/socket")
 
 
@@ -53,6 +55,7 @@ def of_task(slot, readable, network, gpu):
     rules += [(path, CONNECT) for path in _USER_NAMES]
     if network:
         rules += [(path, CONNECT) for path in _RESOLVERS]
+        rules.append((_SYSTEMD_RESOLVER, READ))
     if gpu:
         rules += _of_cards()
     return rules + [(slot, SLOT)]

@@ -216,6 +216,21 @@ def test_a_guest_does_not_wait_for_files_from_a_client_in_a_long_pause(lab, seco
     assert client.workers[0].ask(DONE, lab.now) == step
 
 
+def test_a_busy_client_is_quick_while_it_downloads(lab):
+    client = lab.with_guest()
+    lab.wait(20 * MINUTE)
+    client.ask()
+    assert client.pause == 300
+    lab.server.stage("large_data", 20_000_000)
+    client.about |= {"files": ("large_data",), "downloads": frozenset({"large_data"})}
+    client.ask()
+    lab.wait(10 * MINUTE)
+    assert client.pause <= QUICK
+    client.about["downloads"] = frozenset()
+    lab.wait(20 * MINUTE)
+    assert client.pause == 300
+
+
 def test_a_client_tells_how_far_its_job_is_before_its_batch_job_ends(lab):
     lab.submit()
     client = lab.join(identity=SCRIPT, is_private=True)

@@ -69,6 +69,22 @@ def test_a_call_that_cannot_be_loaded_does_not_wait_for_volunteers(
     assert project.newest()
 
 
+@pytest.mark.parametrize("shared_disk", [False, True])
+def test_the_project_knows_that_such_a_call_has_effects(
+    project: Project, tmp_path: Path, shared_disk
+) -> None:
+    """So it neither copies the call nor repeats it early, which would write the user's files twice."""
+    with pymw.Master(
+        pymw.BOINCInterface(project.folder), run=tmp_path / "run", shared_disk=shared_disk
+    ) as master:
+        future = master.submit(abs, -1)
+        wait_for(lambda: project.counts().workunits, "the job")
+        with closing(database.connect(Layout(project.folder).database)) as db:
+            (has_effects,) = db.execute("SELECT network FROM workunit").fetchone()
+        future.cancel()
+    assert has_effects == shared_disk
+
+
 def test_a_quorum_is_refused(project: Project, tmp_path: Path) -> None:
     interface = pymw.BOINCInterface(project.folder)
     interface.set_boinc_args(min_quorum=2)

@@ -5,6 +5,7 @@ Filters and patches in the worker's process imitate those kernels. `make machine
 
 from __future__ import annotations
 
+import errno
 import os
 import platform
 import socket
@@ -243,6 +244,37 @@ def test_only_a_task_with_the_network_sees_the_resolvers(jobs: Jobs, kernel: str
         assert reached == (RESOLVERS if network else [])
 
 
+AWAITS_DISK = """
+import os, time
+def task():
+    with open("../begun", "w") as file:
+        file.write("yes\\n")
+    while not os.path.exists("../mounted"):
+        time.sleep(0.01)
+    try:
+        open("/usr/src/disk/file", "w").close()
+    except OSError as error:
+        return error.errno
+"""
+# Like systemd, this computer passes its new mounts on to the namespaces that are copied from its own.
+SHARING_MOUNTS = (
+    MOUNTS % ["-t tmpfs none /usr/src", "--make-shared /usr/src"] + "import os\nos.mkdir('/usr/src/disk')\n"
+)
+MOUNT_DISK = ["mount", "-t", "tmpfs", "none", "/usr/src/disk"]
+
+
+@pytest.mark.parametrize("kernel", ["Ubuntu 22.04", *more("root", "no disk")])
+def test_a_view_keeps_out_a_disk_that_is_mounted_later(jobs: Jobs, kernel: str) -> None:
+    job = jobs(AWAITS_DISK)
+    start(job, SHARING_MOUNTS + KERNELS[kernel])
+    job.until(f"{job.slot}/{workspace.INNER}/begun")
+    assert job.process is not None
+    subprocess.run(["nsenter", f"--mount=/proc/{job.process.pid}/ns/mnt", *MOUNT_DISK], check=True)
+    (job.slot / workspace.INNER / "mounted").touch()
+    assert job.wait() == 0, job.stderr()
+    assert job.value() == errno.EROFS
+
+
 NVIDIA = """
 from pymw_worker.posix import allowed_paths
 def of_task(*values, real=allowed_paths.of_task):
@@ -384,3 +416,28 @@ def test_spot_checks_run_wherever_files_are_safe(data: Path, kernel: str, printe
     file.write_text("mine")
     command = [sys.executable, "-c", kernel + CHECK, str(slot), str(file)]
     assert subprocess.check_output(command, text=True, timeout=60) == printed
+
+
+CHECK_AWAITS_DISK = """
+import sys
+from pymw.spot_checks import protection
+assert protection.enter(sys.argv[1], [])
+print(flush=True)
+input()
+try:
+    open("/usr/src/disk/file", "w").close()
+except OSError as error:
+    print(error.errno)
+"""
+# The check is a fork, so that its parent keeps the computer's mounts.
+IN_FORK = "if os.fork():\n    os.wait()\n    os._exit(0)\n"
+
+
+def test_a_spot_check_cannot_write_to_a_disk_that_is_mounted_later(data: Path) -> None:
+    data.mkdir()
+    program = SHARING_MOUNTS + IN_FORK + KERNELS["Ubuntu 22.04"] + CHECK_AWAITS_DISK
+    command = [sys.executable, "-c", program, str(data)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as check:
+        assert check.stdout is not None and check.stdout.readline() == "\n"
+        subprocess.run(["nsenter", f"--mount=/proc/{check.pid}/ns/mnt", *MOUNT_DISK], check=True)
+        assert check.communicate("\n", timeout=60)[0] == f"{errno.EROFS}\n"

@@ -84,6 +84,20 @@ def test_unchanged_files_links_and_pipes_are_left_alone(disk, tmp_path, monkeypa
     assert Path("old").stat().st_ino not in disk
 
 
+@pytest.mark.parametrize(("changed", "age"), [(1000.25, 0.001), (1000.25, 0.045), (1000.0, 1.9)])
+def test_a_second_change_within_one_tick_of_the_disks_clock_is_synced(disk, monkeypatch, changed, age):
+    def stat_within_tick(path):
+        return os.stat_result(Path(path).stat(), {"st_mtime": changed, "st_ctime": changed})
+
+    monkeypatch.setattr(syncing, "_lstat", stat_within_tick)
+    monkeypatch.setattr(time, "time", lambda: changed + age)
+    syncer, table = syncing.Syncer(), Path("table")
+    for content in (b"1", b"2"):
+        table.write_bytes(content)
+        syncer.sync_trees(str(Path.cwd()), bool)
+        assert disk[table.stat().st_ino] == content
+
+
 def test_the_earlier_state_stays_if_a_file_cannot_be_synced(disk, monkeypatch):
     def fsync(descriptor):
         if os.path.samestat(os.fstat(descriptor), Path("table").stat()):

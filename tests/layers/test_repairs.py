@@ -124,6 +124,15 @@ def test_a_library_s_optional_import_matters_only_if_the_task_fails(master, inde
     assert ["PyMW adds it" in message for message in caplog.messages] == [True] * fails
 
 
+def test_the_package_that_an_error_names_is_added_without_those_that_were_only_tried(master, index, site):
+    optional = "try:\n    import speedup\nexcept ImportError:\n    pass\n"
+    use = "def add(number):\n    __import__('col' + 'umns')\n    return number + 1\n"
+    install(site, index.add("frames", files={"frames/__init__.py": optional + use}))
+    future = master.submit(add, 1)
+    assert (future.result(SOON), future.attempts) == (2, 2)
+    assert "columns" in future.log["packages"] and "speedup" not in future.log["packages"]
+
+
 WITH_A_BUG = """
 try:
     import speedup

@@ -314,20 +314,28 @@ class Repairer:
         symptom = symptoms.of(end, names_package=bool(held.named))
         useless = [name for name in additions.useless_for(symptom.kind) if name in causes.packages]
         promising = [name for name in causes.packages if name not in useless]
-        verdict = self._verdict(task, additions, promising, held.named)
+        # Libraries try many optional imports. These are added only if the named packages are not enough.
+        named = [name for name in promising if name in held.named]
+        verdict = self._verdict(task, additions, named, held.named) if named else Verdict({}, {})
+        if not (verdict.added or self._gets_any(task, named, verdict)):
+            verdict = self._verdict(task, additions, promising, held.named)
         verdict.refused.update({name: Refusal(NO_HELP, (name,)) for name in useless})
         if verdict.added:
             log.warning("%s", notes.of_addition(task, verdict.added))
             self._update_unfinished(task.work.name, additions)
-        with self._lock:
-            is_outdated = task in self._outdated
-        # Not only if it has named an added package: that may have come as the dependency of another.
-        end.is_repaired = is_outdated and any(name not in verdict.refused for name in causes.packages)
+        end.is_repaired = self._gets_any(task, causes.packages, verdict)
         end.advice = notes.of_failure(task, end, causes, verdict.refused)
         undecided = self._judge_trial(task, end) | additions.on_trial(causes.packages)
         if end.is_repaired and undecided:
             with self._lock:
                 self._trials[task] = _Trial(symptom, undecided)
+
+    def _gets_any(self, task: Task, packages: list[str], verdict: Verdict) -> bool:
+        """Return whether a task's next attempt may have one of the packages that its last one has lacked."""
+        with self._lock:
+            is_outdated = task in self._outdated
+        # Not only an added package: it may have come as the dependency of another.
+        return is_outdated and any(name not in verdict.refused for name in packages)
 
     def _verdict(self, task: Task, additions: Additions, packages: list[str], named: list[str]) -> Verdict:
         """Add packages. Raises NotReadyError or NetworkError if the project or the index does not answer."""

@@ -15,6 +15,7 @@ import time
 from collections.abc import Callable, Container, Mapping
 from concurrent.futures import CancelledError
 from dataclasses import replace
+from enum import Enum, auto
 from functools import partial
 from pathlib import Path
 from types import FrameType
@@ -335,8 +336,8 @@ class Future(concurrent.futures.Future[T]):
 
     # For the code that runs the task.
 
-    def cancel_soon(self) -> None:
-        """Cancel the task without waiting for a project, which then hears of many tasks together."""
+    def cancel_soon(self, waits: bool = False) -> None:
+        """Cancel the task now or later. Unless it `waits`, a project hears of many tasks together."""
         self.cancel()
 
     @property
@@ -462,6 +463,14 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_renew_lock)
 
 
+class Recall(Enum):
+    """When a task is cancelled that a computer may have."""
+
+    SOON = auto()  # as soon as it is certain never to begin
+    NOW_OR_SOON = auto()  # the same, and the project is asked at once
+    NOW_OR_NEVER = auto()  # only if the project's answer makes that certain
+
+
 class Owner:
     """The methods that a future needs from its dispatcher.
 
@@ -474,12 +483,8 @@ class Owner:
     def note_cancelled(self, task: Future[Any]) -> None:
         """Stop working on a task that was cancelled."""
 
-    def recall(self, task: Future[Any], waits: bool) -> bool:
-        """Cancel a task as soon as it is certain never to begin; return False if no project can tell that.
-
-        Args:
-            waits: Whether to ask the project before returning.
-        """
+    def recall(self, task: Future[Any], when: Recall) -> bool:
+        """Cancel a task if it is certain never to begin; return False if no project can tell that."""
         return False
 
     def is_behind(self, task: Future[Any]) -> bool:

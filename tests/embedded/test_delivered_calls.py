@@ -10,12 +10,13 @@ from types import SimpleNamespace
 import pymw
 import pytest
 from pymw.boinc.protocol.abilities import StoredPiece
+from pymw.boinc.protocol.backend import Unreachable
 from pymw.boinc.protocol.jobs import LOG_NBYTES
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli.main import main
 from pymw.dispatching.printed_output import PrintedOutput
 from pymw.dispatching.screen import screen
-from pymw.interfaces.boinc import part_reader
+from pymw.interfaces.boinc import BOINCInterface, part_reader
 from pymw.interfaces.packing.calls_per_job import Group, Sizes
 from pymw.interfaces.packing.parts import Parts
 from pymw.interfaces.packing.submits import SubmitGroup
@@ -381,6 +382,50 @@ def test_an_executor_asks_whether_a_call_has_begun(opened, new_client, monkeypat
         assert not first.running() and not first.cancel()
         answer = worker.ask(messages.STARTED)
         assert (answer.next, answer.splits) == (messages.NOTHING, bool(keep_process))
+
+
+@pytest.mark.parametrize("shuts_down", [False, True])
+def test_a_call_is_sent_again_after_cancel_has_returned_false_unless_a_shutdown_cancels_it(
+    opened, project, new_client, monkeypatch, shuts_down
+):
+    with opened(pymw.Executor, keep_process=True) as executor, ExitStack() as stack:
+        stack.callback(executor.cancel)
+        later = submit_group(executor, monkeypatch)[1:]
+        worker = Worker(new_client())
+        worker.ask(messages.STARTED)
+        assert not any(future.cancel() for future in later)
+        if shuts_down:
+            executor.shutdown(wait=False, cancel_futures=True)
+        worker.end(0, [0], {})
+        if shuts_down:
+            wait_for(lambda: all(future.cancelled() for future in later), "the later calls to be cancelled")
+            return
+        # The simulated worker's log has no record of the first call, so each call gets its own job.
+        wait_for(lambda: project.counts().results_unsent == CALLS, "the new jobs")
+        assert not any(future.cancel() or future.done() for future in later), "the first answer holds"
+
+
+@pytest.mark.parametrize("keep_process", [True, None])
+def test_a_call_gets_a_new_job_if_the_answer_to_its_cancel_is_lost(
+    opened, project, monkeypatch, keep_process
+):
+    recall = BOINCInterface.recall_jobs
+
+    def lose_answer(interface, names):
+        recall(interface, names)
+        raise Unreachable("the network is down")
+
+    monkeypatch.setattr(BOINCInterface, "recall_jobs", lose_answer)
+    with opened(pymw.Executor, keep_process=keep_process) as executor, ExitStack() as stack:
+        stack.callback(executor.cancel)
+        future = submit_group(executor, monkeypatch)[0] if keep_process else executor.submit(same, 0)
+        wait_for(lambda: count(project, "workunit"), "the job")
+        with executor._interface._table.lock:  # or the news of the job's end may stand in for the answer
+            assert not future.cancel()
+        monkeypatch.setattr(BOINCInterface, "recall_jobs", recall)
+        again = f"workunit WHERE id > 1 AND error_mask = 0 AND calls = {CALLS if keep_process else 1}"
+        wait_for(lambda: count(project, again), "the new job")
+        assert not future.done()
 
 
 def test_a_cancel_reaches_an_own_task_whose_outputs_then_do_not_count(project, new_client, submit):

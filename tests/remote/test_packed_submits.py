@@ -156,17 +156,20 @@ def test_other_ways_to_submit_share_jobs(keeping, packed, script, way):
     assert values == numbers and packed
 
 
-@pytest.mark.parametrize("kind", [pymw.Master, pymw.Executor])
-def test_a_cancelled_call_never_begins_and_its_companions_run_once(keeping, packed, script, tmp_path, kind):
+@pytest.mark.parametrize(("kind", "is_cancelled"), [(pymw.Master, True), (pymw.Executor, False)])
+def test_cancel_says_whether_a_call_runs_and_its_companions_run_once(
+    keeping, packed, script, tmp_path, kind, is_cancelled
+):
     with kind(**keeping) as master:
         calls = [(number, "once", str(tmp_path)) for number in range(40)]
         futures = submit_together(master, script["act"], calls)
         assert futures[0].result(SECONDS) == 0
         assert futures[:4] == packed[0][:4]
         unwanted = futures.pop(2)
-        assert unwanted.cancel() == (kind is pymw.Master), "an Executor waits until the group has ended"
+        assert unwanted.cancel() == is_cancelled
         assert [future.result(SECONDS) for future in futures] == [0, 1, *range(3, 40)]
-    assert unwanted.cancelled() and not (tmp_path / "2").exists()
+    assert unwanted.cancelled() == is_cancelled != (tmp_path / "2").exists()
+    assert is_cancelled or unwanted.result() == 2
 
 
 def test_a_cancelled_call_stops_and_its_companions_end(keeping, packed, script, tmp_path):

@@ -51,7 +51,7 @@ from pymw.files.returning.differences import Differences, Workers
 from pymw.files.returning.output_files import FOLDER, OutputFiles
 from pymw.files.returning.shared_files import SharedFiles
 from pymw.files.task_folder import TaskFolders
-from pymw.future import Owner, Reports
+from pymw.future import Owner, Recall, Reports
 from pymw.interfaces.base import Interface, Task
 from pymw.programs.command import Command
 from pymw.system import doubts, interrupts, program_end
@@ -331,8 +331,8 @@ class Dispatcher(Owner):
         self.checkpoints.remove([task])
         self._count({(task.work.name, "cancelled"): 1})
 
-    def recall(self, task: Task, waits: bool) -> bool:
-        return not (task.done() or self._closing) and self._interface.recall(task, waits)
+    def recall(self, task: Task, when: Recall) -> bool:
+        return not (task.done() or self._closing) and self._interface.recall(task, when)
 
     def is_behind(self, task: Task) -> bool:
         return self._interface.is_behind(task)

@@ -17,7 +17,7 @@ from pymw.errors import FunctionError, InterfaceError, TaskError
 from pymw.executor import broken_pool
 from pymw.executor.job_initializer import JobInitializer
 from pymw.executor.worker_handle import WorkerHandle
-from pymw.future import PENDING, Future
+from pymw.future import PENDING, RUNNING, Future, Recall
 from pymw.interfaces import cores, registry
 from pymw.interfaces.multicore import MulticoreInterface
 from pymw.maps.mapping import Map
@@ -50,17 +50,24 @@ class ExecutorFuture(Future[T]):
 
     __slots__ = ()
 
+    _must_run = False  # whether `cancel` has returned False, after which the program may count on a value
+
     def cancel(self) -> bool:
         """Cancel the task unless a worker has it; returns whether it is cancelled.
 
-        If a computer has the task's group, the task is cancelled once that group has ended without it.
+        After False the task runs, unless the executor is shut down with `cancel_futures=True`.
         """
-        if self.owner.recall(self, waits=True):
-            return self.cancelled()
-        return self._cancel((PENDING,))
+        if self._must_run and not self.done():
+            return False
+        is_recalled = self.owner.recall(self, Recall.NOW_OR_NEVER)
+        if not is_recalled:
+            self._cancel((PENDING,))
+        if self._state == RUNNING or (is_recalled and self._state == PENDING):
+            self._must_run = True
+        return self.cancelled()
 
-    def cancel_soon(self) -> None:
-        if not self.owner.recall(self, waits=False):
+    def cancel_soon(self, waits: bool = False) -> None:
+        if not self.owner.recall(self, Recall.NOW_OR_SOON if waits else Recall.SOON):
             self.stop((PENDING,))
 
     def settle(self, value: T | None, error: BaseException | None, end: Ending) -> bool:
@@ -298,7 +305,7 @@ class Executor(Master, ProcessPoolExecutor):
                 task.cancel_soon()
             for task in tasks:  # the first one asks a project about all
                 if not task.done():
-                    task.cancel()
+                    task.cancel_soon(waits=True)
         super().shutdown(wait)
 
     def kill_workers(self) -> None:

@@ -17,7 +17,7 @@ from pymw import results
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import InterfaceError
 from pymw.files.publishing import Outgoing
-from pymw.future import Future
+from pymw.future import Future, Recall
 from pymw.interfaces.job_table import Job, JobTable
 from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
@@ -192,7 +192,7 @@ class CombinesCalls:
         """Cancel the jobs that have not begun, and return them. The others end after their running call."""
         raise NotImplementedError
 
-    def recall(self, task: Task, waits: bool) -> bool:
+    def recall(self, task: Task, when: Recall) -> bool:
         """Do what Owner.recall describes."""
         return False
 

@@ -33,6 +33,7 @@ from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ArgumentError, InterfaceError, ResultsDisagree
 from pymw.files import parcels
+from pymw.future import Recall
 from pymw.interfaces.base import Interface, Listener, Task
 from pymw.interfaces.job_table import Job, JobSize, Lane, Stage
 from pymw.interfaces.packing import submits
@@ -166,9 +167,9 @@ class Packer(Interface):
         elif place is None:
             self._interface.cancel(task)
 
-    def recall(self, task: Task, waits: bool) -> bool:
+    def recall(self, task: Task, when: Recall) -> bool:
         if self._interface.recalls_jobs:
-            self._recalls.add_call(task, waits)
+            self._recalls.add_call(task, when)
         return self._interface.recalls_jobs
 
     def is_behind(self, task: Task) -> bool:
@@ -408,12 +409,14 @@ class Packer(Interface):
                 self._submits.note_waiting(group)
                 self._separate_unrepaired(calls, group)
 
-    def _wait_again(self, tasks: list[Task], group: Group, most_calls: float = math.inf) -> None:
-        """Put calls that a job has not made before the others of their group."""
+    def _wait_again(self, tasks: list[Task], group: Group | None, most_calls: float = math.inf) -> None:
+        """Put calls that a job has not made before the others of their group, or those without a group."""
         for task in tasks:
             task.wait_again()
-        self._table.wait_again(self._recalls.still_wanted(tasks), group.lane, most_calls)
-        self._submits.note_waiting(group)
+        lane = group.lane if group else self._own_jobs
+        self._table.wait_again(self._recalls.still_wanted(tasks), lane, most_calls)
+        if group:
+            self._submits.note_waiting(group)
 
     def _copy_later_calls(self, job: Job) -> None:
         assert isinstance(job.task, PackedJob)

@@ -5,7 +5,8 @@ no computer has it, and otherwise it ends after its running call. Either way its
 those that are still wanted get new jobs.
 
 A Master's future is cancelled at once. An Executor's is cancelled only when its call has come back, because
-what the program knows of a job is always some seconds old.
+what the program knows of a job is always some seconds old. Its `cancel()` cannot wait for that, and must keep
+its word: if the project's answer does not bring the call back, the call is wanted again.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from weakref import WeakSet
 from pymw_worker.stay.messages import BEAT
 
 from pymw.errors import PyMWError
-from pymw.future import PENDING
+from pymw.future import PENDING, Recall
 from pymw.interfaces.base import Interface, Task
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.calls_per_job import Group
@@ -52,10 +53,10 @@ class Recalls:
     """The recalled calls and jobs of one program. Any thread may use it.
 
     Args:
-        wait_again: Puts calls back into the lane of their group, as far as they are `still_wanted`.
+        wait_again: Puts calls back into their lane, as far as they are `still_wanted`.
     """
 
-    def __init__(self, interface: Interface, wait_again: Callable[[list[Task], Group], None]) -> None:
+    def __init__(self, interface: Interface, wait_again: Callable[[list[Task], Group | None], None]) -> None:
         self._interface = interface
         self._table = interface.job_table
         self._wait_again = wait_again
@@ -96,6 +97,13 @@ class Recalls:
         else:
             self._to_cancel.append(call)
 
+    def _want_again(self, call: Task) -> None:
+        self._unwanted.discard(call)
+        own = self._table.job_of(call)
+        # The interface still has this task, and must not get it twice. Any other recall may have arrived.
+        if own is not None and own.stage in (Stage.MADE, Stage.SUBMITTING):
+            self._unanswered.pop(own, None)
+
     def _has_unwanted_call(self, job: Job) -> bool:
         if isinstance(job.task, PackedJob) and job.task.has_cancelled_submit():
             return True
@@ -106,8 +114,8 @@ class Recalls:
 
     # Call these without the lock: they ask the project, or run the program's callbacks.
 
-    def add_call(self, call: Task, waits: bool) -> None:
-        """Cancel a call as soon as it is certain never to begin. With `waits`, ask the project now."""
+    def add_call(self, call: Task, when: Recall) -> None:
+        """Cancel a call if it is certain never to begin."""
         with self._table.lock:
             if call in self._begun:
                 return
@@ -115,10 +123,16 @@ class Recalls:
             self._table.give_no_job(call)
             jobs = self._table.jobs_with(call)
             self.add_jobs(jobs)
+        waits = when is not Recall.SOON
         if waits and time.monotonic() >= self._outage_end and any(job in self._unanswered for job in jobs):
             self._await_submission(jobs[-1])
             self.send()
-        if not self._table.jobs_with(call):
+        with self._table.lock:
+            # A call whose job has just ended has no job either, but it still counts as running.
+            is_back = call in self and call._state == PENDING and not self._table.jobs_with(call)
+            if not is_back and when is Recall.NOW_OR_NEVER:
+                self._want_again(call)
+        if is_back:
             call.stop((PENDING,))
 
     def _await_submission(self, job: Job) -> None:
@@ -166,10 +180,8 @@ class Recalls:
         for job in jobs:
             if not self._table.end(job, "it was recalled before it began"):
                 continue
-            if isinstance(job.task, GroupJob):
-                self._wait_again(job.open_calls(), job.task.group)
-            elif job.task.wait_again():
-                self._release(job.task)
+            group = job.task.group if isinstance(job.task, GroupJob) else None
+            self._wait_again(job.open_calls(), group)
 
     def cancel_unbegun(self) -> None:
         """Cancel the unwanted calls that have come back."""

@@ -34,7 +34,7 @@ COMMAND = re.compile(
 MENTION = re.compile(rf"(?<!^from ){PROGRAM}(?![\w.])", re.MULTILINE)
 # What stands for a value that the message computes: the first entry whose pattern is in its expression.
 VALUES = (
-    (r"^typed\(|^_typed_folder", "'my folder/x'"),
+    (r"^_?typed(_folder)?\(", "'my folder/x'"),
     (r"folder|path|home|dir", "my folder/x"),  # without quotes, as it must not be
     (r"^keys$", "--key task.pub"),
     (r"^least$", ""),

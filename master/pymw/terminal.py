@@ -45,6 +45,12 @@ def typed(word: object) -> str:
     return subprocess.list2cmdline([str(word)])
 
 
+def as_path(path: os.PathLike[str]) -> str:
+    """Return a path with a separator in it: commands take any other word for the name of a run."""
+    text = os.fspath(path)
+    return text if os.sep in text else f"{os.curdir}{os.sep}{text}"
+
+
 class Raw(str):
     """Unchanged text whose controls str(), print() and tracebacks show. It equals the plain text."""
 

@@ -171,7 +171,7 @@ def test_errors_are_one_sentence_with_exit_status_2(tmp_path: Path, project: Pro
 def test_workunits_are_cancelled(project: Project, submit: Callable[..., object]) -> None:
     submit("one")
     submit("two", batch="b")
-    assert run("cancel", project.folder, "one", "unknown") == "cancelled 1 workunit\n"
+    assert run("cancel", project.folder, "one") == "cancelled 1 workunit\n"
     assert run("cancel", project.folder, "--batch", "b") == "cancelled 1 workunit\n"
     assert project.counts().failed == 2
 

@@ -20,7 +20,7 @@ from pymw_packager.user_path import user_path
 from pymw.errors import RunError
 from pymw.runs import run_folder, run_status
 from pymw.system import files
-from pymw.terminal import typed, visible
+from pymw.terminal import as_path, typed, visible
 
 if TYPE_CHECKING:
     from pymw.runs.loaded import KeptTask
@@ -76,17 +76,25 @@ def add_to(commands: Any) -> None:
 
 
 def _runs(options: argparse.Namespace) -> int:
-    runs = run_status.summaries(options.folder or run_folder.parent())
+    parent = options.folder or run_folder.parent()
+    runs = run_status.summaries(parent)
     if options.json:
         command.print_json(runs)
     else:
         from pymw.cli import runs_tables
 
-        runs_tables.print_runs(runs)
+        runs_tables.print_runs([run | {"name": _shown_name(run["name"], parent)} for run in runs])
     for run in runs:
         if "error" in run:
             command.complain(_PROGRAM, f"{run['error']}.")
     return FAILED if any("error" in run for run in runs) else OK
+
+
+def _shown_name(name: str, parent: Path) -> str:
+    """Return the name under which the other commands find a run of this folder."""
+    if parent.absolute() == run_folder.parent().absolute():
+        return name
+    return as_path(parent / name)
 
 
 def _status(options: argparse.Namespace) -> int:

@@ -22,7 +22,7 @@ from pymw_packager.warn_once import WarnOnce
 from pymw.errors import RunError
 from pymw.runs.store import NEEDS_PROGRAM, Store
 from pymw.tasks.dependence import Dependence, only_for
-from pymw.terminal import is_terminal, notebook_display, typed, visible
+from pymw.terminal import as_path, is_terminal, notebook_display, typed, visible
 
 log = logging.getLogger("pymw")
 
@@ -121,6 +121,10 @@ class Promise:
         self._said.warn(message, topic=counts.submitted)
 
 
+def _typed(folder: Path) -> str:
+    return typed(as_path(folder))
+
+
 def _promise(folder: Path, unfinished: int, dependence: Dependence, may_get_more: bool) -> str:
     calls = "the unfinished call" if unfinished == 1 else f"all {unfinished:,} unfinished calls"
     message = f"the project has {calls} of the run {folder}"
@@ -128,7 +132,7 @@ def _promise(folder: Path, unfinished: int, dependence: Dependence, may_get_more
         message += " so far. If the program has no more calls to submit, you may now stop this program"
     else:
         message += ", so you may now stop this program"
-    message += f": `pymw status {typed(folder)}` shows the progress, and the next start collects the values"
+    message += f": `pymw status {_typed(folder)}` shows the progress, and the next start collects the values"
     if dependence.platforms:
         message += f". {only_for(dependence.platforms)}"
     return visible(message)
@@ -152,7 +156,7 @@ def farewell(folder: Path, left: int, dependence: Dependence) -> str:
     choice = noun(left, "its value, or withdraw it", "their values, or withdraw them")
     message = (
         f"{left} {noun(left, 'task')} of the run {folder} {verb} without this program: start it again for "
-        f"{choice} with `pymw cancel {typed(folder)}`"
+        f"{choice} with `pymw cancel {_typed(folder)}`"
     )
     if dependence.calls:
         message += f". The project does not have the rest: {waiting} for the next start"
@@ -165,5 +169,5 @@ def outdated(folder: Path, function: str, calls: int) -> str:
     """Return the warning that the project has calls of an earlier version of a function."""
     return visible(
         f"the project still has {counted(calls, 'call')} of an earlier version of {function}: if you no "
-        f"longer need that work, stop this program, and withdraw it with `pymw cancel {typed(folder)}`"
+        f"longer need that work, stop this program, and withdraw it with `pymw cancel {_typed(folder)}`"
     )

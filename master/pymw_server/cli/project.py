@@ -121,8 +121,11 @@ def add_to(commands: Any) -> None:
         help="the directory of an app version, such as apps/pymw/1.00/windows_x86_64",
     )
     cancel = _command(actions, "cancel", "cancel jobs", "cancel")
-    cancel.add_argument("names", metavar="NAME", nargs="*", help="the name of a job")
-    cancel.add_argument("--batch", help="cancel all jobs of this batch (the jobs of one program)")
+    cancel.add_argument("names", metavar="NAME", nargs="*", help="a job, as the owner's page shows it")
+    cancel.add_argument(
+        "--batch",
+        help="cancel all jobs of this program, as `pymw project status` shows it: sweep, or 'sweep #3f2a'",
+    )
     _add_accounts(actions)
     text = "print a systemd unit that starts the server at boot"
     unit = _command(actions, "systemd", text, "systemd")
@@ -244,13 +247,12 @@ def _add_accounts(actions: Any) -> None:
         target.add_argument(
             "--account",
             metavar="WHO",
-            help="the account's e-mail address or number, as `pymw project accounts` lists them",
+            help="the account's e-mail address, number or name, as `pymw project accounts` lists them",
         )
         target.add_argument(
             "--computer",
-            metavar="N",
-            type=int,
-            help="the computer's number, as `pymw project status` lists it",
+            metavar="WHICH",
+            help="the computer's number or name, as `pymw project status` lists it",
         )
 
 

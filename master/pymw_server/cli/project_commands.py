@@ -141,8 +141,8 @@ def cancel(options: argparse.Namespace) -> int:
     """Cancel workunits."""
     if not options.names and options.batch is None:
         raise ProjectError("name the workunits to cancel, or a --batch")
-    with Project.open(options.folder) as project:
-        cancelled = project.cancel(options.names, options.batch)
+    with Administration.open(options.folder) as project:
+        cancelled = project.cancel_named(options.names, options.batch)
         print(f"cancelled {counted(cancelled, 'workunit')}")
     return OK
 
@@ -163,14 +163,14 @@ def accounts(options: argparse.Namespace) -> int:
 def ban(options: argparse.Namespace) -> int:
     """Ban an account or a computer, or lift the ban."""
     with Administration.open(options.folder) as project:
-        project.ban(account=options.account or "", computer=options.computer or 0, lift=options.lift)
+        project.ban(account=options.account or "", computer=options.computer or "", lift=options.lift)
     return OK
 
 
 def remove(options: argparse.Namespace) -> int:
     """Remove an account or a computer."""
     with Administration.open(options.folder) as project:
-        project.remove(account=options.account or "", computer=options.computer or 0)
+        project.remove(account=options.account or "", computer=options.computer or "")
     return OK
 
 

@@ -16,6 +16,7 @@ from pymw_server.embedded.records.bans import AccountSummary
 from pymw_server.embedded.records.functions import FunctionSummary
 from pymw_server.embedded.records.input_files import LargeFiles
 from pymw_server.embedded.records.job_queries import Counts, HostSummary
+from pymw_server.embedded.records.printed_names import NO_NAME
 from pymw_server.embedded.records.time_shares import TIME_TITLES, TimeShares
 from pymw_server.embedded.records.waiting import TaskAccount
 from pymw_server.embedded.settings import Settings
@@ -110,7 +111,7 @@ def _print_counts(counts: Counts, account: TaskAccount) -> None:
 
 
 def _print_functions(functions: Sequence[FunctionSummary]) -> None:
-    rows, batches = [], [each.batch for each in functions[:_FUNCTIONS]]
+    rows, batches = [], [each.batch for each in functions]
     for each in functions[:_FUNCTIONS]:
         counts = [f"{getattr(each, state):,}" for state in _STATES]
         rows.append([each.function or "–", _label(each.batch, batches), *counts])
@@ -123,7 +124,7 @@ def _print_functions(functions: Sequence[FunctionSummary]) -> None:
 def _label(batch: str, listed: Iterable[str]) -> str:
     """Return a batch's label, with its mark if another run of the same script is listed."""
     marks = {mark_of(other) for other in listed if label_of(other) == label_of(batch)}
-    return f"{label_of(batch)} {mark_of(batch)}" if len(marks) > 1 else label_of(batch) or "–"
+    return f"{label_of(batch)} {mark_of(batch)}" if len(marks) > 1 else label_of(batch) or NO_NAME
 
 
 def failures(host: HostSummary) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -11,7 +12,7 @@ from pymw.tasks import task_keys
 
 from pymw_server.embedded import signing_key, task_key_files, upload_secrets
 from pymw_server.embedded.project import Project, app_versions_in
-from pymw_server.embedded.records import accounts, app_versions, bans, owners_builds, packaging
+from pymw_server.embedded.records import accounts, app_versions, bans, owners_builds, packaging, printed_names
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
 
@@ -98,8 +99,18 @@ class Administration(Project):
         with self._reading() as db:
             return bans.every_account(db)
 
-    def ban(self, *, account: str = "", computer: int = 0, lift: bool = False) -> None:
-        """Stop sending work to a computer or an account (e-mail address or number); `lift` undoes that.
+    def cancel_named(self, jobs: Sequence[str], program: str | None) -> int:
+        """Cancel jobs and a program, as they are shown; return the number of workunits that were not over.
+
+        Raises ProjectError, and cancels nothing, if a name does not match exactly one.
+        """
+        with self._reading() as db:
+            names = [printed_names.job(db, name) for name in jobs]
+            batches = set() if program is None else printed_names.batches(db, program)
+        return self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
+
+    def ban(self, *, account: str = "", computer: int | str = 0, lift: bool = False) -> None:
+        """Stop sending work to a computer or an account, named as they are shown; `lift` undoes that.
 
         Their unfinished tasks go to other computers. Raises ProjectError.
         """
@@ -108,9 +119,9 @@ class Administration(Project):
             if not lift:
                 bans.ban(db, kind, identity, time.time())
             elif not bans.lift(db, kind, identity):
-                raise ProjectError(f"the {kind} {account or computer} is not banned")
+                raise ProjectError(f"the {kind} {identity} is not banned")
 
-    def remove(self, *, account: str = "", computer: int = 0) -> None:
+    def remove(self, *, account: str = "", computer: int | str = 0) -> None:
         """Remove an account with its computers, or a computer. Their finished work is kept.
 
         Raises ProjectError.

@@ -15,7 +15,8 @@ from typing import Any
 import pytest
 from pymw import Master
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.runs import live_account, run_status
+from pymw.runs import live_account, promise, run_folder, run_status
+from pymw.tasks.dependence import Dependence
 
 from tests.master.inline import Inline
 from tests.master.runs.command import pymw
@@ -56,6 +57,15 @@ def test_runs_shows_a_line_for_each(runs: Path) -> None:
     assert done.returncode == 0
     assert re.search(r"other +1 +1 +0 +0 +0 .* ago +works on it", done.stdout)
     assert re.search(r"sweep-7 +20 +18 +2 +0 +0 .* ago +–", done.stdout)
+
+
+def test_the_other_commands_find_a_run_by_the_name_that_was_printed(runs: Path) -> None:
+    with Master(Threads(), run=runs / "elsewhere" / "sweep-7") as master:
+        master.submit(simulate, 1).result()
+    listed = pymw("runs", "--folder", "elsewhere", cwd=runs).stdout.splitlines()[1].split()[0]
+    assert ": 1 task: " in pymw("status", listed, cwd=runs).stdout
+    farewell = promise.farewell(run_folder.find("./sweep-7"), 1, Dependence())
+    assert run_folder.find(re.search("`pymw cancel (.*)`", farewell)[1]) == Path("sweep-7")
 
 
 def test_runs_as_json(runs: Path) -> None:
@@ -162,6 +172,8 @@ def test_export_into_a_pipe_that_closes_is_quiet(runs: Path) -> None:
     ("arguments", "words"),
     [
         (["status", "nothing"], "nothing: change to the directory in which its program ran"),
+        (["cancel", "nothing"], "cannot find a run in"),
+        (["log", "sweep-7", "99"], "99"),
         (["export", ".."], "a run cannot be named '..'"),
         (["runs", "--folder", "nowhere"], "nowhere does not exist: no run was created here, so change to"),
         (["export", "sweep-7", "--output", "nowhere/all.jsonl"], "No such file or directory"),

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 from pymw.boinc.protocol.statuses import Outcome, State
 from pymw.errors import ProjectError
-from pymw.terminal import typed
 
-from pymw_server.embedded.records import accounts, database, hosts
+from pymw_server.embedded.records import accounts, hosts, printed_names
+from pymw_server.embedded.records.printed_names import typed_folder
 from pymw_server.embedded.records.schema import HAS_LEFT
 from pymw_server.embedded.validation import transitions
 
@@ -73,24 +73,22 @@ def every_account(db: sqlite3.Connection) -> list[AccountSummary]:
     ]
 
 
-def find(db: sqlite3.Connection, account: str, computer: int) -> tuple[str, int]:
+def find(db: sqlite3.Connection, account: str, computer: int | str) -> tuple[str, int]:
     """Return the kind and id of the named account, or else of the computer. Raises ProjectError."""
-    return (ACCOUNT, _find_account(db, account)) if account else (COMPUTER, computer)
+    if account:
+        return ACCOUNT, _find_account(db, account)
+    return COMPUTER, printed_names.computer(db, str(computer))
 
 
 def _find_account(db: sqlite3.Connection, who: str) -> int:
-    """Return the number of an account, which its number or e-mail address names. Raises ProjectError."""
-    row = db.execute("SELECT id, email FROM account WHERE email = ?", (who.strip().lower(),)).fetchone()
-    if row is None and who.isdecimal():
-        row = db.execute("SELECT id, email FROM account WHERE id = ?", (int(who[:18]),)).fetchone()
-    if row is None:
-        raise ProjectError(
-            f"the account {who} does not exist: `pymw project accounts {_typed_folder(db)}` lists them"
-        )
+    """Return the number of an account, unless it is the project's own. Raises ProjectError."""
+    row = db.execute(
+        "SELECT id, email FROM account WHERE id = ?", (printed_names.account(db, who),)
+    ).fetchone()
     if row["email"] in (accounts.OWNER, accounts.VOLUNTEERS):
-        command = f"`pymw project key {_typed_folder(db)} --new`"
+        command = f"`pymw project key {typed_folder(db)} --new`"
         if row["email"] == accounts.VOLUNTEERS:
-            command = f"`pymw project key {_typed_folder(db)} --new --volunteers`"
+            command = f"`pymw project key {typed_folder(db)} --new --volunteers`"
         raise ProjectError(
             f"the account {row['email']} is the project's own: name a --computer, or replace its key with "
             f"{command}"
@@ -125,7 +123,7 @@ def _computers(db: sqlite3.Connection, kind: str, identity: int) -> list[int]:
     computers = [row["id"] for row in db.execute(f"SELECT id FROM host WHERE {column} = ?", (identity,))]
     if kind == COMPUTER and not computers:
         raise ProjectError(
-            f"the computer {identity} does not exist: `pymw project status {_typed_folder(db)}` lists them"
+            f"the computer {identity} does not exist: `pymw project status {typed_folder(db)}` lists them"
         )
     return computers
 
@@ -135,7 +133,3 @@ def _give_up_tasks(db: sqlite3.Connection, computers: Iterable[int], now: float)
         held = "SELECT id, workunit FROM result WHERE host = ? AND state = ?"
         for row in db.execute(held, (computer, State.IN_PROGRESS)).fetchall():
             transitions.give_up(db, row, Outcome.CLIENT_DETACHED, now)
-
-
-def _typed_folder(db: sqlite3.Connection) -> str:
-    return typed(database.layout_of(db).folder)

@@ -1,0 +1,127 @@
+"""Finds what the owner means by a name that `pymw project status` or the owner's pages have shown.
+
+A name that matches nothing, or several things, is an error: the commands that take names cannot be undone.
+An identifier, such as a computer's number, goes before every name that a volunteer or a program has chosen.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections import defaultdict
+from collections.abc import Mapping
+from typing import TypeVar
+
+from pymw.boinc.protocol.job_names import label_of, mark_of
+from pymw.errors import ProjectError
+from pymw.terminal import in_a_line, typed
+
+from pymw_server.embedded.records import database
+from pymw_server.embedded.records.schema import HAS_LEFT
+
+T = TypeVar("T")
+
+NO_NAME = "–"  # is shown for the batch of jobs that have none
+_MOST_CHOICES = 10  # in a message
+_NUMBER = re.compile(r"[0-9]{1,18}")
+_COMPUTER = re.compile(rf"(?:computer )?({_NUMBER.pattern})")
+_JOB = re.compile(r"(?P<function>.+) (?P<number>[0-9]+)(?: \(.+ calls\))?")  # as in web/display.py
+
+_JOB_OR_RESULT = """
+SELECT name FROM workunit WHERE name = ?1 UNION ALL
+SELECT workunit.name FROM result JOIN workunit ON workunit.id = result.workunit WHERE result.name = ?1"""
+_JOBS_OF_FUNCTION = """
+SELECT name FROM function_tally JOIN workunit ON name = program || '_' || :number
+WHERE function_tally.function = :function AND workunit.function = :function"""
+_CONTINUED = """
+SELECT batch, coalesce(successor, program) AS shown_as, function
+FROM function_tally LEFT JOIN function_time USING (program, function) ORDER BY created DESC"""
+
+
+def job(db: sqlite3.Connection, name: str) -> str:
+    """Return the workunit with this name, result or title, such as "simulate 17". Raises ProjectError."""
+    if row := db.execute(_JOB_OR_RESULT, (in_a_line(name),)).fetchone():
+        return str(row["name"])
+    title = _JOB.fullmatch(in_a_line(name))
+    rows = db.execute(_JOBS_OF_FUNCTION, title.groupdict()) if title else ()
+    matches = {row["name"]: row["name"] for row in rows}
+    return _only(matches, "job", name, "the owner's page lists them, and --batch takes a program's name")
+
+
+def batches(db: sqlite3.Connection, name: str) -> set[str]:
+    """Return the batch with this name, or those of the program with this label. Raises ProjectError."""
+    stored = [row["batch"] for row in db.execute("SELECT batch FROM batch_tally")]
+    if name in stored:
+        return {name}
+    shown = _shown_batches(db)
+    wanted = in_a_line(name)
+    found = [batch for batch in shown if wanted == (label_of(batch) or NO_NAME)]
+    # The owner's pages also list the batches that a later start has adopted, and always with their marks.
+    found = found or [batch for batch in stored if _marked(batch).replace(" ", "") == wanted.replace(" ", "")]
+    is_clear = len({_marked(batch) for batch in found}) == len(found)
+    matches = {_marked(batch) if is_clear else batch: batch for batch in found}
+    remedy = f"`pymw project status {typed_folder(db)}` lists those that have jobs"
+    batch = _only(matches, "program", name, remedy)
+    return shown.get(batch, {batch})
+
+
+def _shown_batches(db: sqlite3.Connection) -> dict[str, set[str]]:
+    """Return each batch that `status` shows, with all that it stands for: itself, and those it continues."""
+    newest: dict[tuple[str, str], str] = {}
+    shown = defaultdict(set)
+    for row in db.execute(_CONTINUED):
+        batch = newest.setdefault((row["shown_as"], row["function"]), row["batch"])
+        shown[batch].add(row["batch"])
+    return dict(shown)
+
+
+def _marked(batch: str) -> str:
+    return f"{label_of(batch) or NO_NAME} {mark_of(batch)}".strip()
+
+
+def account(db: sqlite3.Connection, name: str) -> int:
+    """Return the number of the account with this e-mail address, number or name. Raises ProjectError."""
+    wanted = in_a_line(name)
+    row = db.execute("SELECT id FROM account WHERE email = ?", (wanted.lower(),)).fetchone()
+    if row is None and _NUMBER.fullmatch(wanted):
+        row = db.execute("SELECT id FROM account WHERE id = ?", (int(wanted),)).fetchone()
+    if row is not None:
+        return int(row["id"])
+    rows = db.execute("SELECT id, email, name FROM account") if wanted else ()
+    matches = {row["email"]: int(row["id"]) for row in rows if in_a_line(row["name"]) == wanted}
+    return _only(matches, "account", name, f"`pymw project accounts {typed_folder(db)}` lists them")
+
+
+def computer(db: sqlite3.Connection, name: str) -> int:
+    """Return the number of the computer with this number, host name, or both. Raises ProjectError."""
+    wanted = in_a_line(name)
+    if numbered := _COMPUTER.fullmatch(wanted):
+        rows = db.execute("SELECT id FROM host WHERE id = ?", (int(numbered[1]),))
+        matches = {str(row["id"]): int(row["id"]) for row in rows}
+    else:
+        rows = db.execute(f"SELECT id, domain_name FROM host WHERE NOT {HAS_LEFT} AND domain_name != ''")
+        matches = {}
+        for row in rows:
+            shown = in_a_line(f"{row['id']} {row['domain_name']}")
+            if wanted in (shown, in_a_line(row["domain_name"])):
+                matches[shown] = int(row["id"])
+    return _only(matches, "computer", name, f"`pymw project status {typed_folder(db)}` lists them")
+
+
+def _only(matches: Mapping[str, T], kind: str, name: str, remedy: str) -> T:
+    """Return the one match; each has a name that fits no other. Raises ProjectError."""
+    shown = typed(in_a_line(name))
+    if not matches:
+        raise ProjectError(f"the {kind} {shown} does not exist: {remedy}")
+    if len(matches) > 1:
+        choices = [typed(in_a_line(each)) for each in sorted(matches)[:_MOST_CHOICES]]
+        if len(matches) > len(choices):
+            choices.append("...")
+        raise ProjectError(f"{len(matches)} {kind}s are named {shown}: give one of {', '.join(choices)}")
+    (match,) = matches.values()
+    return match
+
+
+def typed_folder(db: sqlite3.Connection) -> str:
+    """Return the project's directory for a command in a message."""
+    return typed(database.layout_of(db).folder)

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import functools
 import os
+import re
 import shutil
 import stat
 import tempfile
@@ -31,6 +32,7 @@ from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 from pymw_packager import hashing, private_files
+from pymw_packager.files import PROGRAM_STARTS
 from pymw_packager.private_files import own_keys, secret_rules
 from pymw_worker.formats import bundle
 
@@ -50,6 +52,7 @@ _MAX_IN_MEMORY = 64 << 20  # bytes of a bundle's small files; a run saves bundle
 # The largest files of a library's cache are sent like that too, if they have this many bytes. Then volunteers
 # keep a model when the function changes.
 _LARGE_IN_CACHE, _MAX_LARGE_IN_CACHE = 4_000_000, 8
+_LIBRARY = re.compile(r"\.(so(\.\d+)*|dylib)$")
 
 # A data file with a line for each file that has the contents of another one: both names, with a tab between.
 LINKS = "__pycache__/pymw_links"
@@ -121,6 +124,11 @@ class DataFiles:
         for name in sorted([*self.contents, *copies]):
             yield name, copies[name].read() if name in copies else self.contents[name]
 
+    def large_data(self) -> set[str]:
+        """Return the names of the files that are sent beside the bundle, except programs."""
+        programs = self.facts.get(bundle.EXECUTABLE, "").split("\n")
+        return {file.name for file in self.large if not file.copy}.difference(programs)
+
     def beside(self, modules: Mapping[str, bytes]) -> tuple[DataFiles, dict[str, bytes]]:
         """Return these files and a bundle's modules, without having any file in both.
 
@@ -159,10 +167,13 @@ def read(files: Files) -> DataFiles:
             continue
         try:
             status = path.stat()
+            is_executable = bool(status.st_mode & stat.S_IXUSR) and os.name != "nt"
             if status.st_size >= LARGE or is_cached:
                 large.append(LargeFile(name, path.absolute(), status.st_size, sha256(path)))
-                continue
-            if spool is None:
+                is_executable = _is_program(path)
+                if not is_executable:
+                    continue
+            elif spool is None:
                 contents[name] = path.read_bytes()
             else:
                 copy = _copy(path, spool)
@@ -172,7 +183,7 @@ def read(files: Files) -> DataFiles:
                 raise FunctionError(f"files holds the pattern {path}, which matches no file") from None
             raise FunctionError(f"the data file {path} cannot be read: {error.strerror}") from error
         times.append(f"{int(status.st_mtime)} {name}")
-        if status.st_mode & stat.S_IXUSR and os.name != "nt":
+        if is_executable:
             executables[name] = path
     if links:
         contents[LINKS] = os.fsencode("\n".join(links))
@@ -184,6 +195,17 @@ def read(files: Files) -> DataFiles:
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
     return DataFiles(contents, tuple(large), facts)
+
+
+def _is_program(path: Path) -> bool:
+    """Return whether a large file is a program, of which a volunteer's task needs a copy. Raises OSError.
+
+    Its permissions cannot tell: Windows has no execute bit, and on its disks Linux shows one for all data.
+    """
+    if _LIBRARY.search(path.name):  # it can be loaded through a link
+        return False
+    with path.open("rb") as file:
+        return file.read(max(map(len, PROGRAM_STARTS))).startswith(PROGRAM_STARTS)
 
 
 def _is_first_in_path(name: str, path: Path) -> bool:

@@ -216,7 +216,9 @@ class Command:
             return self._packed(self._definition_in_place(), DataFiles(), identity)
         if not paths:  # a task always needs a separate folder, for the files of its call
             sent_files = DataFiles({data_files.FOLDER_MARK: b""})
-        return self._packed(definition, sent_files, identity)
+        linked = sent_files.large_data()  # a task would copy these to give them an execute bit
+        runnable = [name for name in definition.runnable if name not in linked]
+        return self._packed(definition._replace(runnable=runnable), sent_files, identity)
 
     def _definition_in_place(self) -> _Definition:
         programs = self._definition.programs

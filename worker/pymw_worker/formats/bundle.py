@@ -60,6 +60,11 @@ class Bundle(object):
         lines = [line.split(" ", 2) for line in self._lines(LARGE)]
         return dict([(line[-1], line[0]) for line in lines])
 
+    def large_programs(self):
+        """Return the paths of those separate files that are executable."""
+        large = self.large()
+        return [path for path in self._lines(EXECUTABLE) if path in large]
+
     def _lines(self, fact):
         return [line for line in self.file_facts.get(fact, "").split("\n") if line]
 
@@ -105,9 +110,9 @@ class Bundle(object):
                     os.makedirs(os.path.dirname(target))
                 self._box.extract(name, target)
                 written[path] = target
-        self._set_facts(written)
+        self.set_facts(written)
 
-    def _set_facts(self, written):
+    def set_facts(self, written):
         """Give the data files in `written`, new paths by name, the permissions and times of the originals."""
         for path in self._lines(EXECUTABLE):
             if path in written:

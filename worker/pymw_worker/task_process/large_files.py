@@ -1,4 +1,8 @@
-"""Protects data files that are too large for the code bundle: the task reads the original file itself."""
+"""Protects data files that are too large for the code bundle: the task reads the original file itself.
+
+Only a program is copied. A client's download has no execute bit, and a program that is started through a link
+looks for its libraries beside the original.
+"""
 
 import errno
 import os
@@ -8,7 +12,8 @@ from pymw_worker import names, outputs
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import Unloadable, Untrusted
 from pymw_worker.formats import digests
-from pymw_worker.system import paths
+from pymw_worker.system import durable, paths
+from pymw_worker.task_process import in_wasi
 
 _paths = []  # real paths of the files that must not be changed
 _hooks = []
@@ -17,18 +22,21 @@ _hooks = []
 def check(code, folder):
     """Check the data files that were sent separately from a Bundle, and prevent the task from changing them.
 
-    Raises Unloadable. On a volunteer's computer a server has sent the files: they must be what the signed
-    bundle says.
+    Raises Unloadable, EnvironmentError. On a volunteer's computer a server has sent the files: they must be
+    what the signed bundle says.
 
     Args:
         folder: the task's.
     """
     is_volunteer = os.path.exists(os.path.join(os.environ[names.SLOT_VARIABLE], init_data.NAME))
+    programs = [] if os.name == "nt" or in_wasi.HERE else code.large_programs()
     checked = []
     for name, expected in code.large().items():
         path = paths.below(folder, name)
         if not os.path.isfile(path):
             raise Unloadable("the data file %s is missing from the task" % name)
+        if name in programs:
+            _make_runnable(code, name, path, is_volunteer)
         if is_volunteer:
             digest = digests.sha256(os.path.getsize(path))
             outputs.copy(path, digest.update)
@@ -36,6 +44,26 @@ def check(code, folder):
                 raise Untrusted("the data file %s is not the one that the code bundle names" % name)
         checked.append(path)
     protect(checked)
+
+
+def _make_runnable(code, name, path, is_volunteer):
+    """Make a large program like a small one. The user's own original serves if it can be run."""
+    if os.path.islink(path) and (is_volunteer or not os.access(path, os.X_OK)):
+        import shutil  # it takes milliseconds, and few tasks need it
+
+        try:
+            shutil.copyfile(
+                path, path + durable.TEMPORARY
+            )  # a checkpoint syncs it with the task's other files
+        except EnvironmentError:
+            if sys.exc_info()[1].errno != errno.EFBIG:
+                raise
+            raise Unloadable(
+                "the program %s is larger than a task's disk space: raise the option disk" % name
+            )
+        os.rename(path + durable.TEMPORARY, path)
+    if not os.access(path, os.X_OK):
+        code.set_facts({name: path})
 
 
 def protect(files):

@@ -14,7 +14,7 @@ import sys
 import threading
 import types
 
-from pymw_worker import errors, text
+from pymw_worker import errors, names, text
 
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
@@ -79,6 +79,8 @@ class Command(object):
         for name in self.runnable:
             mode = os.stat(name).st_mode
             if not mode & stat.S_IXUSR:  # the master runs on Windows, or this worker is older
+                if os.path.islink(name) and names.SLOT_VARIABLE in os.environ:  # to a read-only download
+                    _copy_link(name)
                 os.chmod(name, mode | stat.S_IXUSR)
         try:
             return self.run(args, kwargs, True)

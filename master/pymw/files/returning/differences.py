@@ -28,7 +28,7 @@ from pymw import terminal
 from pymw.errors import LoadError
 from pymw.files import companions
 from pymw.files.file_names import as_typed, name_in_home, path_of, relative_name
-from pymw.files.returning import file_hints, wanted_files, withheld
+from pymw.files.returning import file_hints, large_inputs, wanted_files, withheld
 from pymw.files.returning.file_report import FileReport, inputs_of
 from pymw.files.returning.implied_outputs import given_options, listed_patterns, matching
 from pymw.files.returning.naming import Naming, sentence
@@ -177,7 +177,9 @@ class Differences:
         as_flags, named = _is_from_shell(task), self._named_by(task)
         options, other_way = given_options(task), shared_disk.advice(end.facts, as_flags, task.options.place)
         # Also as a warning: many programs never ask for the values of tasks that only write files.
-        if hint := file_hints.explain(error, end.traceback, options, missed, as_flags, named, other_way):
+        hint = large_inputs.explain(error, end.stderr, task.bundle)
+        hint = hint or file_hints.explain(error, end.traceback, options, missed, as_flags, named, other_way)
+        if hint:
             self._warnings.warn(f"{task.work.name} has failed. {hint}", task.work.name)
 
     def _tell_unwritten(self, task: Task, report: FileReport) -> None:

@@ -88,9 +88,14 @@ def explain(
         hint = _hint(_Failure(error, trace, list(missed), of_call), options, as_flags)
         if hint:
             hint += other_way
-        if hint and error is not None and sys.version_info >= (3, 11):
-            BaseException.add_note(error, hint)
+            add_note(error, hint)
     return hint
+
+
+def add_note(error: BaseException | None, hint: str) -> None:
+    """Add a hint to an exception, if there is one and this Python has notes."""
+    if error is not None and sys.version_info >= (3, 11):
+        BaseException.add_note(error, hint)
 
 
 def _hint(failure: _Failure, options: Options, as_flags: bool) -> str:

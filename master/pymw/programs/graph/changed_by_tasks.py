@@ -16,17 +16,18 @@ from __future__ import annotations
 import ast
 import builtins
 import sys
-from collections import Counter, OrderedDict, defaultdict, deque
+from collections import Counter
 from collections.abc import Iterator
-from functools import cached_property, lru_cache
-from types import FunctionType, MappingProxyType
+from functools import cache, cached_property, lru_cache, partial
+from types import FunctionType
 from typing import NamedTuple
 
 from pymw_worker.task_process import pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
-from pymw.programs.graph import call_parts, read_only
+from pymw.programs.graph import call_parts, local_writes, read_only
+from pymw.programs.graph.change_signs import DEFINING_NAMES, changes_when_read, may_change_objects
 from pymw.programs.graph.definitions import is_definition
 from pymw.programs.graph.dependencies import FunctionCode
 from pymw.programs.graph.groups import Group
@@ -43,32 +44,6 @@ from pymw.programs.settings import program_text
 _MAX_RELOADED = 1 << 14  # bytes of a pickle that is loaded for each call, without its mapped arrays
 _MAPPED_WITHOUT_COPY = {"builtins", "numpy", "pandas", "pickle", "pymw", "types", "__main__"}
 _OF_PROCESS = {"chdir", "environ"}
-_DEFINING_NAMES = {"__dict__", "exec", "globals", "setattr", "vars"}
-# Calls whose values code uses, as in `return next(numbers)`. Others are statements, which count as writes.
-_CHANGING_CALLS = (
-    "add",
-    "append",
-    "fit",
-    "heap",
-    "insort",
-    "next",
-    "partial_fit",
-    "pop",
-    "read",
-    "setdefault",
-    "update",
-)
-# The methods that change a built-in container, which a lambda or a comprehension calls for their effect.
-_CHANGING_METHODS = {
-    name
-    for kind in (OrderedDict, list, set, deque)
-    for name in set(dir(kind)) - {*dir(MappingProxyType), *dir(tuple), *dir(frozenset)}
-}
-# The same for the functions and methods of `operator`, `random` and numpy.
-_CHANGING_METHODS |= {"delitem", "iadd", "imul", "ior", "isub", "setitem", "shuffle"}
-_CHANGING_METHODS |= {"copyto", "fill", "fill_diagonal", "place", "put", "put_along_axis", "putmask"}
-# With keywords that begin like this, numpy, scipy, pandas and scikit-learn work in an argument's memory.
-_CHANGING_KEYWORDS = ("copy", "in_place", "inplace", "output", "overwrite")
 
 
 class _ChosenGroups(NamedTuple):
@@ -83,7 +58,7 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
     """Return a program_state.State that watches what its calls can change."""
     restores = not workers.keeps_changes
     assigned_first = {name for each in snapshot.reached.codes for name in names_of(each.code).assigned_first}
-    may_change = _may_change_objects(snapshot) or any(map(_changes_when_read, groups))
+    may_change = may_change_objects(snapshot) or any(map(changes_when_read, groups))
     chosen = _choose_groups(groups, snapshot, workers, may_change, assigned_first)
     owners = _owners_to_watch(snapshot, workers)
     restores_process = restores and may_change and _needs_process_restored(snapshot)
@@ -124,6 +99,8 @@ def _choose_groups(
 ) -> _ChosenGroups:
     """Choose the groups whose changes the worker undoes, or reports for a warning."""
     chosen = _ChosenGroups([], [], [])
+    # Few functions have a variable for which this matters.
+    has_only_local_writes = cache(partial(local_writes.has_only_local_writes, snapshot, groups))
     for number, group in enumerate(groups):
         variables = _variables_to_watch(group, snapshot)
         is_imported = any(variable.module in snapshot.modules.imported for variable in variables)
@@ -136,7 +113,9 @@ def _choose_groups(
             reads_large_arrays = False
         else:
             reads_large_arrays = _needs_arrays_compared(group, workers, may_change)
-        is_only_read = is_restored and may_change and read_only.is_only_read(group, snapshot)
+        is_only_read = False
+        if is_restored and may_change and group.objects and not changes_when_read(group):
+            is_only_read = read_only.is_only_read(group, snapshot) or has_only_local_writes()
         chosen.watched.append((number, tuple(map(tuple, variables)), reads_large_arrays, is_only_read))
         if is_reported:  # a task that sets a variable for itself does not read what another has left
             chosen.reported.extend(tuple(each) for each in variables if each.name not in assigned_first)
@@ -175,22 +154,6 @@ def _owners_to_watch(snapshot: Snapshot, workers: Workers) -> list[tuple[str, Ow
     return owners
 
 
-def _may_change_objects(snapshot: Snapshot) -> bool:
-    code = snapshot.code
-    if code.may_write or code.assigned or not code.names.isdisjoint(_DEFINING_NAMES):
-        return True
-    for function in snapshot.reached.codes:
-        names = names_of(function.code)
-        if names.deletes or any(keyword.startswith(_CHANGING_KEYWORDS) for keyword in names.keywords):
-            return True
-    return any(name.startswith(_CHANGING_CALLS) or name in _CHANGING_METHODS for name in code.names)
-
-
-def _changes_when_read(group: Group) -> bool:
-    kinds = set(map(type, group.objects.values()))
-    return any(issubclass(kind, defaultdict) or hasattr(kind, "__next__") for kind in kinds)
-
-
 def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:
     """Return the modules, classes and functions in which calls may define names that the program lacks."""
     functions = list(filter(_may_have_new_names, snapshot.reached.codes))
@@ -210,7 +173,7 @@ def _owners_of_new_names(snapshot: Snapshot) -> set[tuple[str, OwnerPath]]:
 def _may_have_new_names(function: FunctionCode) -> bool:
     """Return whether code may define a name, or reads a global that only another task can have defined."""
     names = names_of(function.code)
-    if names.assigned_globals or names.assigned_attributes or not names.all.isdisjoint(_DEFINING_NAMES):
+    if names.assigned_globals or names.assigned_attributes or not names.all.isdisjoint(DEFINING_NAMES):
         return True
     defined = vars(sys.modules[function.module])
     return any(name not in defined and name not in vars(builtins) for name in names.read)

@@ -4,6 +4,7 @@ The system writes a closed file only after about half a minute. A power failure 
 """
 
 import errno
+import operator
 import os
 import stat
 import sys
@@ -23,6 +24,7 @@ _TICK, _COARSE_TICK = 0.05, 2.0
 _DESCRIPTORS = "/proc/self/fd" if sys.platform.startswith("linux") else "/dev/fd"
 _USUAL_DESCRIPTORS = 256  # these are tried where the system cannot list the open ones
 _MOST_FOLDERS = 10000  # that a Syncer remembers
+_stamp_of_old = operator.attrgetter("st_ino", "st_size", "st_mtime", "st_ctime")
 
 
 def _plain(function):
@@ -46,17 +48,23 @@ class Syncer(object):
     def sync_trees(self, parent, is_wanted):
         """Sync a folder's entries with is_wanted(name), and all that is in them. Links are not followed."""
         parent = paths.whole(parent)
-        statuses = {}
+        statuses, unchanged, stamps = {}, {}, self._stamps
         waiting = [os.path.join(parent, name) for name in _listdir(parent) if is_wanted(name)]
         while waiting:
             path = waiting.pop()
             status = _tried(_lstat, path)
-            if not _is_plain(status) or getattr(status, "st_file_attributes", 0) & _REPARSE_POINT:
+            if status is None:
                 continue
-            statuses[path] = status, _stamp(status)
-            if stat.S_ISDIR(status.st_mode):
-                waiting += [os.path.join(path, name) for name in _tried(_listdir, path) or ()]
+            # A folder may have many thousand files, nearly all of which take this short way at each save.
+            if stamps.get(path) == _stamp_of_old(status) and stat.S_ISREG(status.st_mode):
+                unchanged[path] = stamps[path]
+            elif _is_plain(status) and not getattr(status, "st_file_attributes", 0) & _REPARSE_POINT:
+                statuses[path] = status, _stamp(status)
+                if stat.S_ISDIR(status.st_mode):
+                    prefix = os.path.join(path, "")
+                    waiting += [prefix + name for name in _tried(_listdir, path) or ()]
         self._sync_changed(statuses, _own_descriptors())
+        self._stamps.update(unchanged)
 
     def sync_files(self, files):
         """Sync files with the names that lead to them; return those that this process still has open.
@@ -133,7 +141,7 @@ def _stamp(status):
     tick = _TICK if changed % 1 else _COARSE_TICK
     if time.time() - changed <= tick:
         return None
-    return status.st_ino, status.st_size, status.st_mtime, status.st_ctime
+    return _stamp_of_old(status)
 
 
 def _identity(status):

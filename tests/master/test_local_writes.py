@@ -42,6 +42,7 @@ BINDINGS += ["a[0] = $", "b[0] = $", "a[:] = $", "a[s] = $", "a[s] += $", "a += 
 BINDINGS += ["a.insert(0, $)", "b.extend($)", "heappush(a, $)", "a.update({0: $})", "y = a.__init__($)"]
 BINDINGS += ["if k: a = $", "if not k: x = []", "a = [a for a in $][0]", "match $:\n    case [a, *_]: pass"]
 BINDINGS += ["def bind():\n    nonlocal a; a = $\ny = bind()", "try: y = 1 / 0\nexcept Exception: a = $"]
+BINDINGS += ["b = a; b[0] = $", "a = [b]; a[0][0] = $"]
 # Here it stands for a target.
 WRITES = ["$.append(7)", "$[0] = 7", "$[:] = [7]", "del $[0]", "y = $.pop()", "push($)", "a[0] += [7]"]
 WRITES += ["a += [7]", "b *= 2", "heapq.heappush($, [7])", "y = heapq.heappop($)", "y = $.reverse()"]

@@ -1,7 +1,8 @@
 """The thread that saves the events of a run.
 
 Events that arrive during a write are written together afterwards (group commit): the more there are, the less
-each one costs. New tasks are written when there is nothing more urgent.
+each one costs. That includes the sync of the files that short calls have written. New tasks are written
+when there is nothing more urgent.
 """
 
 from __future__ import annotations
@@ -10,12 +11,19 @@ import math
 import threading
 from collections import deque
 from collections.abc import Callable
+from dataclasses import replace
 
+from pymw_worker import text
+from pymw_worker.formats import outcome
+from pymw_worker.system.syncing import Syncer
+
+from pymw import results
 from pymw.dispatching.dispatcher import Settled
 from pymw.errors import RunError
 from pymw.runs.record import TaskRecord, ending_row, task_row, times_row
 from pymw.runs.store import HANDED, WAITING, Change, Changes, Row, Store
 from pymw.system import interrupts
+from pymw.tasks import ending
 
 _NEW_AT_ONCE = 5000  # tasks that are written before checking for something more urgent
 
@@ -53,6 +61,7 @@ class Recorder:
         self._store = store
         self._kept = kept
         self._failed = failed
+        self._syncer = Syncer()
         self._lock = threading.RLock()  # a Condition reacquires an RLock without being interrupted
         self._change = interrupts.Condition(self._lock)
         self._written = interrupts.Condition(self._lock)
@@ -93,7 +102,7 @@ class Recorder:
         if not handles:  # an empty batch is never written, so the wait would have no end
             return
         with self._lock:
-            self._batch.rows[Change.HANDLE] += [(text, record.number) for record, text in handles]
+            self._batch.rows[Change.HANDLE] += [(handle, record.number) for record, handle in handles]
             self._wait(self._round)
 
     def flush(self) -> None:
@@ -135,6 +144,7 @@ class Recorder:
         while self.error is None and (taken := self._next()) is not None:
             batch, new, number = taken
             try:
+                self._sync_files(batch)
                 self._store.write(self._changes(batch, new))
             except Exception as error:  # whatever it is, waiting threads must learn of it
                 self._give_up(error, batch)
@@ -161,6 +171,16 @@ class Recorder:
             new = [self._new.popleft() for _ in range(min(len(self._new), _NEW_AT_ONCE))]
             number, self._round = self._round, self._round + 1
             return batch, new, number
+
+    def _sync_files(self, batch: _Batch) -> None:
+        """Put the files of a batch's calls on the disk. If that fails, so do the calls that wrote any."""
+        paths = {path for _, (*_, end) in batch.ended for path in end.unsynced}
+        try:
+            if paths:
+                self._syncer.sync_files(paths)
+        except OSError as error:
+            # Linux reports a failed write only once, so a second try could not tell whose file it was.
+            batch.ended = [(record, _without_files(settled, error)) for record, settled in batch.ended]
 
     def _changes(self, batch: _Batch, new: list[TaskRecord]) -> Changes:
         changes = batch.rows
@@ -189,3 +209,15 @@ class Recorder:
             lost = [settled for _, settled in batch.ended + self._batch.ended]
             self._written.notify_all()
         self._failed(reason, lost)
+
+
+def _without_files(settled: Settled, error: OSError) -> Settled:
+    """Return how a task has ended, given that the files of its batch could not be synced."""
+    task, _, _, end = settled
+    if not end.unsynced:
+        return settled
+    message = f"the task's files cannot be put on the disk: {text.reason(error)}"
+    lost = replace(
+        end, status=ending.UNRETURNABLE, data=None, value=None, type=outcome.BAD_FILES, message=message
+    )
+    return (task, None, results.failure(lost), lost)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -52,6 +53,7 @@ class Ending:
         elapsed: the task's run time in seconds, if `facts` lacks it or has a client's.
         records: the task's reports (pymw_worker/task_api/reports.py).
         files: paths of the output files by their names in the task's folder.
+        unsynced: paths of other files that it has written, which a run must sync before it saves this.
         advice: the note for its exception, if this computer has a module or program that it lacked.
         is_repaired: whether the next attempt gets what this one lacked: a package, or 64 bits.
         is_provisional: whether it has lacked a module in a shared job, so that no other computer was tried.
@@ -89,6 +91,7 @@ class Ending:
     is_saved: bool = False
     calls: bytes = b""
     duration: float | None = None
+    unsynced: Sequence[str] = ()
 
     @property
     def is_function_unloadable(self) -> bool:

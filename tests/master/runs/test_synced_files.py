@@ -3,6 +3,7 @@
 import errno
 import multiprocessing
 import os
+import time
 from concurrent.futures import ProcessPoolExecutor
 from os import replace
 from pathlib import Path
@@ -62,9 +63,37 @@ def check(master, ways):
         assert is_safe(folder), way
 
 
-def test_every_way_in_which_python_writes():
+def test_every_way_in_which_python_writes(monkeypatch):
+    monkeypatch.setattr(os, "fsync", sync_marks.fsync)
     with pymw.Master("multicore", max_workers=1, run="study") as master:
         check(master, WAYS)
+
+
+def test_a_long_call_syncs_its_own_files():
+    with pymw.Master("multicore", max_workers=1, run="study") as master:
+        check(master, [f"{WAYS[0]}; import time; time.sleep(0.1)"])
+
+
+def write_number(number):
+    if os.fsync is not sync_marks.fsync:
+        sync_marks.begin()
+    Path(f"a/{number}").write_text("1")
+    return number
+
+
+def test_short_calls_are_synced_together_before_they_count_as_finished(monkeypatch):
+    Path("a").mkdir()
+    folder, synced = Path("a").stat().st_ino, []
+
+    def fsync(descriptor):
+        synced.append(os.fstat(descriptor).st_ino)
+        sync_marks.fsync(descriptor)
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    with pymw.Master("multicore", max_workers=2, run="study") as master:
+        for number in master.map(write_number, range(300)):
+            assert sync_marks.is_synced(f"a/{number}")
+    assert 0 < synced.count(folder) < 150
 
 
 def test_a_rehearsal_that_writes_to_the_programs_directory():
@@ -90,17 +119,23 @@ def test_outputs_are_synced_under_their_final_names(monkeypatch):
         assert is_safe(folder) and sync_marks.is_synced(folder.parent)
 
 
-def on_failing_disk(mode):
-    def fail(descriptor):
+def fail(descriptor):
+    if os.path.samestat(os.fstat(descriptor), Path("table").stat()):
         raise OSError(errno.EIO, "a bad disk")
 
+
+def on_failing_disk(mode, seconds=0):
     os.fsync = fail
     Path("table").open(mode).close()
+    time.sleep(seconds)
 
 
-def test_only_a_runs_call_that_writes_needs_the_disk():
+def test_only_a_runs_call_that_writes_needs_the_disk(monkeypatch):
+    Path("table").touch()
+    monkeypatch.setattr(os, "fsync", fail)
     with pymw.Master("multicore", max_workers=1) as master:
         master.submit(on_failing_disk, "w").result(120)
     with pymw.Master("multicore", max_workers=1, run="study") as master:
         master.submit(on_failing_disk, "r").result(120)
-        assert "a bad disk" in str(master.submit(on_failing_disk, "w").exception(120))
+        for seconds in (0, 0.1):
+            assert "a bad disk" in str(master.submit(on_failing_disk, "w", seconds).exception(120))

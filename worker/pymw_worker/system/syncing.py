@@ -23,6 +23,8 @@ _HARMLESS = [getattr(errno, name) for name in _HARMLESS_NAMES.split() if hasattr
 _TICK, _COARSE_TICK = 0.05, 2.0
 _DESCRIPTORS = "/proc/self/fd" if sys.platform.startswith("linux") else "/dev/fd"
 _USUAL_DESCRIPTORS = 256  # these are tried where the system cannot list the open ones
+_SEVERAL = 8  # files and folders, from which on they are written together
+_SMALL = 1 << 20  # bytes of a file that the system may drop from its cache for that
 _MOST_FOLDERS = 10000  # that a Syncer remembers
 _stamp_of_old = operator.attrgetter("st_ino", "st_size", "st_mtime", "st_ctime")
 
@@ -84,12 +86,17 @@ class Syncer(object):
         return still_open
 
     def _sync_changed(self, statuses, descriptors):
-        stamps = {}
+        stamps, changed = {}, []
         for path in sorted(statuses, reverse=True):  # a folder comes after its files
             status, stamp = statuses[path]
             if stamp is None or stamp != self._stamps.get(path):
-                _sync(path, status, descriptors.get(_identity(status)))
+                changed.append((path, status, descriptors.get(_identity(status))))
             stamps[path] = stamp
+        if len(changed) >= _SEVERAL:
+            for each in changed:
+                _begin_writing(*each)
+        for each in changed:
+            _sync(*each)
         self._stamps = stamps
 
     def _sync_name(self, folder):
@@ -108,6 +115,12 @@ class Syncer(object):
         if len(self._named) >= _MOST_FOLDERS:
             self._named.clear()
         self._named.add((folder, status.st_ino))
+
+
+def open_among(files):
+    """Return those of some paths that this process has open."""
+    descriptors = _own_descriptors()
+    return [path for path in files if _identity(_tried(_stat, path)) in descriptors]
 
 
 def sync_contents(path):
@@ -165,6 +178,19 @@ def _status_of(descriptor):
         return os.fstat(descriptor)
     except EnvironmentError:
         return None
+
+
+def _begin_writing(path, status, own_descriptor):
+    """Make Linux begin to write a file, so that the syncs of many files wait for the disk together."""
+    is_small_file = stat.S_ISREG(status.st_mode) and status.st_size <= _SMALL
+    if not (is_small_file and own_descriptor is None and hasattr(os, "posix_fadvise")):
+        return
+    descriptor = _tried(_open, path, _FLAGS)
+    if descriptor is not None:
+        try:
+            _tried(os.posix_fadvise, descriptor, 0, 0, os.POSIX_FADV_DONTNEED)  # novm
+        finally:
+            os.close(descriptor)
 
 
 def _sync(path, status, own_descriptor):

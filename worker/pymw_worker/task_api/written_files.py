@@ -7,7 +7,7 @@ or other processes have opened stay unknown.
 import os
 import threading
 
-from pymw_worker.system.syncing import Syncer
+from pymw_worker.system.syncing import Syncer, open_among
 from pymw_worker.task_api import watched_functions
 
 _WRITING_MODES = frozenset("wax+")
@@ -67,15 +67,26 @@ def end():
 
 def sync(*own_folders):
     """Sync the noted files, except those in these folders, which may be None. Raises EnvironmentError."""
+    _pass_to(_state.syncer.sync_files, own_folders)
+
+
+def hand_over(*own_folders):
+    """Return the files that `sync` would sync, for another process to do that."""
+    return _pass_to(open_among, own_folders)
+
+
+def _pass_to(function, own_folders):
+    """Call a function with the noted files, and return these. It returns those that must stay noted."""
     if not _state.unsynced:
-        return
+        return []
     prefixes = tuple([os.path.join(folder, "") for folder in own_folders if folder])
     _state.lock.acquire()
     try:
         noted = set(_state.unsynced)
         files = [path for path in noted if not path.startswith(prefixes)]
-        still_open = _state.syncer.sync_files(files) if files else ()
+        still_open = function(files) if files else ()
         _state.unsynced -= noted.difference(still_open)
+        return files
     finally:
         _state.lock.release()
 

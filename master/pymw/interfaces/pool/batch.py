@@ -26,6 +26,7 @@ from pymw.system import current_folder
 FACTS, REPORTS, DONE, MISSING = b"f", b"r", b"d", b"m"
 PRINTED, LOGGED, BROKEN = (b"1", b"2"), b"l", b"b"  # printed to stdout, to stderr
 _LONG = 0.1  # seconds after which a batch ends: other workers may be idle
+_run_call = partial(calls.run, is_beside_master=True)
 Tasks = list[tuple[str, bytes, OutputRequest | None]]
 Batch = tuple[int, dict[str, bytes], str | None, Tasks]
 
@@ -120,7 +121,7 @@ class Runner:
             if position >= state.limit:
                 break
             report = call(
-                calls.run,
+                _run_call,
                 digest,
                 bundles.get(digest),
                 arguments,

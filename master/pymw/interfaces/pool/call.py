@@ -8,7 +8,7 @@ import platform
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -38,6 +38,9 @@ from pymw.tasks.ending import Ending
 Report = tuple[Any, ...]
 
 _MAX_TRACEBACK = 1 << 18  # characters
+# After a shorter call, the master syncs the files together with those of other calls. A longer one may have
+# written so much that its run would stall.
+_SHORT_CALL = 0.05  # seconds
 _frames = BaseException.__dict__["__traceback__"]  # a class may override the attribute
 _OURS = ("pymw.interfaces.pool.", "pymw_worker.")
 
@@ -50,8 +53,12 @@ def run(
     live: TaskFeedback,
     scratch: str | None = None,
     wanted: OutputRequest | None = None,
+    is_beside_master: bool = False,
 ) -> Report:
-    """Call the function of a bundle with pickled arguments. Raises only Missing."""
+    """Call the function of a bundle with pickled arguments. Raises only Missing.
+
+    With `is_beside_master`, the master sees the same files, so that the report may leave their sync to it.
+    """
     started = time.time()
     streams.install()
     left: list[str] = []
@@ -79,15 +86,22 @@ def run(
     finally:
         if wanted is not None:
             output_files.remove(wanted)
+    unsynced: list[str] = []
     try:
-        written_files.sync(scratch, wanted and wanted.place)  # the master syncs the files that it is given
+        # On Windows, a file that the master has open could not be replaced by the next call.
+        if is_beside_master and wanted is None and os.name == "posix" and time.time() - started < _SHORT_CALL:
+            unsynced = written_files.hand_over(scratch)
+        else:
+            written_files.sync(
+                scratch, wanted and wanted.place
+            )  # the master syncs the files that it is given
     except OSError as error:
         report = _not_run(FormatError(f"the task's files cannot be put on the disk: {text.reason(error)}"))
     stdout, stderr = streams.take()
     finished = time.time()
-    if stdout or stderr or left or live.records or len(report) > 2:
+    if stdout or stderr or left or live.records or unsynced or len(report) > 2:
         report = (*report, *("", "", "")[len(report) - 2 :])
-        return (*report, stdout, stderr, left, live.records, started, finished)
+        return (*report, stdout, stderr, left, live.records, *unsynced, started, finished)
     return (report[1], started, finished)
 
 
@@ -110,16 +124,20 @@ def _not_run(error: BaseException) -> Report:
 
 def ending_of(report: Report, facts: dict[str, str]) -> Ending:
     """Return the Ending for a report of the process with these facts."""
+    unsynced: Sequence[str] = ()
     if len(report) == 3:
         data, started, finished = report
         record = CallRecord(ending.VALUE, data)
     else:
-        status, data, kind, message, trace, stdout, stderr, left, records, started, finished = report
+        status, data, kind, message, trace, stdout, stderr, left, records, *unsynced, started, finished = (
+            report
+        )
         log = CallLog.of_streams({"left": "\n".join(left)} if left else {}, stdout, stderr, records)
         record = CallRecord(status, data, kind, message, trace, log)
     end = call_record.ending_of(record, facts)
     end.started, end.finished = started, finished
     end.elapsed = finished - started
+    end.unsynced = unsynced
     return end
 
 

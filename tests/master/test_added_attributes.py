@@ -1,5 +1,10 @@
-"""Tasks get the attributes that numpy and pandas leave out of their pickles."""
+"""Tasks get the attributes that libraries leave out of their pickles."""
 
+import collections
+import datetime
+import decimal
+import fractions
+import pathlib
 import pickle
 import threading
 from functools import cached_property
@@ -11,7 +16,7 @@ import pymw
 import pytest
 from pymw.interfaces.pool import returned
 from pymw.programs.pickles import pickling
-from pymw_worker.pickling import omitted_attributes
+from pymw_worker.pickling import added_attributes, omitted_attributes
 
 pytestmark = pytest.mark.moderate
 
@@ -33,6 +38,32 @@ class Selective(np.ndarray):
         return super().__reduce_ex__(protocol)
 
 
+class Tally(collections.Counter):
+    def __init__(self, *counts):
+        super().__init__(*counts)
+        self.unit = "m"
+
+
+class Groups(collections.defaultdict): ...
+
+
+class Day(datetime.date): ...
+
+
+class Price(decimal.Decimal): ...
+
+
+class Ratio(fractions.Fraction): ...
+
+
+class Folder(pathlib.PurePosixPath): ...
+
+
+class Weighted(pd.DataFrame):
+    def weighted_sum(self):
+        return int((self.a * self.a).sum())
+
+
 MAKERS = {
     "frame": lambda: pd.DataFrame({"a": [1, 2]}),
     "series": lambda: pd.Series(["x", "y"], name="a"),
@@ -49,6 +80,12 @@ MAKERS = {
     "large": lambda: np.arange(500_000).view(Signal),
     "slotted": lambda: np.arange(3).view(Slotted),
     "masked": lambda: np.ma.array([1, 2], mask=[0, 1]),
+    "counter": lambda: collections.Counter("aab"),
+    "groups": lambda: Groups(list, a=[1]),
+    "day": lambda: Day(2020, 1, 2),
+    "price": lambda: Price("1.5"),
+    "ratio": lambda: Ratio(1, 3),
+    "folder": lambda: Folder("a/b"),
 }
 
 
@@ -78,6 +115,7 @@ def test_the_pickle_of_an_object_without_any_has_no_further_steps(kind):
     value = MAKERS[kind]()
     getattr(value, "str", None)
     assert b"operator" not in pickling.dumps(value)[0]
+    assert not added_attributes.of(pickle.loads(pickle.dumps(value)))
 
 
 def test_a_group_has_its_name(master):
@@ -136,3 +174,41 @@ def test_an_object_may_restore_the_attributes_of_its_tables(lost):
     model.__setstate__({"table": MAKERS["frame"]()})
     assert pickle.loads(returned.dumps(model)).table.origin == "lab"
     assert not lost
+
+
+@pytest.mark.parametrize("name", ["mode", "sum", "plot", "_reduce"])
+def test_an_attribute_that_hides_a_member_arrives(name):
+    table = MAKERS["frame"]()
+    setattr(table, name, "mm")
+    assert getattr(pickle.loads(pickling.dumps(table)[0]), name) == "mm"
+
+
+def test_a_method_in_the_place_of_another_arrives_and_its_loss_is_reported(master, lost):
+    table = Weighted({"a": [1, 2, 3]})
+    table.sum = table.weighted_sum
+    assert master.submit(lambda: table.sum()).result() == 14  # noqa: PLW0108  the table must be a variable
+    returned.dumps(table)
+    assert lost == ["Weighted.sum"]
+
+
+def test_only_what_an_accessor_has_cached_belongs_to_pandas(monkeypatch):
+    class CachedAccessor:  # as in pandas 2
+        def __get__(self, obj, cls):
+            return pd.plotting.PlotAccessor
+
+    monkeypatch.setattr(pd.DataFrame, "plot", CachedAccessor())
+    table = MAKERS["frame"]()
+    table.plot = pd.plotting.PlotAccessor(table)
+    assert not added_attributes.of(table)
+    table.plot = "north"
+    assert added_attributes.of(table) == {"plot": "north"}
+
+
+def test_an_attribute_that_the_constructor_sets_again_is_not_lost(lost):
+    tally = Tally("aab")
+    returned.dumps(tally)
+    assert not lost
+    tally.unit = "mm"
+    returned.dumps(tally)
+    assert lost == ["Tally.unit"]
+    assert pickle.loads(pickling.dumps(tally)[0]).unit == "mm"

@@ -603,3 +603,30 @@ def identities_and_attributes(trip: Trip) -> None:
     assert texts == ["('mm', 0)", "('mm', 2)", "('mm', 3)"]
     assert trip.output.count("without the attribute MaskedArray.unit") == 1
     assert "define it with def" not in trip.output
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def attribute_that_hides_a_method(trip: Trip) -> None:
+    trip.run("""
+        import numpy
+
+        class Weighted(numpy.ndarray):
+            def weighted_sum(self):
+                return int(self @ numpy.asarray(self))
+
+        def weighted():
+            array = numpy.array([1, 2, 3]).view(Weighted)
+            array.sum = array.weighted_sum
+            return array
+
+        WEIGHTS = weighted()
+
+        def call(argument):
+            number, weights = argument
+            begin(number)
+            return int(WEIGHTS.sum()), int(weights.sum())
+
+        driver.ARGUMENTS = [(number, weighted()) for number in driver.NUMBERS]
+        driver.run(call)
+    """)
+    trip.expect([(14, 14)] * 4)

@@ -56,8 +56,8 @@ _MESSAGES = {
         "has changed in that module: add '{name}' to the option modules"
     ),
     findings.LOST_ATTRIBUTE: (
-        "the value of {function} arrives without the attribute {name}, which numpy and pandas do not pickle: "
-        "return the attribute separately if you need it, and delete it from the table or array"
+        "the value of {function} arrives without the attribute {name}, which its library does not pickle: "
+        "return the attribute separately if you need it, and delete it from the object"
     ),
 }
 

@@ -26,7 +26,6 @@ from types import FunctionType
 from typing import Any
 
 from pymw_packager import process_environment
-from pymw_worker.pickling import omitted_attributes
 
 from pymw.files.uses.reading import CallUses
 from pymw.files.uses.record import Kind
@@ -179,7 +178,7 @@ class _WholePickler(pickle.Pickler):
     """
 
     def reducer_override(self, obj: Any) -> Any:
-        if not omitted_attributes.are_possible_in(type(obj)):
+        if not added_attributes.are_possible_in(type(obj)):
             return NotImplemented
         return added_attributes.completed(obj, obj.__reduce_ex__(_PROTOCOL))
 

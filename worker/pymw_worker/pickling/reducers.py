@@ -13,11 +13,11 @@ import types
 
 from pymw_worker import old_paths, text
 from pymw_worker.pickling import (
+    added_attributes,
     arrays,
     frames,
     instances,
     molecules,
-    omitted_attributes,
     raised,
     tables,
     zones,
@@ -61,7 +61,7 @@ class Forms(object):
         # A class that is made at run time may have none, and the class of Cython's functions a descriptor.
         if not isinstance(kind.__module__, (str, text.TEXT)):
             return True
-        if omitted_attributes.are_possible_in(kind):
+        if added_attributes.are_possible_in(kind):
             self.may_omit_attributes = True
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES

@@ -19,7 +19,7 @@ from types import FunctionType, MethodType
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import omitted_attributes, raised, reducers, values
+from pymw_worker.pickling import added_attributes, omitted_attributes, raised, reducers, values
 from pymw_worker.task_process import program_state
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
@@ -58,8 +58,8 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def _note_attributes(self, obj: Any) -> None:
         key = id(type(obj))
         if key not in self._is_forgetful:
-            self._is_forgetful[key] = omitted_attributes.are_possible_in(type(obj))
-        if self._is_forgetful[key] and omitted_attributes.of(obj):
+            self._is_forgetful[key] = added_attributes.are_possible_in(type(obj))
+        if self._is_forgetful[key] and added_attributes.of(obj):
             self.may_omit_attributes = True
 
     def _reduce(self, obj: Any) -> Any:

@@ -1,4 +1,4 @@
-"""Sends the attributes that a program has given to an object of numpy or pandas, whose pickles omit them.
+"""Sends the attributes that a program has given to an object whose library leaves them out of its pickle.
 
 TABLE.unit = "mm"
 master.submit(lambda: getattr(TABLE, "unit", "m"))  # "m", with the pickle that pandas writes
@@ -10,33 +10,37 @@ import operator
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import omitted_attributes
+from pymw_worker.pickling import added_attributes
 
 from pymw.programs.changes.immutable import ATOMS
 from pymw.programs.pickles.pickled_call import PickledCall
-from pymw.programs.pickles.reductions import with_state_setter
 from pymw.system import doubts
 
 _warnings = doubts.Doubts()
 
 
+def are_possible_in(kind: type) -> bool:
+    """Return whether the instances of a class need `completed`."""
+    return bool(added_attributes.are_possible_in(kind))
+
+
 def completed(obj: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
     """Return the reduction of an instance, with the attributes that it has omitted."""
-    omitted = omitted_attributes.of(obj)
+    omitted = added_attributes.of(obj)
     attributes = {name: value for name, value in omitted.items() if _can_send(obj, name, value)}
     if not attributes:
         return reduction
-    make, arguments, *state = reduction[:3]
+    make, arguments, state, list_items, dict_items = (*reduction, None, None, None)[:5]
     steps = []
-    if state and state[0] is not None:
-        steps.append(PickledCall(operator.methodcaller("__setstate__", state[0]), obj))
+    if state is not None:
+        steps.append(PickledCall(operator.methodcaller("__setstate__", state), obj))
     for slot in sorted(attributes.keys() - getattr(obj, "__dict__", {}).keys()):
         steps.append(PickledCall(setattr, obj, slot, attributes.pop(slot)))
     if attributes:
         # Not setattr, with which pandas would assign a column of that name.
         steps.append(PickledCall(operator.ior, PickledCall(vars, obj), attributes))
     # Loading the state performs the steps, so its setter need do nothing. Any worker can load this.
-    return with_state_setter(make, arguments, steps, operator.is_)
+    return make, arguments, steps, list_items, dict_items, operator.is_
 
 
 def _can_send(obj: Any, name: str, value: Any) -> bool:

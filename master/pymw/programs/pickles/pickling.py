@@ -25,7 +25,6 @@ from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, Modul
 from typing import Any, ClassVar, ForwardRef, TypeVar
 
 import cloudpickle
-from pymw_worker.pickling import omitted_attributes
 from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
@@ -224,7 +223,7 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         if kind not in self._reducers:
             is_pipe = module_name_of(kind) == "multiprocessing.connection"
             self._reducers[kind] = self._reduce_pipe if is_pipe else self.dispatch_table.get(kind)
-            if self._reducers[kind] is None and omitted_attributes.are_possible_in(kind):
+            if self._reducers[kind] is None and added_attributes.are_possible_in(kind):
                 self._omitting_types.add(kind)
         reducer = self._reducers[kind]
         if self._large_data is not None:

@@ -1,0 +1,130 @@
+"""Finds the attributes that a program has given to an object whose library leaves them out of its pickle.
+
+    table.mode = "mm"     # pandas pickles neither this attribute, which hides a method,
+    table.unit = "mm"     # nor this one
+    column.str.upper()    # pandas 2 caches `str` in the instance: that entry is its own
+
+An instance's entry belongs to the library only if the library has put it there. A class with its own methods
+for pickling has decided what belongs to its instances, and is left alone.
+
+The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
+workers have.
+"""
+
+import types
+import weakref
+
+VERSION = 1
+
+# By package, the classes whose pickles have none of their instances' attributes, or only the library's.
+_FORGETFUL = {
+    "collections": ("Counter", "defaultdict"),
+    "datetime": ("date", "time", "timedelta"),
+    "decimal": ("Decimal",),
+    "fractions": ("Fraction",),
+    "numpy": ("ndarray",),
+    "pandas": ("DataFrame", "Index", "Series"),
+    "pathlib": ("PurePath",),
+}
+_PICKLING_METHODS = ("__reduce__", "__reduce_ex__", "__getstate__", "__setstate__")
+# By class, the attributes that its library sets besides the private ones.
+_OWN_NAMES = {
+    "memmap": ("filename", "mode", "offset"),  # a copy is not in that file
+    "MultiIndex": ("sortorder",),  # its pickle has that
+}
+_UNLISTED_OF_TABLES = ("_attrs", "_typ")  # missing from `_internal_names_set`
+
+_layouts = weakref.WeakKeyDictionary()  # by class
+
+
+def are_possible_in(kind):
+    """Return whether the instances of a class may have attributes that their pickles lack."""
+    library = _forgetful_library(kind)
+    if library is None:
+        return False
+    others = [cls for cls in kind.__mro__[:-1] if _package_of(cls) != library]
+    takes_attributes = bool(others or kind.__dictoffset__)
+    return takes_attributes and not any(map(has_own_pickling, others))
+
+
+def of(obj):
+    """Return the attributes of such an instance that are not the library's own."""
+    kind = type(obj)
+    layout = _layouts.get(kind)
+    if layout is None:
+        layout = _layouts[kind] = _Layout(kind)
+    return layout.added_to(obj)
+
+
+def is_cached_property(kind, name):
+    """Return whether a class computes an attribute, and may then keep it in the instance."""
+    member = getattr(kind, name, None)
+    return hasattr(member, "__get__") and not (hasattr(member, "__set__") or callable(member))
+
+
+def has_own_pickling(cls):
+    """Return whether a class itself defines how its instances are pickled."""
+    return cls is not object and any(name in vars(cls) for name in _PICKLING_METHODS)
+
+
+class _Layout(object):
+    """Tells the library's entries in the instances of one class from those of the program."""
+
+    def __init__(self, kind):
+        library = _forgetful_library(kind)
+        bases = [cls for cls in kind.__mro__ if _package_of(cls) == library]
+        self._slots = [name for cls in kind.__mro__ if cls not in bases for name in _slots_of(cls)]
+        self._own_names = set([name for cls in bases for name in _OWN_NAMES.get(cls.__name__, ())])
+        self._is_table = hasattr(bases[0], "_internal_names_set")
+        if self._is_table:
+            self._own_names.update(bases[0]._internal_names_set, _UNLISTED_OF_TABLES)
+        # An Index or a masked array has private attributes that its library does not list.
+        self._owns_private = library in ("numpy", "pandas") and len(bases) > 1 and not self._is_table
+
+    def added_to(self, obj):
+        """Return the program's attributes of an instance."""
+        entries = {}
+        if type(obj).__dictoffset__:
+            entries.update(object.__getattribute__(obj, "__dict__"))
+        for name in self._slots:
+            try:
+                entries[name] = object.__getattribute__(obj, name)
+            except AttributeError:  # it has no value
+                pass
+        added = {}
+        for name, value in entries.items():
+            if name not in self._own_names and isinstance(name, str) and not self._is_own(obj, name, value):
+                added[name] = value
+        return added
+
+    def _is_own(self, obj, name, value):
+        if self._owns_private and name.startswith("_"):
+            return True
+        if self._is_table and (name == "_metadata" or name in obj._metadata):  # pandas pickles these
+            return True
+        return _is_cached_accessor(type(obj), name, value)
+
+
+def _is_cached_accessor(kind, name, value):
+    member = next((vars(cls)[name] for cls in kind.__mro__ if name in vars(cls)), None)  # novm
+    if type(member).__name__ != "CachedAccessor":  # pandas 3 has none
+        return False
+    # Not isinstance: the accessor `dt` creates an instance of another class of its module.
+    return type(value).__module__ == getattr(kind, name).__module__
+
+
+def _slots_of(cls):
+    return [name for name, member in vars(cls).items() if type(member) is types.MemberDescriptorType]
+
+
+def _forgetful_library(kind):
+    """Return the package of a class's forgetful base, or None. A lazy module is not asked, and stays so."""
+    for cls in kind.__mro__:
+        package = _package_of(cls)
+        if cls.__name__ in _FORGETFUL.get(package, ()):
+            return package
+    return None
+
+
+def _package_of(cls):
+    return str(getattr(cls, "__module__", "")).partition(".")[0]

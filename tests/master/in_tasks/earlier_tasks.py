@@ -43,6 +43,9 @@ UNDONE = [
     ("D = collections.OrderedDict(a=0, b=0)", "first = next(iter(D)); D.move_to_end(first); return first"),
     ("class K: n = 0\nGRAPH = {K(): 1}", "(node,) = GRAPH; node.n += 1; return node.n"),
     ("n = 0", "global n, scratch; n += 1; scratch = _; return n"),
+    ("def f(): pass", "f.calls = getattr(f, 'calls', 0) + 1; return f.calls"),
+    ("BOX = types.SimpleNamespace()", "old = getattr(BOX, 'n', 1); BOX.n = 2; return old"),
+    ("BOX = types.SimpleNamespace()", "old = [getattr(BOX, 'n', None)]; BOX.n = 2; return old"),
     ("", "old = os.environ.get('STEP'); os.environ['STEP'] = '1'; return old"),
     ("", "old = os.getcwd(); os.chdir('..'); return old"),
     ("LOCK = threading.Lock(); n = 0", "global n\n with LOCK: n += 1\n return n"),
@@ -62,6 +65,9 @@ KEPT = [
     ("HOLDER = []", "if not HOLDER: HOLDER.append(os.urandom(8))\n return HOLDER[0]"),
     ("class K: one = None", "if K.one is None: K.one = os.urandom(8)\n return K.one"),
     ("def f(): pass", "if not hasattr(f, 'model'): f.model = os.urandom(8)\n return f.model"),
+    ("def f(): pass", "m = getattr(f, 'm', None)\n if m is None: m = f.m = os.urandom(8)\n return m"),
+    ("def f(): pass", "if not getattr(f, 'm', 0): f.m = os.urandom(8)\n return f.m"),
+    ("def f(): pass", "f.m = getattr(f, 'm', None) or os.urandom(8); return f.m"),
     ("def f(memo={}): return memo.setdefault(1, os.urandom(8))", "return f()"),
     ("class K:\n @functools.cached_property\n def p(self): return os.urandom(8)\nX = K()", "return X.p"),
     ("", "global M\n if 'M' not in globals(): M = os.urandom(8)\n return M"),
@@ -73,7 +79,6 @@ LOUD = [
     ("M = None; n = 0", "global M, n\n if M is None: M = 1\n n += 1; return n", "n"),
     ("COUNTS = {}", "COUNTS[1] = COUNTS.get(1, 0) + 1; return COUNTS[1]", "COUNTS"),
     ("", "global n\n try: n += 1\n except NameError: n = 1\n return n", "n"),
-    ("def f(): pass", "f.calls = getattr(f, 'calls', 0) + 1; return f.calls", "calls"),
     ("class K: pass", "if not hasattr(K, 'log'): K.log = []\n K.log.append(1); return len(K.log)", "log"),
 ]
 # Settings beside a cache that a new process would make in the same way, and that need no warning.

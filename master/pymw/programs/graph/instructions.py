@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import dis
 import re
+from collections.abc import Iterator
 from enum import Enum, auto
 from itertools import pairwise
 from types import CodeType
@@ -63,6 +64,7 @@ _TESTS_OF_VALUE = re.compile(
 )
 _TESTS_OF_KEY = re.compile(r"(\w+) (?=CONTAINS_OP|get |setdefault )")
 _COMPARISONS = re.compile(r"(\w+) (?=(?:\S+ )?COMPARE_OP)")  # `best is None or x > best` is not a cache
+_CALL_WITH_DEFAULT = re.compile(rf"' {_CONSTANT} CALL3 ")
 _TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars|globals)\b")
 
 
@@ -80,7 +82,7 @@ def may_write(words: str, code: CodeType) -> bool:
     return any(type(constant) is tuple and "out" in constant for constant in code.co_consts)
 
 
-def tested_names(words: str, code: CodeType) -> frozenset[str]:
+def tested_names(steps: list[dis.Instruction], words: str, code: CodeType) -> frozenset[str]:
     """Return the names that code may use as caches.
 
     These are "model" for `if self.model is None`, and "CACHE[]" for `if key not in CACHE`.
@@ -89,12 +91,31 @@ def tested_names(words: str, code: CodeType) -> frozenset[str]:
     of_values -= set(_COMPARISONS.findall(words))
     of_keys = _with_locals(_TESTS_OF_KEY.findall(words), code)
     if _TESTS_BY_STRING.search(words):
-        of_values.update(constant for constant in code.co_consts if isinstance(constant, str))
+        of_values.update(_tested_strings(steps))
     if "AttributeError" in code.co_names or "NameError" in code.co_names:
         of_values.update(code.co_names)
     if "KeyError" in code.co_names:
         of_keys.update(code.co_names, code.co_freevars)
     return frozenset(of_values).union(name + KEYS for name in of_keys)
+
+
+def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
+    """Yield the strings that may be the name of a cache, unlike that in `x * getattr(table, "scale", 1)`."""
+    steps = [step for step in steps if step.opname not in _WITHOUT_MEANING]
+    for position, step in enumerate(steps):
+        if loads_string(step) and not _is_read_with_default(steps[position : position + 6]):
+            yield step.argval
+
+
+def _is_read_with_default(steps: list[dis.Instruction]) -> bool:
+    """Return whether the first step names an attribute with a constant default, which is not tested."""
+    words = " ".join(map(_word, steps))
+    call = _CALL_WITH_DEFAULT.match(words)
+    if call is None or _TESTS_OF_VALUE.match(f"value {words[call.end() :]}"):
+        return False
+    _, default, _, following, *_ = steps
+    is_kept = following.opname.startswith(("STORE_", "COPY", "DUP_TOP"))  # a later statement may test it
+    return not (is_kept and (default.argval is None or default.argval is False))
 
 
 def _with_locals(tested: list[str], code: CodeType) -> set[str]:

@@ -108,7 +108,7 @@ def _names_without_inner_code(code: CodeType) -> Names:
         may_write=instructions.may_write(words, code),
         deletes=bool(arguments_of("DELETE_SUBSCR", "DELETE_ATTR")),
         keywords=frozenset(word for each in tuples for word in each if type(word) is str),
-        tested=instructions.tested_names(words, code),
+        tested=instructions.tested_names(steps, words, code),
         assigned_first=instructions.assigned_first(steps),
     )
 

@@ -81,6 +81,7 @@ LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS, "pymw_worker": WO
 # Masters send the sources of these modules in bundles, also to workers that know only the old paths.
 TRAVELLING = (
     "pymw_worker.files.",
+    "pymw_worker.pickling.added_attributes",
     "pymw_worker.task_process.blobs",
     "pymw_worker.task_process.call_checks",
     "pymw_worker.task_process.contents",

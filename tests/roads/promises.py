@@ -630,3 +630,23 @@ def attribute_that_hides_a_method(trip: Trip) -> None:
         driver.run(call)
     """)
     trip.expect([(14, 14)] * 4)
+
+
+@promise("what-travels.md#if-a-task-changes-a-variable")
+def changed_attribute(trip: Trip) -> None:
+    trip.run("""
+        import numpy
+
+        LENGTHS = numpy.ma.array([1.5])
+
+        def call(number):
+            begin(number)
+            scale = getattr(LENGTHS, "scale", 1)
+            if number < 2:
+                LENGTHS.scale = 1000
+            return scale
+
+        driver.run(call)
+    """)
+    trip.expect([1] * 4)
+    assert "earlier task" not in trip.output

@@ -6,7 +6,8 @@
         STATE["calls"] += 1                                   # overwrites a value
 
 Containers and the attributes of the program's objects are compared by identity. The objects of libraries,
-such as arrays, are compared by a checksum of their pickle.
+such as arrays, are compared by a checksum of their pickle. The attributes that such a pickle omits, as after
+`TABLE.scale = 1000`, are compared by identity too.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.
@@ -21,7 +22,9 @@ import pickle
 import sys
 import types
 
-VERSION = 3
+from pymw_worker.pickling import added_attributes
+
+VERSION = 4
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -34,6 +37,7 @@ ABSENT = object()  # the value of a name or key that is not there
 _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("ascii"))])
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _SEQUENCES = (list, set, collections.deque)
+_CONTAINERS_WITH_ATTRIBUTES = (collections.Counter, collections.OrderedDict)  # novm
 _LARGE_ARRAY = 1 << 20  # bytes
 _MAX_ROUGHLY = 200000  # elements of containers that a rough comparison copies
 # The last byte of an entry of pagemap has the bits 0x80 (in memory), 0x40 (in swap) and 0x20 (of a file).
@@ -71,11 +75,10 @@ class Contents(object):
         self._views = []  # what iterates over the containers as they are now
         self._copies = []  # the same for their copies
         self._library_objects = []
-        self._walk(list(named_values))
+        self._added = {}  # by id: an object whose pickle omits added attributes, and these attributes
+        checksum_size = self._note_all(list(named_values))
         self._lengths = list(map(len, self._copies))
-        checksum = _Checksum(reads_large_arrays, self._attributes, True)
-        self._checksum = checksum.of(self._library_objects)
-        self.size = len(self._views) + sum(self._lengths) + checksum.size
+        self.size = len(self._views) + sum(self._lengths) + checksum_size
 
     def changes(self, caches):
         """Return the kinds of the changes since, given the names of the task's caches."""
@@ -87,6 +90,10 @@ class Contents(object):
             checksum = _Checksum(self._reads_large_arrays, self._attributes, False).of(self._library_objects)
             if checksum != self._checksum:
                 kinds.add(OVERWRITTEN)
+        for obj, before in self._added.values():
+            now = _attributes_to_compare(obj)
+            if now or before:
+                kinds.update(_changes_of_dictionary(None, now, before, caches))
         return kinds
 
     def _has_same_elements(self):
@@ -95,8 +102,26 @@ class Contents(object):
         flatten = itertools.chain.from_iterable  # novm
         return all(map(operator.is_, flatten(self._views), flatten(self._copies)))
 
-    def _walk(self, waiting):
+    def _note_all(self, named_values):
+        """Note the values and the checksum of their libraries' objects; return the size of that checksum.
+
+        Only pickling shows the tables inside those objects, and their attributes may lead to further ones.
+        """
         seen = set()
+        self._walk(named_values, seen)
+        while True:
+            count = len(self._library_objects)
+            checksum = _Checksum(self._reads_large_arrays, self._attributes, True)
+            self._checksum = checksum.of(self._library_objects)
+            for obj in checksum.forgetful_objects:
+                if id(obj) not in self._added:
+                    attributes = _attributes_to_compare(obj)
+                    self._added[id(obj)] = obj, attributes
+                    self._walk(list(attributes.items()), seen)
+            if len(self._library_objects) == count:
+                return checksum.size
+
+    def _walk(self, waiting, seen):
         while waiting:
             name, obj = waiting.pop()
             if id(obj) not in seen:
@@ -116,7 +141,8 @@ class Contents(object):
             return []
         is_own = kind.__module__ in self._own_modules or kind is types.SimpleNamespace  # novm
         parts = []
-        if is_own and hasattr(obj, "__dict__"):
+        # A Counter or an OrderedDict has only the attributes that the program has added.
+        if (is_own or kind in _CONTAINERS_WITH_ATTRIBUTES) and hasattr(obj, "__dict__"):
             parts.append((None, vars(obj)))
         if issubclass(kind, dict):
             parts.extend(self._note_dictionary(name, obj))
@@ -189,6 +215,15 @@ class _Slots(object):
         return len(gc.get_referents(self._obj))
 
 
+def _attributes_to_compare(obj):
+    """Return an object's added attributes, without those that its class caches when they are read."""
+    attributes = added_attributes.of(obj)
+    for name in list(attributes):
+        if added_attributes.is_cached_property(type(obj), name):
+            del attributes[name]
+    return attributes
+
+
 def _base_of(dictionary):
     """Return the class that knows a dictionary's order. The methods of a subclass may have effects."""
     ordered = collections.OrderedDict  # novm
@@ -232,6 +267,7 @@ class _Checksum(object):
 
     Attributes:
         size: See Contents.
+        forgetful_objects: Those in a first checksum whose pickles would omit added attributes.
     """
 
     def __init__(self, reads_large_arrays, attributes, is_first):
@@ -240,6 +276,8 @@ class _Checksum(object):
         self._is_first = is_first
         self._checksum = 0
         self.size = 0
+        self.forgetful_objects = []
+        self._is_forgetful = {}  # by the id of a class
         self._array_type = getattr(sys.modules.get("numpy"), "ndarray", ())
 
     def of(self, objects):
@@ -268,6 +306,8 @@ class _Checksum(object):
         is_shared = str(kind.__module__).startswith("multiprocessing")  # writing to it is meant to last
         if is_generator or is_shared or issubclass(kind, _SENT_BY_NAME + (types.FunctionType,)):
             return by_identity
+        if self._is_first:
+            self._note_if_forgetful(obj)
         if kind is types.GeneratorType and self._attributes is not None:  # it has no pickle, but a position
             frame = obj.gi_frame
             return id, (frame and (frame.f_lasti, dict(frame.f_locals)),)
@@ -283,6 +323,13 @@ class _Checksum(object):
         # The callable and a setter of the state say nothing of the contents, and may be new objects.
         state = tuple([self._counted(kind, each) for each in reduction[2:3]])
         return (id, reduction[1]) + state + reduction[3:5]
+
+    def _note_if_forgetful(self, obj):
+        kind = type(obj)
+        if id(kind) not in self._is_forgetful:
+            self._is_forgetful[id(kind)] = added_attributes.are_possible_in(kind)
+        if self._is_forgetful[id(kind)]:
+            self.forgetful_objects.append(obj)
 
     def _counted(self, kind, state):
         """Return the part of an object's state that counts."""

@@ -20,7 +20,7 @@ import time
 
 from pymw_worker.task_process import call_checks, task_changes
 
-VERSION = 2
+VERSION = 3
 
 # The findings. The first three are followed by a token that is unique to the process, and then by:
 START = "pool-start"  # the variables that its calls may read

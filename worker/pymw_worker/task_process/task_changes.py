@@ -38,7 +38,7 @@ import types
 from pymw_worker.task_process import call_checks
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 6
+VERSION = 7
 
 _SMALL = 300  # elements of contents that are compared after every call
 _MODERATE = 100000  # elements of contents that are compared after every task with several calls

@@ -18,6 +18,7 @@ from functools import cache
 from types import ModuleType
 
 from pymw_worker import old_paths
+from pymw_worker.pickling import added_attributes
 from pymw_worker.task_process import (
     blobs,
     call_checks,
@@ -126,8 +127,8 @@ def has_stand_ins(function: bytes) -> bool:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    modules = [call_checks, contents, task_changes, library_settings, program_state, unsent, blobs]
-    return providing(modules, function)
+    of_changes = [call_checks, added_attributes, contents, task_changes]
+    return providing([*of_changes, library_settings, program_state, unsent, blobs], function)
 
 
 def with_pool_state(function: bytes) -> bytes:

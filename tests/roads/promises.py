@@ -650,3 +650,19 @@ def changed_attribute(trip: Trip) -> None:
     """)
     trip.expect([1] * 4)
     assert "earlier task" not in trip.output
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def compiled_routines(trip: Trip) -> None:
+    trip.run("""
+        from scipy.linalg.blas import ddot, dnrm2
+
+        def call(argument):
+            number, norm = argument
+            begin(number)
+            return ddot([number], [2]), norm([3, 4])
+
+        driver.ARGUMENTS = [(number, dnrm2) for number in driver.NUMBERS]
+        driver.run(call)
+    """)
+    trip.expect([(2.0 * number, 5.0) for number in NUMBERS])

@@ -17,6 +17,7 @@ from pymw_worker.pickling import (
     arrays,
     frames,
     instances,
+    methods,
     molecules,
     raised,
     tables,
@@ -114,16 +115,11 @@ def _moment(moment):
 
 def _method(method):
     """Reduce a method to its name, as pickle does; to its function if the name leads to another method."""
-    owner, name = method.__self__, method.__name__
-    if isinstance(owner, type):
-        is_found = getattr(owner, name, None) == method
-    else:
-        is_found = getattr(type(owner), name, None) is method.__func__
-    if is_found:
+    if methods.is_found_by_name(method):
         return method.__reduce__()
     if type(method.__func__) is not types.FunctionType:
-        raise pickle.PicklingError("the method %s is not part of its object's class" % name)
-    return method.__func__.__get__, (owner,)  # as after `result.copy = MethodType(f, result)`
+        raise pickle.PicklingError("the method %s is not part of its object's class" % method.__name__)
+    return method.__func__.__get__, (method.__self__,)  # as after `result.copy = MethodType(f, result)`
 
 
 def _fraction(fraction):

@@ -19,8 +19,10 @@ from types import FunctionType, MethodType
 from typing import Any
 
 import cloudpickle
-from pymw_worker.pickling import added_attributes, omitted_attributes, raised, reducers, values
+from pymw_worker.pickling import added_attributes, methods, omitted_attributes, raised, reducers, values
 from pymw_worker.task_process import program_state
+
+from pymw.programs.pickles import library_members, library_objects
 
 # By class: how to pickle it, or NotImplemented for a class that any program can import.
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
@@ -71,6 +73,10 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return _reduced[obj]
         if type(obj) is MethodType and _is_class_method(obj):
             return getattr, (obj.__self__, obj.__name__)
+        if type(obj) in (FunctionType, MethodType) and (by_name := library_members.reduction(obj)):
+            return by_name
+        if library_objects.is_compiled_routine(obj) and (name := library_objects.global_name_of(obj)):
+            return name.reduction()
         reduced = super().reducer_override(obj)
         if type(obj) is not FunctionType or reduced is NotImplemented:
             return reduced
@@ -92,9 +98,7 @@ def _reduce_definition(definition: Any, reduced: Any) -> Any:
 def _is_class_method(method: MethodType) -> bool:
     """Return whether the program finds a method such as `Cell.from_text` by its name."""
     cls = method.__self__
-    if type(cls) not in _NAMED or type(method.__func__) is not FunctionType or not _is_the_program_s(cls):
-        return False
-    return bool(getattr(cls, method.__name__, None) == method)
+    return isinstance(cls, type) and _is_the_program_s(cls) and bool(methods.is_found_by_name(method))
 
 
 def _is_the_program_s(definition: Any) -> bool:

@@ -280,6 +280,9 @@ class ProgramKeyPickler(KeyPickler, DefinitionPickler):
     def describe_code(self, code: CodeType) -> list[Any]:
         return code_keys.by_instructions(code)
 
+    def reduce_member(self, obj: Any) -> Any:
+        return None  # the keys in runs up to 1.9.0 have libraries' methods as copies
+
     def copies_definition(self, definition: Any) -> bool:
         # The keys in runs up to 1.8.0 have static methods as copies.
         return super().copies_definition(definition) or imported_static_method(definition) is not None

@@ -6,7 +6,7 @@
 
     master.submit(has_default, field)  # always True if MISSING arrived as a copy
 
-Often no copy can be made at all, as of loguru's logger.
+Often no copy can be made at all, as of loguru's logger, or of a routine that f2py has compiled.
 """
 
 from __future__ import annotations
@@ -15,8 +15,11 @@ import sys
 from collections.abc import MutableMapping
 from enum import Enum
 from functools import lru_cache
-from types import FunctionType, MethodType, ModuleType
+from importlib.machinery import ExtensionFileLoader
+from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType, WrapperDescriptorType
 from typing import Any, NamedTuple
+
+import cloudpickle
 
 from pymw.programs.own_modules.module_origin import is_of_pymw, is_own, top_of
 from pymw.system import shared_tables
@@ -46,10 +49,35 @@ def is_random_generator(kind: type) -> bool:
     return (kind.__module__, kind.__name__) in _RANDOM_GENERATORS
 
 
+def is_compiled_routine(obj: Any) -> bool:
+    """Return whether an object is a function in machine code, and pickle refuses it."""
+    if not callable(obj):
+        return False
+    kind = type(obj)
+    if kind is BuiltinFunctionType:  # pybind11 and cffi bind theirs to an object that is not their module
+        is_function = type(obj.__module__) is str  # and not the method of an object with state
+        return is_function and not isinstance(obj.__self__, ModuleType | None) and _is_refused(obj.__self__)
+    if issubclass(kind, FunctionType | type) or kind in cloudpickle.Pickler.dispatch_table:
+        return False
+    is_compiled = type(kind.__call__) is WrapperDescriptorType and kind.__reduce__ is object.__reduce__
+    # f2py has the same type for a Fortran module with its variables, but gives that no name.
+    return is_compiled and _is_refused(obj) and type(getattr(obj, "__name__", None)) is str
+
+
+def _is_refused(obj: Any) -> bool:
+    try:
+        type(obj).__reduce_ex__(obj, 2)
+    except Exception:
+        return True
+    return False
+
+
 def global_name_of(obj: Any) -> GlobalName | None:
     """Return the global of a library whose value is this same object; None if there is none."""
     if type(obj) is object:
-        return _global_name_of_sentinel(obj)
+        return next(reversed(_all_names_of(obj)), None)
+    if is_compiled_routine(obj) and (names := _all_names_of(obj)):
+        return min(names, key=_distance_from_definition)
     for module_name in _modules_to_search(obj):
         module = sys.modules.get(module_name)
         if module is None:
@@ -93,12 +121,19 @@ def _defining_module(obj: Any) -> Any:
     return getattr(definition, "__module__", None)
 
 
-def _global_name_of_sentinel(sentinel: object) -> GlobalName | None:
-    """Search all libraries: a plain `object()` does not say where it comes from."""
-    place = _sentinels(shared_tables.import_mark()).get(id(sentinel))
-    if place is not None and vars(place.module).get(place.name) is sentinel:
-        return place
-    return None
+def _all_names_of(obj: Any) -> list[GlobalName]:
+    """Search all libraries, for an object that does not say where it comes from, such as an `object()`."""
+    names = _globals_of_type(type(obj), shared_tables.import_mark()).get(id(obj), ())
+    return [each for each in names if vars(each.module).get(each.name) is obj]
+
+
+def _distance_from_definition(name: GlobalName) -> tuple[bool, str, str]:
+    """Prefer the compiled module. Which others have the routine too depends on what has been imported."""
+    return not _is_compiled(name.module), name.module.__name__, name.name
+
+
+def _is_compiled(module: ModuleType) -> bool:
+    return isinstance(vars(module).get("__loader__"), ExtensionFileLoader)
 
 
 @lru_cache(maxsize=1024)
@@ -107,14 +142,18 @@ def _names_by_id(module: ModuleType, number_of_globals: int) -> dict[int, str]:
     return {id(value): name for name, value in reversed(vars(module).copy().items())}
 
 
-@lru_cache(maxsize=1)
-def _sentinels(imports: shared_tables.ImportMark) -> dict[int, GlobalName]:
-    """Return libraries' globals that are an `object()`, by id. The argument only renews the cache."""
-    sentinels = {}
+@lru_cache(maxsize=8)
+def _globals_of_type(kind: type, imports: shared_tables.ImportMark) -> dict[int, list[GlobalName]]:
+    """Return the globals of libraries and compiled modules, by id. `imports` only renews the cache."""
+    names: dict[int, list[GlobalName]] = {}
     for module in sys.modules.copy().values():
         if not isinstance(module, ModuleType):
             continue
         for name, value in vars(module).copy().items():
-            if type(value) is object and not (is_own(module.__name__) or is_of_pymw(module.__name__)):
-                sentinels[id(value)] = GlobalName(module, name)
-    return sentinels
+            if type(value) is kind and _has_same_globals_in_workers(module):
+                names.setdefault(id(value), []).append(GlobalName(module, name))
+    return names
+
+
+def _has_same_globals_in_workers(module: ModuleType) -> bool:
+    return _is_compiled(module) or not (is_own(module.__name__) or is_of_pymw(module.__name__))

@@ -39,6 +39,7 @@ from pymw.programs.pickles import (
     cloudpickle_layout,
     ctypes_objects,
     for_other_python,
+    library_members,
     library_objects,
     own_annotations,
     rebuilding,
@@ -99,6 +100,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
             return getattr, module_and_name
         if id(obj) in self._allowed_lock_ids or (self.remakes_locks and synchronizers.is_per_process(obj)):
             return self.reduce_synchronizer(obj)
+        if kind is MethodType and (by_name := self.reduce_member(obj)):
+            return by_name
         reduction = (
             self.reduce_library_object(obj)
             or self.reduce_handle(obj)
@@ -114,6 +117,10 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         """Return how to pickle an object that a library has as a global; None for others."""
         global_name = library_objects.global_name_of(obj)
         return global_name and global_name.reduction()
+
+    def reduce_member(self, obj: Any) -> Any:
+        """Return how to pickle a method by its name in a class; None to copy it, as the keys of runs do."""
+        return None
 
     def reduce_handle(self, obj: Any) -> Any:
         """Return how to pickle a connection or the like that each process opens again; None for others."""
@@ -153,6 +160,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         if not cloudpickle_layout.has_attributes(reduction):  # a type of Python's own, such as that of None
             return reduction
         if by_name := self.reduce_library_object(obj):
+            return by_name
+        if type(obj) is FunctionType and (by_name := self.reduce_member(obj)):
             return by_name
         self.allow_locks_of(obj)
         if isinstance(obj, type):
@@ -270,6 +279,9 @@ class WorkerPickler(ProgramPickler):
         if isinstance(obj, type) and ("<locals>" in obj.__qualname__ or is_by_value(module_name_of(obj))):
             class_numbers.renew_if_changed(obj)
         return super().reduce_function_or_class(obj)
+
+    def reduce_member(self, obj: Any) -> Any:
+        return library_members.reduction(obj)
 
     def reduce_synchronizer(self, obj: Any) -> Any:
         return synchronizers.with_thread_state(obj, super().reduce_synchronizer(obj))

@@ -666,3 +666,22 @@ def compiled_routines(trip: Trip) -> None:
         driver.run(call)
     """)
     trip.expect([(2.0 * number, 5.0) for number in NUMBERS])
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def methods_of_libraries(trip: Trip) -> None:
+    trip.run("""
+        from fractions import Fraction
+
+        def call(argument):
+            number, convert = argument
+            begin(number)
+            assert convert == Fraction.from_float
+            return [convert]
+
+        report = driver.report
+        driver.report = lambda value: report(value == [Fraction.from_float] or value)
+        driver.ARGUMENTS = [(number, Fraction.from_float) for number in driver.NUMBERS]
+        driver.run(call, allow=[Fraction])
+    """)
+    trip.expect([True] * 4)

@@ -19,7 +19,7 @@ from typing import Any
 
 from pymw_worker.pickling import raised
 
-from pymw.results.untrusted import accounting, exceptions, libraries, program_classes
+from pymw.results.untrusted import accounting, exceptions, functions, libraries, program_classes
 from pymw.results.untrusted.hashing import Hashing
 from pymw.results.untrusted.libraries import name_of
 from pymw.results.untrusted.nesting import ATOMS, slots_of
@@ -135,6 +135,20 @@ class Classes:
         if cls is not None:
             self._named.add(cls)
         return cls
+
+    def function(self, key: Key) -> Any:
+        """Return the function or method of this name if the user allows it in a value, or else None."""
+        module, _ = key
+        if module.partition(".")[0] in self._libraries and module not in sys.modules:
+            libraries.import_part(module)
+        return self.if_allowed(functions.named(key))
+
+    def if_allowed(self, function: functions.Function | None) -> Any:
+        """Return a function's value if the user allows the class or library that defines it, or else None."""
+        if function is None:
+            return None
+        is_of_class = any(cls is function.definer for cls in self._classes.values())
+        return function.value if is_of_class or function.module.partition(".")[0] in self._libraries else None
 
     def check_key(self, cls: type) -> bool:
         """Raise UntrustedResult unless instances may be hashed and compared.

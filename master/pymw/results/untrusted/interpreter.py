@@ -14,7 +14,7 @@ from types import FunctionType, MappingProxyType, SimpleNamespace
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import accounting, exceptions, libraries, pandas_values, standard_types
+from pymw.results.untrusted import accounting, exceptions, functions, libraries, pandas_values, standard_types
 from pymw.results.untrusted.basic_opcodes import BasicOpcodes, Handler
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.hashing import Hashing
@@ -135,6 +135,9 @@ class Interpreter(BasicOpcodes):
             return tuple(map(self._to_value, item))
         if type(item) is Name:
             value = standard_types.kind_of_data(item.key) or libraries.value(item.key)
+            if value is None:
+                self._budget.take(_NAME)  # a class method is a new object each time
+                value = self._classes.function(item.key)
             if value is not None:
                 return value
         return super()._to_value(item)
@@ -211,7 +214,7 @@ class Interpreter(BasicOpcodes):
         elif isinstance(args, Arguments) and called.key not in _TAKE_NAMES:
             return self._call_with_names(called, args)
         if called.key == _GETATTR:
-            return _method_of(*args)
+            return self._method_of(*args)
         if (builder := self._builders.get(called.key)) is not None:
             return builder(*args)
         if (error := exceptions.STANDARD.get(called.key)) is not None:
@@ -316,15 +319,16 @@ class Interpreter(BasicOpcodes):
             raise refusal(f"{kind.__name__}.__setstate__")
         self._incomplete.pop(id(made), None)
 
-
-def _method_of(made: Any, name: Any) -> Any:
-    """Return an instance's method, if a description allows it in a value. Raises UntrustedResult."""
-    cls = type(made)
-    base = definer(cls, name) if type(name) is str else None
-    value = None if base is None else libraries.value((base.__module__, f"{base.__qualname__}.{name}"))
-    if value is None:
+    def _method_of(self, made: Any, name: Any) -> Any:
+        """Return an instance's method, if a description or the user allows it. Raises UntrustedResult."""
+        cls = type(made)
+        base = definer(cls, name) if type(name) is str else None
+        if base is not None:
+            if (described := libraries.value((base.__module__, f"{base.__qualname__}.{name}"))) is not None:
+                return described.__get__(made)
+            if (allowed := self._classes.if_allowed(functions.method(made, name))) is not None:
+                return allowed
         raise refusal(f"{name_of(cls)}.{str(name)[:40]}", "as a value")
-    return value.__get__(made)
 
 
 # The method for each opcode. All other opcodes are refused: persistent ids (P, Q), which ask the program; the

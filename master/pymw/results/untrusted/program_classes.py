@@ -49,9 +49,9 @@ _OF_C = (WrapperDescriptorType, MethodDescriptorType, GetSetDescriptorType)
 _OF_DATA = ("collections", "ipaddress", "statistics")
 _RECORDS = (("argparse", "Namespace"), ("subprocess", "CompletedProcess"))
 _SIGNALS = (StopIteration, StopAsyncIteration)
-_names_of: Callable[[Any], Mapping[str, Any]] = vars(ModuleType)["__dict__"].__get__
+names_of: Callable[[Any], Mapping[str, Any]] = vars(ModuleType)["__dict__"].__get__
 members_of: Callable[[type], MappingProxyType[str, Any]] = type.__dict__["__dict__"].__get__
-_qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
+qualname_of: Callable[[type], str] = type.__dict__["__qualname__"].__get__
 # Where classes say to be that a program makes by a call: the second one before Python 3.12.
 _NAMELESS = ("__main__", "types")
 _WITH_FIELDS = re.compile(r"(?P<name>\w+)\((?P<fields>[\w, ]+)\)")
@@ -115,7 +115,7 @@ def _own_with_names() -> Iterator[tuple[Key, type]]:
                 waiting.append(cls)
                 module: Any = members_of(cls).get("__module__")
                 if _is_own(module):
-                    name = _qualname_of(cls)
+                    name = qualname_of(cls)
                     for spelling in {name, name_with_fields(name, members_of(cls))}:
                         yield (module, spelling), cls
 
@@ -140,7 +140,7 @@ def loaded(module: str, name: str) -> type | None:
     home = sys.modules.get(module)
     if not issubclass(type(home), ModuleType):
         return None
-    names = _names_of(home)
+    names = names_of(home)
     target: Any = None
     for part in name.split("."):
         target = names.get(part)
@@ -156,7 +156,7 @@ def owner_of(module: str) -> Owner | None:
         return Owner.USER
     if not issubclass(type(sys.modules[module]), ModuleType):  # a library has put something else there
         return None
-    spec = _names_of(sys.modules[module]).get("__spec__")
+    spec = names_of(sys.modules[module]).get("__spec__")
     return _owner_by_file(module, spec.origin) if type(spec) is ModuleSpec else None
 
 

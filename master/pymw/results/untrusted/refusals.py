@@ -10,7 +10,7 @@ from typing import Any
 
 from pymw.errors import UntrustedResult
 from pymw.programs.own_modules.module_origin import Owner, is_installed, is_of_pymw
-from pymw.results.untrusted import libraries, program_classes
+from pymw.results.untrusted import functions, libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.nesting import contents_with
 from pymw.results.untrusted.placeholders import Name, Refusal
@@ -18,6 +18,10 @@ from pymw.results.untrusted.stand_ins import StandIn, StandInReader
 
 _DEEPEST = 10  # packages in each other; each costs a search, for every name that a stranger sends
 _SHOWN = 5  # classes in a message
+_AS_VALUE = " as a value"
+_OF_FUNCTIONS = (
+    ". A stranger then chooses among all functions that it covers, so check one before you call it"
+)
 
 
 class Tolerant(StandInReader):
@@ -99,11 +103,17 @@ def advice(missing: Iterable[str]) -> str:
     allowed: dict[str, None] = {}
     imports: dict[str, None] = {}
     hopeless = []
+    has_functions = False
     own = cache(_own_classes)  # a search through all classes, which few refusals need
     for asked in missing:
         is_name = " " not in asked  # otherwise it also says how the class is used
         named = _class_named(asked) or (own().get(asked) if is_name else None)
-        if (allow_line := _line(asked, named)) is None:
+        if (function := _function_named(asked)) is not None:
+            has_functions = True
+            allow_line = _line_for_function(function)
+        else:
+            allow_line = _line(asked, named)
+        if allow_line is None:
             hopeless.append(asked)
         else:
             allowed[allow_line[0]] = None
@@ -113,7 +123,9 @@ def advice(missing: Iterable[str]) -> str:
     if hopeless:
         return f"allow= does not help with {listed(hopeless)}: return plain data in its place"
     line = f"pymw.Master(..., allow=[{', '.join(allowed)}]) builds {'it' if len(allowed) == 1 else 'them'}"
-    return f"{line} (after {'; '.join(imports)})" if imports else line
+    if imports:
+        line += f" (after {'; '.join(imports)})"
+    return line + _OF_FUNCTIONS if has_functions else line
 
 
 def _unimported_module(asked: str) -> str | None:
@@ -144,6 +156,26 @@ def _line(asked: str, found: tuple[str, str, type] | None) -> tuple[str, ...] | 
         return (f'"{library}"',)
     outer = name.partition(".")[0]
     return (name,) if module == "__main__" else (name, f"from {module} import {outer}")
+
+
+def _line_for_function(function: functions.Function) -> tuple[str, ...] | None:
+    """Do what `_line` does, for a function or method."""
+    library = function.module.partition(".")[0]
+    if function.definer is not None:
+        name = program_classes.qualname_of(function.definer)
+        if line := _line(f"{function.module}.{name}", (function.module, name, function.definer)):
+            return line
+    return None if library == "__main__" or is_of_pymw(library) else (f'"{library}"',)
+
+
+def _function_named(asked: str) -> functions.Function | None:
+    """Return the function that a pickle wants to have in its value, if the program has imported it."""
+    if not asked.endswith(_AS_VALUE):
+        return None
+    parts = asked.removesuffix(_AS_VALUE).split(".", _DEEPEST)
+    keys = [(".".join(parts[:length]), ".".join(parts[length:])) for length in range(1, len(parts))]
+    function = next(filter(None, map(functions.named, keys)), None)
+    return function if function is not None and function.module in sys.modules else None
 
 
 def _class_named(whole: str) -> tuple[str, str, type] | None:

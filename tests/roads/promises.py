@@ -653,22 +653,6 @@ def changed_attribute(trip: Trip) -> None:
 
 
 @promise("what-travels.md#what-travels-with-a-task")
-def compiled_routines(trip: Trip) -> None:
-    trip.run("""
-        from scipy.linalg.blas import ddot, dnrm2
-
-        def call(argument):
-            number, norm = argument
-            begin(number)
-            return ddot([number], [2]), norm([3, 4])
-
-        driver.ARGUMENTS = [(number, dnrm2) for number in driver.NUMBERS]
-        driver.run(call)
-    """)
-    trip.expect([(2.0 * number, 5.0) for number in NUMBERS])
-
-
-@promise("what-travels.md#what-travels-with-a-task")
 def methods_of_libraries(trip: Trip) -> None:
     trip.run("""
         from fractions import Fraction
@@ -685,3 +669,37 @@ def methods_of_libraries(trip: Trip) -> None:
         driver.run(call, allow=[Fraction])
     """)
     trip.expect([True] * 4)
+
+
+@promise("what-travels.md#what-travels-with-a-task")
+def compiled_routines(trip: Trip) -> None:
+    trip.run("""
+        from scipy.linalg.blas import ddot, dnrm2
+
+        def call(argument):
+            number, norm = argument
+            begin(number)
+            return ddot([number], [2]), norm([3, 4])
+
+        driver.ARGUMENTS = [(number, dnrm2) for number in driver.NUMBERS]
+        driver.run(call)
+    """)
+    trip.expect([(2.0 * number, 5.0) for number in NUMBERS])
+
+
+@promise("what-travels.md#settings")
+def lacking_registration(trip: Trip) -> None:
+    trip.run("""
+        import codecs
+
+        def call(number):
+            begin(number)
+            return "ä".encode("ascii", "dash") if number == 1 else number
+
+        def main():
+            codecs.register_error("dash", lambda error: ("-", error.end))
+            driver.run(call)
+
+        main()
+    """)
+    assert trip.failure(1, "LookupError").shown.count("registers with codecs.register_error") == 1

@@ -480,6 +480,9 @@ class Dispatcher(Owner):
         value, error = results.value_of(end, self._read)
         if has_report or error is not None:
             self._differences.tell(task, end, error, report, lacking)
+        # The value of a task with several calls may hold their exceptions.
+        if task.bundle and task.bundle.failure_note and (error is None or end.status == ending.EXCEPTION):
+            end.advice = f"{end.advice}\n{task.bundle.failure_note}".strip()
         end.advise(error)
         return value, error, end
 

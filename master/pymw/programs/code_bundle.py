@@ -86,6 +86,7 @@ class CodeBundle:
         without_arguments: The function's own bundle, if this one has more that calls have added.
         program: The function's variables, for a bundle with a pickle.
         settings: The settings that count for its key.
+        failure_note: For the exceptions of its tasks: what the program has registered, and they lack.
         sources: Where its modules were read; after `with_modules`, only those that this has read.
     """
 
@@ -109,6 +110,7 @@ class CodeBundle:
     blobs: tuple[Blob, ...] = field(default=(), repr=False, compare=False)
     bound: Named | None = field(default=None, repr=False, compare=False)
     whole_function: bytes = field(default=b"", repr=False, compare=False)
+    failure_note: str = field(default="", repr=False, compare=False)
     sources: Sources = field(default_factory=Sources, repr=False, compare=False)
 
     @property
@@ -467,6 +469,7 @@ def pickled(
         program=program,
         settings=settings_in_key,
         for_settings=sent_settings.imports,
+        failure_note=sent_settings.failure_note,
     )
 
 

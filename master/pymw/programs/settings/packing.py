@@ -42,6 +42,7 @@ class PackedSettings:
         settings: Those that concern the function.
         pickles: The argument of library_settings.Settings.
         imports: The imports that loading them causes, by package.
+        failure_note: Names the program's registrations that tasks lack; "" if there are none.
     """
 
     def __init__(self, settings: Settings, workers: Workers, snapshot: Snapshot) -> None:
@@ -66,7 +67,8 @@ class PackedSettings:
         self._may_set = _may_make_settings(snapshot)
         self._imported = _imported_by_task(settings, snapshot)
         self.pickles = self._pickle_by_module()
-        _warn_of_unrepeated(workers, snapshot)
+        unrepeated = _check_unrepeated(workers, snapshot)
+        self.failure_note = _note_on(unrepeated) if unrepeated and not workers.is_program else ""
         _warn_of_whole_process(workers, snapshot, self._imported)
         if not workers.is_local:
             _warn_of_environment(workers, snapshot)
@@ -273,9 +275,13 @@ def _warn_of_whole_process(workers: Workers, snapshot: Snapshot, imported: set[s
             )
 
 
-def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:
-    """Warn of registrations in the task's libraries that neither the task nor its imports make."""
+def _check_unrepeated(workers: Workers, snapshot: Snapshot) -> list[str]:
+    """Return the registrations that neither the task nor its imports make; warn of those in its libraries.
+
+    A task may use the others too, as `text.encode(errors="mine")` uses `codecs`. Most tasks do not.
+    """
     search = values.reader.search
+    names: dict[str, None] = {}  # an ordered set
     for module, registration in search.unrepeated:
         library, *_, function = registration.called
         if function in snapshot.code.names:  # this function, which may be an initializer, makes it
@@ -284,9 +290,11 @@ def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:
             continue
         if registration.runs_at_import and module in snapshot.modules.imported:
             continue
+        name = ".".join(registration.called)
+        if top_of(library) in sys.modules:  # otherwise the call has not run
+            names[name] = None
         if top_of(library) not in map(top_of, snapshot.modules.libraries):
             continue
-        name = ".".join(registration.called)
         if registration.is_top_level:
             workers.warn(
                 f"tasks do not repeat {name} of {module}, because it may be the program's own work. If they "
@@ -297,3 +305,11 @@ def _warn_of_unrepeated(workers: Workers, snapshot: Snapshot) -> None:
                 f"tasks lack what {name} registers in {module}: make that call a statement outside of "
                 "functions, or move it into the function that the task calls"
             )
+    return list(names)
+
+
+def _note_on(unrepeated: list[str]) -> str:
+    return (
+        f"The task may have lacked what the program registers with {', '.join(unrepeated)}, because tasks do "
+        "not repeat that. If it needs that, make the call in the function that the task calls"
+    )

@@ -260,3 +260,12 @@ def test_pools_that_a_library_creates_are_replaced_inside_the_block():
             assert threads.apply(os.getpid) == os.getpid()
     with ProcessPoolExecutor(1) as executor:
         assert type(executor) is ProcessPoolExecutor
+
+
+@pytest.mark.parametrize(
+    ("options", "limit", "processes"),
+    [({}, None, 1), ({"keep_process": False}, None, 2), ({"fresh": True}, None, 2), ({}, 1, 2)],
+)
+def test_a_replaced_pool_keeps_its_processes_on_volunteers(options, limit, processes):
+    with pymw.replace_pools(interface="generic", **options), ImportedEarly(1, maxtasksperchild=limit) as pool:
+        assert len({pool.apply(os.getpid) for _ in range(2)}) == processes

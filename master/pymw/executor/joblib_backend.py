@@ -35,7 +35,6 @@ from pymw.programs.graph.traversal import take_snapshot
 from pymw.programs.notices import ReplacedPool
 from pymw.programs.user_function import UserFunction
 from pymw.system.thread_state import Origin
-from pymw.tasks.declarations import Interfaces
 
 _MANY = 1000  # calls at once for an interface that does not say how many it runs, such as volunteers
 _OTHER_BACKEND_ADVICE = (
@@ -64,9 +63,7 @@ class _Pool(Executor):
         self._initializer_watch = take_snapshot((options.get("initializer"), options.get("initargs"))).watch
         if isinstance(self._interface, MulticoreInterface):
             self._interface.be_for_joblib(variables)
-        elif self._interface.kind in Interfaces.WITH_WORKER and self._options.keep_process is None:
-            # As loky does. Otherwise each batch would import joblib and the program's libraries again.
-            self._options = self._options.changed(keep_process=True)
+        self._keep_processes_by_default()
 
     def submit_chunk(self, batch: Any) -> Chunk | None:
         """Submit a batch of several calls as one task; return None if its calls need `submit_each`."""

@@ -158,6 +158,7 @@ class Executor(Master, ProcessPoolExecutor):
             self._prepare_jobs(initializer, initargs, max_tasks_per_child)
         self._describe_pool(initializer is not None, max_workers)
         if callers := replaced_for.get():
+            self._keep_processes_by_default()
             self._stand_for_pool_of(callers, mp_context)
         self._dispatcher.keeps_running = bool(self._interface.chunk_width)
         if not self._dispatcher.can_detach:
@@ -182,6 +183,11 @@ class Executor(Master, ProcessPoolExecutor):
             is_single = workers.restarts_pool and max_workers == 1 and not self._replaces_processes
         self._dispatcher.findings.of_pool.has_one_process = is_single
         workers.keeps_changes = has_initializer or (is_single and workers.replaces is ReplacedPool.STANDARD)
+
+    def _keep_processes_by_default(self) -> None:
+        """Let calls share processes, as libraries expect of a pool. Otherwise each repeats their imports."""
+        if self._interface.kind in Interfaces.WITH_WORKER and self._options.keep_process is None:
+            self._options = self._options.changed(keep_process=True)
 
     def _stand_for_pool_of(self, callers: Mapping[CodeType, str], context: BaseContext | None) -> None:
         """Give tasks the variables of libraries, if the pool that some code wanted would have forked."""

@@ -42,7 +42,8 @@ def replace_pools(**options: Any) -> Iterator[None]:
             results = mesa.batch_run(Model, parameters, number_processes=None)
 
     Args:
-        options: As Master's, such as interface="boinc", project="lab" or timeout=60.
+        options: As Master's, such as interface="boinc", project="lab" or timeout=60. On volunteers,
+            keep_process is True unless you set it, or the pool limits the tasks of a process.
     """
     _redirect(multiprocessing.pool.Pool, Pool)
     _redirect(ProcessPoolExecutor, Executor)

@@ -92,7 +92,7 @@ class Master(concurrent.futures.Executor):
             run: The name or directory of a run, which saves tasks and results on disk. When the program
                 starts again, finished tasks do not run again (docs/scientists/runs.md).
             allow: More classes that volunteers may return instances of, and libraries whose classes they
-                may return: allow=[Model, "lifelines"].
+                may return: allow=[Model, "lifelines"]. A value may then hold their methods and functions too.
             trusted: Unpickle values from "boinc" as on "multicore". Every computer of the project can then
                 run code on this one, so use it only if they are all yours.
             progress: In a terminal or a notebook, a master shows a progress bar and what calls have

@@ -131,8 +131,8 @@ def test_a_worker_that_is_killed_repeatedly_still_finishes_its_task(
 
 
 @pytest.mark.fault("kill -9 of the task")
-def test_a_task_that_is_killed_starts_again_without_being_postponed(volunteer: Volunteer) -> None:
-    with volunteer(job_of(jobs.count, 1000, 0.1)) as trial:
+def test_a_task_with_a_checkpoint_starts_again_without_being_postponed(volunteer: Volunteer) -> None:
+    with volunteer(job_of(jobs.count_with_checkpoints, 1000, 0.1)) as trial:
         trial.wait_for(lambda: trial.status().fraction_done > 0, 30, "report progress")
         (victim,) = tasks_in(slot_of(trial))
         os.kill(victim, signal.SIGKILL)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from pymw_worker import names
 
 from tests.join.computers import Computer, with_busybox, with_debian
 from tests.support.soak import more
@@ -211,3 +212,9 @@ def test_only_slurm_s_words_about_this_job_show_an_end_for_memory(node: Node, jo
             node.computer.put("output", f"slurmstepd-node1: error: {words}\n".encode())
             assert node.lends(SLURM) == kind
     assert (node.lends(), node.lends("PBS_JOBID=1")) == ("other", "")
+
+
+def test_workers_can_tell_a_batch_job_by_its_file(node: Node, join_script: bytes) -> None:
+    ending = f"read_options; note_job; [ -f {names.BATCH_JOB} ] && rm {names.BATCH_JOB} && echo batch; true"
+    node.computer.put("lends.sh", join_script.replace(b'main "$@" </dev/null', ending.encode()))
+    assert (node.lends(), node.lends("PBS_JOBID=1")) == ("", "batch")

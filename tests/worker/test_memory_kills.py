@@ -1,62 +1,120 @@
-"""When memory runs out, a task dies first, and that fails it only if it has exceeded the lent memory."""
+"""A killed job goes back to its project, unless it has saved work."""
 
 from pathlib import Path
 
 import pytest
-from pymw_worker.supervisor import postponing
+from pymw_worker import names
+from pymw_worker.boinc import exit_codes
+from pymw_worker.formats import bundle
+from pymw_worker.posix.memory import Supply
+from pymw_worker.supervisor import kills, postponing
+from pymw_worker.wrappers import calls
 
-from tests.worker.job import COUNT, Jobs, count, tasks_in
-
-pytestmark = pytest.mark.slow
+from tests.support.meminfo import Meminfo
+from tests.worker.job import Job, Jobs
 
 KILLED = """
 import os
-def task():
+from pymw_worker import checkpoint
+def task(saves):
+    if saves and not checkpoint.load(0):
+        checkpoint.save(1)
     held = b"x" * 60000000
     if not os.path.exists("../plenty"):
         os.kill(os.getpid(), 9)
-    return len(held)
+    return checkpoint.load(0)
 """
+CALLS = """
+import os, pymw_calls
+def one(number):
+    with open(os.environ["PYMW_SLOT"] + "/made", "a") as made:
+        made.write(str(number))
+    return number or os.kill(os.getpid(), 9)
+task = pymw_calls.Calls(one)
+"""
+ROOM, SHORTAGE = 900, 100  # available megabytes
 
 
-def score(pid: object) -> int:
-    return int(Path(f"/proc/{pid}/oom_score_adj").read_text())
+def run(job: Job, folder: Path, available: int) -> int:
+    meminfo = Meminfo(folder)
+    meminfo.set(available)
+    job.start(first=f"{meminfo.statement};import pymw_worker.supervisor.kills as kills;kills.PAUSE=0")
+    return job.wait()
 
 
-@pytest.mark.forks_too
-def test_the_task_is_the_kernels_first_victim_and_its_supervisor_is_not(jobs: Jobs) -> None:
-    job = jobs(COUNT)
-    supervisor = job.start()
-    count(job)
-    assert [score(pid) for pid in tasks_in(job.slot)] == [1000]
-    assert score(supervisor.pid) == score("self")
-
-
-@pytest.mark.fault("is killed for memory")
-def test_kills_within_the_lent_memory_postpone_a_task_until_there_is_room(jobs: Jobs) -> None:
-    job = jobs(KILLED)
-    assert job.run() == 0
-    assert "other programs need the memory" in (job.slot / "boinc_temporary_exit").read_text()
-    (job.task_slot / "plenty").touch()
-    assert job.run() == 0
-    assert job.value() == 60_000_000
-
-
-def test_a_computer_that_never_has_room_gives_the_task_back(jobs: Jobs) -> None:
-    job = jobs(KILLED)
-    for _ in range(postponing.MOST):
-        assert job.run() == 0
-    assert job.run() == 206
-    assert "pymw unloadable: busy" in job.stderr()
-    assert job.stderr().count("starting the task again") == 2
+def is_postponed(job: Job) -> bool:
+    return (job.slot / "boinc_temporary_exit").exists()
 
 
 @pytest.mark.fault("is killed for memory")
-def test_the_third_kill_beyond_the_lent_memory_fails_the_attempt(jobs: Jobs) -> None:
-    job = jobs(KILLED)
+@pytest.mark.parametrize(("available", "kind"), [(ROOM, "room"), (SHORTAGE, "shortage")])
+def test_without_saved_work_it_is_given_back_at_once(jobs: Jobs, tmp_path: Path, available, kind) -> None:
+    job = jobs(KILLED, False)
+    assert run(job, tmp_path, available) == exit_codes.INIT_FAILURE
+    assert exit_codes.stated_kill(job.stderr()) == kind
+    assert not is_postponed(job) and "starting the task again" not in job.stderr()
+    assert job.stderr().endswith("pymw unloadable: busy\npymw exit status: 206\n")  # for earlier servers
+
+
+@pytest.mark.parametrize(("lent", "kind"), [(70e6, "batch"), (1e9, "room")])
+def test_a_batch_job_says_whether_it_was_too_small(jobs: Jobs, tmp_path: Path, lent, kind) -> None:
+    job = jobs(KILLED, False)
+    (job.slot.parents[1] / names.BATCH_JOB).touch()
     assert job.client
-    job.client.lent_memory = 50e6
-    assert job.run() == 205
+    job.client.lent_memory = lent
+    run(job, tmp_path, ROOM)
+    assert exit_codes.stated_kill(job.stderr()) == kind
+
+
+@pytest.mark.fault("is killed for memory")
+def test_with_room_the_third_kill_after_a_checkpoint_is_the_last(jobs: Jobs, tmp_path: Path) -> None:
+    job = jobs(KILLED, True)
+    assert run(job, tmp_path, ROOM) == exit_codes.OUT_OF_MEMORY
     assert job.stderr().count("starting the task again") == 2
-    assert "SIGKILL" in job.stderr() and "ran out of memory" in job.stderr()
-    assert not (job.slot / "boinc_temporary_exit").exists()
+    assert "SIGKILL" in job.stderr() and not exit_codes.stated_kill(job.stderr()) and not is_postponed(job)
+
+
+@pytest.mark.slow
+def test_a_checkpoint_outlasts_an_hours_shortage(jobs: Jobs, tmp_path: Path) -> None:
+    job = jobs(KILLED, True)
+    for _ in range(3600 // postponing.LATER + 1):
+        assert run(job, tmp_path, SHORTAGE) == 0
+        assert "other programs need the memory" in (job.slot / "boinc_temporary_exit").read_text()
+    (job.task_slot / "plenty").touch()
+    assert run(job, tmp_path, ROOM) == 0
+    assert job.value() == 1
+
+
+def group(jobs: Jobs, numbers: list[int], survives: bool) -> Job:
+    modules = {"pymw_calls.py": Path(calls.__file__).read_bytes()}
+    code = bundle.pack("source", "task", "2.5-", CALLS.encode(), modules)
+    return jobs("", [(number,) for number in numbers], None, False, survives, code=code)
+
+
+def test_a_group_that_is_given_back_names_the_call(jobs: Jobs, tmp_path: Path) -> None:
+    job = group(jobs, [1, 0, 2], survives=False)
+    run(job, tmp_path, ROOM)
+    assert exit_codes.stated_kill(job.stderr()) and "(in call 2 of this job)" in job.stderr()
+
+
+def test_the_group_of_a_run_goes_on_without_a_call_that_is_always_killed(jobs: Jobs, tmp_path: Path) -> None:
+    job = group(jobs, [0, 1, 2], survives=True)
+    assert run(job, tmp_path, ROOM) == 0
+    values, failures = job.value()
+    assert values == [None, 1, 2] and failures[0][0] == calls.CRASHED
+    assert (job.task_slot / "made").read_text() == "00012"
+
+
+@pytest.mark.parametrize(
+    ("total", "available", "peak", "lent", "has_room"),
+    [
+        pytest.param(744, 230, 220, 372, False, id="the owner's program holds most"),
+        pytest.param(744, 640, 620, 670, True, id="the task has taken an idle computer's memory"),
+        pytest.param(16000, 5000, 500, 14000, True, id="a container's limit"),
+        pytest.param(16000, 1500, 30, 1000, False, id="earlyoom has killed a small task"),
+        pytest.param(16000, 9000, 8900, 8000, True, id="it has had all that is lent"),
+        pytest.param(16000, 9000, 8900, 0, False, id="nothing says what is lent"),
+    ],
+)
+def test_a_computer_has_room_unless_other_programs_need_it(total, available, peak, lent, has_room) -> None:
+    assert kills.has_room(Supply(total, available, 0), peak, lent) == has_room

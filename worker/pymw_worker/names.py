@@ -96,5 +96,8 @@ RUN_VARIABLE = "PYMW_HAS_RUN"
 # Environment variable of the client and the worker: a join script's permission (supervisor/shared_disk.py).
 PERMISSION_VARIABLE = "PYMW_SHARED_DISK"
 
+# The file that a join script has in its client's directory if it runs in a batch job.
+BATCH_JOB = "job"
+
 # Environment variable of the worker: its process id, if the launcher has made it the reaper of orphans.
 SUBREAPER_VARIABLE = "PYMW_SUBREAPER"

@@ -7,8 +7,9 @@ import select
 import socket
 from types import SimpleNamespace
 
-from pymw_worker.posix import call_filter, process
+from pymw_worker.posix import call_filter, census, process
 from pymw_worker.posix.guard import Guard
+from pymw_worker.posix.memory_watch import MemoryWatch
 
 from pymw.spot_checks import system_calls, uses
 from pymw.spot_checks.reasons import NO_SANDBOX, UncheckedError
@@ -67,7 +68,9 @@ def _watch(tree: process.Tree, child: int, channel: socket.socket, journal: uses
     poll.register(_PROGRAM, select.POLLIN)
     poll.register(channel, select.POLLIN)
     listener = None
+    memory = MemoryWatch(lambda: census.with_descendants([child]))
     while tree.poll() is None:
+        memory.look()  # if the call uses up the memory, Linux must end it and not the program
         for descriptor, events in poll.poll(_PAUSE):
             if descriptor == _PROGRAM:
                 return

@@ -74,8 +74,6 @@ def main() -> None:
     slot, reply = Path.cwd(), Reply()
     journal = uses.Journal(slot / USES)
     channel = guard.leave_behind(journal)
-    with suppress(OSError):  # if memory runs out, Linux must end this process and not the program
-        Path("/proc/self/oom_score_adj").write_bytes(b"1000")
     try:
         if not protection.enter(str(slot), [request.directory, *sys.path]):
             raise reasons.UncheckedError(reasons.NO_SANDBOX)

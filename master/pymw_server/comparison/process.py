@@ -12,8 +12,11 @@ import queue
 import subprocess
 import sys
 import threading
+import time
 from contextlib import suppress
 from pathlib import Path
+
+from pymw_worker.posix.memory_watch import MemoryWatch
 
 SECONDS = 120.0  # for two results; the largest ones take a few
 
@@ -78,8 +81,6 @@ def serve() -> None:
     """Answer until stdin ends, then exit at once, even during a comparison."""
     from pymw_server.comparison import results  # noqa: PLC0415  a server only needs Comparer
 
-    with suppress(OSError):  # if memory runs out, Linux kills this process instead of the server
-        Path("/proc/self/oom_score_adj").write_text("1000", encoding="ascii")
     lines = queue.SimpleQueue[str]()
 
     def read() -> None:
@@ -88,10 +89,19 @@ def serve() -> None:
         os._exit(0)
 
     threading.Thread(target=read, daemon=True).start()
+    threading.Thread(target=_watch_memory, daemon=True).start()
     while True:
         first, second = json.loads(lines.get())
         sys.stdout.write(f"{int(results.agree(Path(first), Path(second)))}\n")
         sys.stdout.flush()
+
+
+def _watch_memory() -> None:
+    """If this process uses up the memory, let Linux kill it instead of the server."""
+    watch = MemoryWatch(lambda: [os.getpid()])
+    while True:
+        watch.look()
+        time.sleep(watch.pause())
 
 
 def compare(first: str, second: str) -> int:

@@ -18,15 +18,25 @@ from pymw.interfaces.base import Interface
 from pymw.interfaces.multicore import MulticoreInterface, launching, loop
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
+from pymw_worker.posix import memory
 
 from tests.master.interfaces.conformance import Conformance, Shared
 from tests.master.interfaces.tasks import SOON, die, is_alive, read, wait_for_file
+from tests.support.meminfo import Meminfo, score
 from tests.support.waiting import wait_for
 
 pytestmark = [
     pytest.mark.only_if(sys.platform == "linux", reason="its tests fork, send signals and read /proc"),
     pytest.mark.moderate,
 ]
+
+
+def keep_in_both(megabytes: int, folder: Path) -> int:
+    """Let the process hold this much from now on, and wait until a second one does."""
+    vars(os)["held"] = b"x" * (megabytes << 20)
+    (folder / str(os.getpid())).touch()
+    wait_for(lambda: len(list(folder.iterdir())) == 2)
+    return os.getpid()
 
 
 class TestMulticore(Shared, Conformance):
@@ -40,9 +50,27 @@ class TestMulticore(Shared, Conformance):
         future.result(SOON)
         assert future.progress == 1.0
 
-    def test_a_task_dies_before_the_program_when_memory_runs_out(self, narrow: pymw.Master) -> None:
-        pid = narrow.submit(os.getpid).result(SOON)
-        assert Path(f"/proc/{pid}/oom_score_adj").read_text() == "1000\n"
+    @pytest.mark.slow
+    def test_processes_die_before_the_program_only_while_they_are_large(
+        self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        meminfo = Meminfo(tmp_path)
+        meminfo.set(available=0, total=2000)  # that ends no task here
+        monkeypatch.setattr(memory, "MEMINFO", str(meminfo.path))
+        with pymw.Master(self.make(2)) as master:
+
+            def hold(megabytes: int) -> list[int]:
+                folder = tmp_path / str(megabytes)
+                folder.mkdir()
+                futures = [master.submit(keep_in_both, megabytes, folder) for _ in range(2)]
+                return [future.result(SOON) for future in futures]
+
+            pids = hold(1)
+            assert [score(pid) for pid in pids] == [score("self")] * 2
+            hold(140)  # each alone would be too small
+            wait_for(lambda: [score(pid) for pid in pids] == [1000] * 2)
+            hold(2)
+            wait_for(lambda: [score(pid) for pid in pids] == [score("self")] * 2)
 
     def test_an_idle_process_that_is_killed_is_replaced(self, narrow: pymw.Master) -> None:
         first = narrow.submit(os.getpid).result(SOON)

@@ -17,6 +17,13 @@ INIT_FAILURE = 206
 STATED = "pymw exit status: "
 STATED_WITHIN = 400  # characters at the end of stderr
 
+# A worker that gives a job back after a kill names its kind in stderr, after these words. The task was killed
+# although the computer has room; while it has none; or after it had used most of a batch job's memory. The
+# rest of the report is that of a busy computer, so that servers of earlier releases try again, too.
+KILLED = "pymw killed: "
+WITH_ROOM, IN_SHORTAGE, IN_BATCH_JOB = "room", "shortage", "batch"
+KILLS = (WITH_ROOM, IN_SHORTAGE, IN_BATCH_JOB)
+
 # The worker's exit code by the status of the task's outcome. An exception of the function is a result like
 # any other; a problem of the computer is an error, so that the project tries another computer.
 OF_STATUS = {
@@ -40,3 +47,10 @@ def true_status(reported, stderr):
     """Return a job's real exit code: the worker may exit with 0 and state a failure in stderr."""
     stated = not reported and re.search("\n%s([0-9]{3})" % STATED, stderr[-STATED_WITHIN:])
     return int(stated.group(1)) if stated else reported
+
+
+def stated_kill(stderr):
+    """Return one of KILLS if a job was given back after a kill; otherwise ""."""
+    pattern = "\n%s(%s)\npymw unloadable: " % (KILLED, "|".join(KILLS))
+    stated = re.search(pattern, stderr[-STATED_WITHIN:])
+    return stated.group(1) if stated else ""

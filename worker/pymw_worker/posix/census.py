@@ -81,13 +81,25 @@ def descendants(outsiders):
     pids = children()
     if pids is None:
         return None
-    pids = [pid for pid in pids if pid not in outsiders]
+    return with_descendants([pid for pid in pids if pid not in outsiders])
+
+
+def with_descendants(pids):
+    """Return these ids, and those of their descendants as far as /proc lists them."""
+    pids = list(pids)
     for parent in pids:  # the list grows during the loop
-        try:
-            for thread in os.listdir("%s/%d/task" % (_PROC, parent)):
-                pids += _children(parent, int(thread))
-        except EnvironmentError:
-            pass  # ended meanwhile
+        pids += children_of(parent)
+    return pids
+
+
+def children_of(parent):
+    """Return the ids of a process's children, as far as /proc lists them."""
+    pids = []
+    try:
+        for thread in os.listdir("%s/%d/task" % (_PROC, parent)):
+            pids += _children(parent, int(thread))
+    except EnvironmentError:
+        pass  # ended meanwhile
     return pids
 
 

@@ -10,7 +10,7 @@ import os
 import sys
 import time
 
-from pymw_worker.posix import descriptors, oom_score, process
+from pymw_worker.posix import descriptors, process
 from pymw_worker.posix.guard import Guard
 from pymw_worker.task_process import task
 
@@ -99,7 +99,6 @@ class Forker(object):
         os.setsid()
         # The worker does the same, but may be killed first. The guard waits until this fork closes the pipe.
         self._guard.set_victims([-os.getpid()])
-        oom_score.raise_for()
         os.chdir(folder)
         if "random" in sys.modules:  # Python < 3.7 does not reseed, and all tasks would draw the same numbers
             sys.modules["random"].seed()  # before files are closed: Python 2 keeps /dev/urandom open for it

@@ -14,7 +14,7 @@ import time
 
 from pymw_worker import names
 from pymw_worker.formats.log import KEPT, PIECE, Tail
-from pymw_worker.posix import census, children, oom_score
+from pymw_worker.posix import census, children
 from pymw_worker.posix.autogroups import Autogroups
 from pymw_worker.posix.guard import Guard
 from pymw_worker.system.clock import LONGEST_STEP, Clock, Deadline
@@ -41,7 +41,6 @@ def spawn(command, folder, environment, listens=False):
         os.setsid()
         # The worker does the same, but may be killed first. The guard waits until this child closes the pipe.
         guard.set_victims([-os.getpid()])
-        oom_score.raise_for()
 
     try:
         process = subprocess.Popen(

@@ -6,6 +6,7 @@ The project has the accounts of the whole computer (pymw_server/embedded/schedul
 from pymw_worker.boinc import init_data
 from pymw_worker.stay import messages
 from pymw_worker.stay.client_fields import Forbidden, number
+from pymw_worker.supervisor import kills
 from pymw_worker.supervisor.keeper import Keeper
 
 
@@ -69,6 +70,12 @@ class KeptMemory(object):
         """End all processes that the present guest does not use."""
         self._keeper.release()
         if self._is_starter_idle(has_guest=True):
+            self._starter.close()
+
+    def watch_while_idle(self):
+        """Between two guests: end all processes if the computer needs their memory. Call it often."""
+        if self._keeper.watch.look() and not kills.is_in_batch_job():
+            self._keeper.release()
             self._starter.close()
 
     def _is_starter_idle(self, has_guest):

@@ -346,6 +346,7 @@ class Stay(object):
     def _attend(self):
         """Do what must be done while no guest runs. Raises Over, SlotLost, EnvironmentError."""
         self._obey()
+        self._memory.watch_while_idle()
         if self._lease.ending is not None:
             raise Over("the client has ended the job (%s)" % self._lease.ending)
         if self._interruption.signal is not None:

@@ -8,17 +8,14 @@ file names.CALL_NUMBER (wrappers/calls.py has the other side):
     "crashed\\n17 WHY"   by the supervisor, for the next process: a line for each call that it must leave out
 """
 
-import os
-
 from pymw_worker import names
 from pymw_worker.supervisor import deliver, process
+from pymw_worker.supervisor.workspace import remove
 from pymw_worker.system import durable
 from pymw_worker.text import to_bytes
 
 _GOES_ON = to_bytes("+")
 _HEAD = "crashed\n"
-# These say more about the computer than about the call, so the project should try another one.
-_OF_COMPUTER = process.UNFIT + [process.KILLED]
 
 
 class Crashes(object):
@@ -31,15 +28,20 @@ class Crashes(object):
         self._workspace = workspace
         self._descriptions = {}  # by the call's number
 
+    def may_go_on(self):
+        """Return whether the job may go on without the call in which its process has died."""
+        call = deliver.running_call(self._workspace)
+        if not call or call in self._descriptions:
+            return False
+        return durable.read_plain(self._workspace.path(names.CALL_NUMBER)).endswith(_GOES_ON)
+
     def note(self, status):
         """Record the call in which a process has died with this status; return whether the job goes on."""
-        call = deliver.running_call(self._workspace)
-        if not call or call in self._descriptions or status in _OF_COMPUTER:
+        # An unfit computer says nothing about the call, so the project should try another one.
+        if status in process.UNFIT or not self.may_go_on():
             return False
-        if not durable.read_plain(self._workspace.path(names.CALL_NUMBER)).endswith(_GOES_ON):
-            return False
-        self._descriptions[call] = process.describe(status)
-        os.remove(self._workspace.path(names.OUTCOME))
+        self._descriptions[deliver.running_call(self._workspace)] = process.describe(status)
+        remove(self._workspace.path(names.OUTCOME))
         return True
 
     def announce(self):

@@ -171,6 +171,9 @@ def explain(workspace, delivered, run):
         say("the task returned a value")
     elif delivered.status == outcome.EXCEPTION:
         say("the function raised %s: %s; this exception is the result" % (delivered.type, delivered.message))
+    elif delivered.status == outcome.UNLOADABLE and delivered.type in exit_codes.KILLS:
+        say(delivered.message)
+        write("%s%s\npymw unloadable: %s\n" % (exit_codes.KILLED, delivered.type, Unloadable.BUSY))
     elif delivered.status == outcome.UNLOADABLE and exit_codes.of(delivered) != exit_codes.OK:
         say_unloadable(delivered.message, delivered.type)
     else:

@@ -8,6 +8,7 @@ import sys
 
 from pymw_worker import names
 from pymw_worker.formats import arguments
+from pymw_worker.posix import memory_watch
 from pymw_worker.supervisor import workspace
 from pymw_worker.supervisor.kept_folder import KeptFolder
 
@@ -30,6 +31,7 @@ class Keeper(object):
         job_memory: the most bytes that the present or last job has been seen to have.
         room: the bytes of files that may be in the slot for the sake of kept processes.
         make_starter: a function that returns the starter of a KeptFolder's processes; None to use the job's.
+        watch: the worker's MemoryWatch, which outlasts its jobs as the processes do.
     """
 
     def __init__(self, slot, memory=0, disk=0):
@@ -38,6 +40,7 @@ class Keeper(object):
         self.needed = self.job_memory = 0
         self.room = disk / _SHARE_OF_DISK if disk else _NO_LIMIT
         self.make_starter = None
+        self.watch = memory_watch.of_worker()
         self._folders = []  # the most recently used last
         self._ended_cpu = 0.0
 
@@ -110,9 +113,11 @@ class Keeper(object):
         return len(self._idle()) < len(self._folders)
 
     def release(self):
-        """End all processes that no job uses now."""
+        """End all processes that no job uses now; return whether there were any."""
+        memory = self.kept_memory()
         for folder in self._idle():
             self._give_up(folder)
+        return memory > 0
 
     def vacate(self, folder):
         """End a folder's process and remove its files, as far as that is possible now."""

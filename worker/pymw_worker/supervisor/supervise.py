@@ -33,12 +33,14 @@ from pymw_worker.boinc import client as clients
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
 from pymw_worker.formats import arguments, outcome, parts
+from pymw_worker.posix import memory_watch
 from pymw_worker.posix.leftovers import Leftovers
 from pymw_worker.supervisor import (
     decoys,
     deliver,
     job_layers,
     journal_reader,
+    kills,
     live,
     lost_inputs,
     postponing,
@@ -71,11 +73,6 @@ CLOCK_TICK = 0.01  # seconds; the unit in which systems count CPU time
 LAST_REPORT_TIMEOUT = 2.0  # seconds; the stock runtime's
 OUTPUT_TIMEOUT = 2.0  # seconds for the rest of stdout and stderr, after their writers were killed
 
-# A killed task is first started again here, because a client with a postponed job asks for no work.
-KILLS_ALLOWED = 2  # in a row, without a new checkpoint
-MOST_KILLS = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
-KILL_PAUSE = 2.0  # seconds in which memory may become free
-
 # A stopped process keeps its memory on a graphics card, so it is ended. Throttling, which suspends tasks
 # every few seconds, would never let it finish; but since 7.2 clients exempt tasks with a card from that
 # (client/client_types.cpp, dont_throttle).
@@ -83,7 +80,7 @@ CARD_TIMEOUT = 3.0  # seconds of suspension
 
 # Why watching the task ended, besides the client's requests.
 ENDED, INTERRUPTED, LATE, FREE_CARD = "ended", "interrupted", "late", "suspended, to free the graphics card"
-NO_ROOM = "no room on the disk"
+NO_ROOM, NO_MEMORY = "no room on the disk", "the computer's memory is nearly gone"
 CANCELLED = "the project no longer needs the task"
 # After these the task may be started again.
 _INTERRUPTIONS = (INTERRUPTED, clients.QUIT, clients.GONE)
@@ -139,7 +136,9 @@ class Supervisor(object):
         self._has_delivered = False
         self._leftovers = Leftovers(slot.has_client and sys.platform.startswith("linux"))
         self._scratch = self._workspace.scratch
-        self._all_kills = 0
+        self._kills = kills.Kills(self._workspace, client)
+        self._memory = keeper.watch if keeper else memory_watch.of_worker()
+        self._gives_way = slot.has_client and not kills.is_in_batch_job()
         self._suspended = False
         self._logical_names = slot.logical_names()
         self._first_call = parts.first_call(self._logical_names)
@@ -272,7 +271,7 @@ class Supervisor(object):
         may_keep = end == ENDED and not is_lost and not self._leftovers.exist()
         self._is_paused = may_keep and self._runner.pause()
         if not self._is_paused:
-            self._runner.kill(self._tree, 0 if is_lost else self._runner.grace)
+            self._runner.kill(self._tree, 0 if is_lost or end == NO_MEMORY else self._runner.grace)
         if self._keeper is not None and not is_lost and self._tree.status != 0:
             # A batch system may be ending the whole job for this task's memory, which is known only now.
             self._keeper.make_room(self._tree.memory)
@@ -282,16 +281,16 @@ class Supervisor(object):
     def _act_on(self, end):
         """Do what follows from the way in which a process has ended; return what `_run_once` does."""
         self._stopwatch.stop()
+        if end == NO_MEMORY:
+            self._say("ending: %s" % end)
+            end = ENDED
+        if end == ENDED and self._slot.has_client and self._tree.poll() == process.KILLED:
+            return self._act_on_kill()
         if end == NO_ROOM or (end == ENDED and self._disk.has_run_out(self._tree.status)):
             return self._act_on_full_disk()
         if end == FREE_CARD:
             self._say("ending: %s" % end)
             end = self._await_resume()
-        elif end == ENDED and self._may_retry_after_kill():
-            self._say("starting the task again: its process %s" % process.describe(self._tree.status))
-            end = self._await_resume(KILL_PAUSE)
-        if end == clients.RESUME:
-            return None
         if end == ENDED:
             if self._has_unpacked():
                 self._workspace.state.starts -= 1  # the task itself has not started yet
@@ -307,10 +306,16 @@ class Supervisor(object):
             return self._conclude_stopped(outcome.TOO_LATE, message, "was stopped after its time limit")
         if end == CANCELLED:  # with an outcome, the client sees no error, and the job can stay for others
             return self._conclude_stopped("", CANCELLED, "was stopped")
-        self._say("ending: %s" % end)
-        if end == INTERRUPTED:
+        return self._act_on_request(end)
+
+    def _act_on_request(self, request):
+        """Obey the client or a signal while the task has no process; return what `_run_once` does."""
+        if request == clients.RESUME:
+            return None
+        self._say("ending: %s" % request)
+        if request == INTERRUPTED:
             raise Interrupted()
-        if end == clients.ABORT:
+        if request == clients.ABORT:
             return exit_codes.ABORTED_BY_CLIENT
         return exit_codes.OK
 
@@ -332,19 +337,26 @@ class Supervisor(object):
         self._say("starting the task again: the disk was full for a moment")
         return None
 
-    def _may_retry_after_kill(self):
-        """Return whether the process that has ended was killed, but not too often; count the kill."""
-        if not self._slot.has_client or self._tree.status != process.KILLED:
-            return False
-        state = self._workspace.state
+    def _act_on_kill(self):
+        """Do what kills.py decides for a task that was killed; return what `_run_once` does."""
         if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
-            state.kills = 0
-        state.kills += 1
-        self._all_kills += 1
-        if self._all_kills > MOST_KILLS:
-            state.kills = self._all_kills
-        self._workspace.remember()
-        return state.kills <= KILLS_ALLOWED
+            self._workspace.state.kills = 0
+        step = self._kills.next_step(self._tree.memory, self._crashes.may_go_on())
+        how = process.describe(process.KILLED)
+        if step == kills.POSTPONE:
+            raise Postponed(LATER, "The task was killed; probably other programs need the memory.")
+        if step == kills.START_AGAIN:
+            self._say("starting the task again: its process %s" % how)
+            return self._act_on_request(self._await_resume(kills.PAUSE))
+        if step == kills.LEAVE_OUT:
+            self._crashes.note(process.KILLED)
+            self._say("going on with the job's next call: the task's process %s" % how)
+            return None
+        call = deliver.running_call(self._workspace)
+        message = "the task's process %s%s" % (how, deliver.IN_CALL % call if call else "")
+        if step == kills.FAIL:
+            return self._conclude_stopped("", message, how, outcome.MEMORY)
+        return self._conclude_stopped(self._kills.kind, message, how, outcome.UNLOADABLE)
 
     def _has_unpacked(self):
         """Return whether the process that has ended has made the task's layers ready."""
@@ -475,6 +487,8 @@ class Supervisor(object):
                 return ENDED
             if self._is_late():
                 return LATE
+            if self._must_give_way():
+                return NO_MEMORY
             self._measure_on_cluster()
             is_needed = self._stay is None or self._stay().attend_own_task(self.journal)
             if not is_needed and not self._suspended:  # its first guest would stand still
@@ -491,6 +505,15 @@ class Supervisor(object):
 
     def _is_late(self):
         return self._limit is not None and self._stopwatch.seconds() - self._lost > self._limit
+
+    def _must_give_way(self):
+        """Return whether the computer needs the task's memory. The processes of earlier jobs go first."""
+        if not (self._memory.look() and self._gives_way):
+            return False
+        if self._keeper is not None and self._keeper.release():
+            self._memory.look_again()
+            return False
+        return True
 
     def _measure_on_cluster(self):
         """Measure the task's memory between two reports, if a batch system may kill this worker for it."""
@@ -590,6 +613,8 @@ class Supervisor(object):
         seconds = POLL_PERIOD
         if self._stdout.closed and self._stderr.closed:
             seconds = self._pause = min(POLL_PERIOD, 2 * self._pause or SHORTEST_PAUSE)
+        if self._gives_way:
+            seconds = min(seconds, max(self._memory.pause(), memory_watch.SHORTEST_PAUSE))
         process.wait([self._stdout, self._stderr], seconds, self._client.alarm)
 
     def _conclude(self):
@@ -636,14 +661,15 @@ class Supervisor(object):
         layers = self._layers.chosen
         return status == 0 and bool(layers) and bool(self._python or layers.command())
 
-    def _conclude_stopped(self, limit, message, how):
+    def _conclude_stopped(self, limit, message, how, status=outcome.UNRETURNABLE):
         """Deliver the outcome of a task that was stopped, as at one of its limits; return the exit code.
 
         Args:
             limit, message: the outcome's type and message, which are the same on all computers.
             how: its process has ended, for the log.
+            status: of the outcome.
         """
-        outcome.write(self._workspace.path(names.OUTCOME), outcome.UNRETURNABLE, type=limit, message=message)
+        outcome.write(self._workspace.path(names.OUTCOME), status, type=limit, message=message)
         stdout, stderr = self._output()
         self._remember(self._cpu())
         return self._finish(deliver.RunFacts(how, self._workspace.state, stdout, stderr))
@@ -652,20 +678,12 @@ class Supervisor(object):
         """Raise Postponed if the task itself did not cause its end, so that it may succeed later."""
         if self._runner.is_busy(status):
             raise Postponed(LATER, "The computer lacks memory or disk space, or a file is in use.")
-        if status == process.KILLED and not self._has_exceeded_lent_memory():
-            self._workspace.state.kills = KILLS_ALLOWED  # each later start gets one try
-            self._workspace.remember()
-            raise Postponed(LATER, "The task was killed; probably other programs need the memory.")
         if status in process.ENDED_FROM_OUTSIDE:
             raise Postponed(SOON, "The task %s." % process.describe(status))
         if status == outcome.UNREADABLE:  # a shorter wait would not count towards postponing.MOST
             raise Postponed(2 * SOON, "The task could not read its checkpoint.")
         if status == outcome.UNWRITABLE:
             raise Postponed(LATER, "The task could not write its result; probably the disk is full.")
-
-    def _has_exceeded_lent_memory(self):
-        """Return whether the task is known to have had more memory than the client lends to all tasks."""
-        return 0 < self._client.lent_memory < self._tree.memory
 
     def _suspect_python(self, ending):
         """Raise Postponed if the task failed in a damaged Python: the next run gets a new one."""
@@ -714,8 +732,6 @@ class Supervisor(object):
         if self._client.reads_stderr:
             deliver.explain(self._workspace, delivered, facts)
         state = facts.state
-        if state.kills > KILLS_ALLOWED:
-            code = exit_codes.OUT_OF_MEMORY
         cpu = state.cpu
         if code == exit_codes.OK and self._stay is not None:
             cpu = self._stay_on(state)

@@ -17,7 +17,7 @@ from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.system.clock import Clock
 
 if sys.platform.startswith("linux"):
-    from pymw_worker.posix import census, children, descriptors, oom_score, process
+    from pymw_worker.posix import census, children, descriptors, process
     from pymw_worker.posix.guard import Guard
 
 OLDEST = (3, 8)  # the oldest Python whose tasks are forks
@@ -194,7 +194,6 @@ class WarmProcess(object):
             other_end.close()
         children.add_helper(self._process.pid)
         self._guard.set_victims([-self._process.pid])
-        oom_score.raise_for(self._process.pid)
 
     def fork(self, paths, folder, variables, wait):
         """Return the Tree of a task; None if this process can make no fork. Raises EnvironmentError.

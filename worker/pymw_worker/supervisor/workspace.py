@@ -70,7 +70,7 @@ class JobState(object):
         cpu, elapsed: seconds up to the last checkpoint.
         memory: the most bytes that the task's processes have had together.
         starts: how many times the task was started.
-        kills: how many times in a row it was killed from outside without a new checkpoint.
+        kills: how many times in a row it was killed without a new checkpoint, although there was room.
         started: unix time of the first start.
         reported: number of the last report that was sent.
         checked: the position before which the failures in the journal are not those of a damaged computer.

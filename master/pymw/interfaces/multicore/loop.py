@@ -10,6 +10,9 @@ import time
 import warnings
 from contextlib import suppress
 
+from pymw_worker.posix import census
+from pymw_worker.posix.memory_watch import MemoryWatch
+
 from pymw import terminal
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Listener, Task
@@ -23,6 +26,7 @@ from pymw.system import doubts, thread_warnings
 # Seconds between checks: while a task with a time limit is about to start, while tasks are short, while long
 # ones run. If a process has ended, but its child keeps the socket open, only such a check notices it.
 _SOON, _OFTEN, _SELDOM, _NEVER = 0.002, 0.02, 0.5, 3600.0
+_LEAST_RANKING_PAUSE = 0.1  # seconds
 _STUCK = 0.05  # seconds in one task, after which the tasks behind it are given to other workers
 _SETTLED = 0.002  # seconds after which a worker has seen a limit that we wrote, or will see it
 _LEAK = (
@@ -51,6 +55,8 @@ class Loop:
         self._events: dict[Process, int] = {}  # events that the selector waits for
         self._wakes_at = 0.0  # when the thread next wakes without an event
         self._freed = False  # whether a worker can take more than before
+        self._memory = MemoryWatch(self._process_ids)
+        self._has_new_sizes = False  # whether tasks have run since the processes' memory was last ranked
         self._thread = threading.Thread(target=self._run, name="pymw multicore", daemon=True)
         self._thread.start()
 
@@ -118,12 +124,29 @@ class Loop:
     def _turn(self) -> None:
         """Check the workers if it is time to, and wait for the next event."""
         self._see_to_workers()  # its locals, which hold values, are freed before we wait
-        for key, events in self._selector.select(max(0.0, self._wakes_at - time.monotonic())):
+        pause = min(self._rank_memory(), self._wakes_at - time.monotonic())
+        for key, events in self._selector.select(max(0.0, pause)):
             if key.data is None:
                 with suppress(BlockingIOError):
                     self._wake_reader.recv(4096)
             else:
                 self._serve(key.data, events)
+                self._has_new_sizes = True
+
+    def _rank_memory(self) -> float:
+        """Let Linux kill the processes first that hold much memory; return the seconds until that is due."""
+        is_busy = any(worker.batches for worker in self._pool.workers)
+        if not (is_busy or self._has_new_sizes):
+            return _NEVER
+        self._memory.look()  # only the kernel ends a task here
+        self._has_new_sizes = is_busy or not self._memory.is_ranked
+        return max(_LEAST_RANKING_PAUSE, float(self._memory.pause()))
+
+    def _process_ids(self) -> list[int]:
+        """Return the ids of the pool's processes, and of all that their tasks have started."""
+        with self._pool.lock:
+            pids = [worker.process.pid for worker in self._pool.workers if worker.process is not None]
+        return list(census.with_descendants(pids))
 
     def _see_to_workers(self) -> None:
         pool = self._pool

@@ -15,7 +15,7 @@ from typing import Any
 
 from pymw_worker import names
 from pymw_worker.gpu import cards
-from pymw_worker.posix import census, oom_score
+from pymw_worker.posix import census
 from pymw_worker.supervisor.process import describe
 
 from pymw.interfaces.multicore.launching import ProcessOptions, no_standard_descriptors, start
@@ -58,7 +58,6 @@ class Process:
         master_end.setblocking(False)
         self.connection = MasterEnd(master_end)
         self.pid = self._popen.pid
-        oom_score.raise_for(self.pid)
 
     @property
     def status(self) -> int | None:

@@ -1,0 +1,108 @@
+"""Decides what follows when a task's process is killed under a client, which is usually for memory.
+
+A kill counts against the task only if the computer has room afterwards. Otherwise the volunteer's own
+programs may need the memory. A client with a postponed job asks for no work, so only a checkpoint is worth
+postponing for. The project counts the kills of the jobs that it gets back (pymw_server/protocol/kills.py).
+
+    the job has      with room                                  in a shortage
+    a checkpoint     starts again; at the third kill it fails   is postponed
+    finished calls   starts again; at the third kill it ends    ends
+    nothing          ends                                       ends
+
+A job that ends is given back. If it goes on after crashes (crashes.py), it only leaves out the killed call.
+"""
+
+import os
+
+from pymw_worker import names
+from pymw_worker.boinc import exit_codes
+from pymw_worker.posix import memory
+from pymw_worker.supervisor import workspace
+
+MOST = 3  # kills in a row, without a new checkpoint
+MOST_IN_ALL = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
+PAUSE = 2.0  # seconds before the next start
+MOST_OF_BATCH_JOB = 0.75  # of what it lends; its other calls and its workers have used the rest
+
+START_AGAIN, POSTPONE, LEAVE_OUT, GIVE_BACK, FAIL = (
+    "start again",
+    "postpone",
+    "leave out",
+    "give back",
+    "fail",
+)
+
+
+class Kills(object):
+    """The kills of one job.
+
+    Args:
+        files, client: the supervisor's Workspace and Client.
+
+    Attributes:
+        kind: that of the last kill; one of exit_codes.KILLS.
+    """
+
+    def __init__(self, files, client):
+        self.kind = None
+        self._files = files
+        self._client = client
+        self._count = 0
+
+    def next_step(self, peak, may_go_on):
+        """Note a kill, and return what the job does next. Raises EnvironmentError.
+
+        Args:
+            peak: the most bytes that the task has had.
+            may_go_on: whether the job may go on without its running call.
+        """
+        self.kind = kind_of_kill(peak, self._client.lent_memory)
+        has_checkpoint = workspace.may_exist(self._files.checkpoint)
+        has_saved = bool(self._files.saved_work())
+        if self.kind == exit_codes.IN_SHORTAGE:
+            if has_checkpoint:
+                return POSTPONE
+            return LEAVE_OUT if has_saved and may_go_on else GIVE_BACK
+        if (has_saved or may_go_on) and self._has_tries_left():
+            return START_AGAIN
+        if may_go_on:
+            self._files.state.kills = 0
+            return LEAVE_OUT
+        return FAIL if has_checkpoint and self.kind == exit_codes.WITH_ROOM else GIVE_BACK
+
+    def _has_tries_left(self):
+        """Count a kill against the task; return whether it may start again."""
+        self._count += 1
+        self._files.state.kills += 1
+        self._files.remember()
+        return self._files.state.kills < MOST and self._count <= MOST_IN_ALL
+
+
+def is_in_batch_job():
+    """Return whether a batch system has lent this computer, and so limits its memory."""
+    return os.path.isfile(os.path.join(os.pardir, os.pardir, names.BATCH_JOB))  # a worker runs in slots/N
+
+
+def kind_of_kill(peak, lent):
+    """Return one of exit_codes.KILLS for a task that has just been killed.
+
+    Args:
+        peak: the most bytes that it has had.
+        lent: the bytes that the client lends to all tasks; 0 if unknown.
+    """
+    if is_in_batch_job() and peak >= MOST_OF_BATCH_JOB * lent > 0:
+        return exit_codes.IN_BATCH_JOB
+    supply = memory.supply()
+    if supply is None or has_room(supply, peak, lent):
+        return exit_codes.WITH_ROOM
+    return exit_codes.IN_SHORTAGE
+
+
+def has_room(supply, peak, lent):
+    """Return whether other programs leave a killed task as much memory as it can expect.
+
+    That is clearly more than it has had, or most of the computer's, or all that the volunteer lends.
+    """
+    scarce = supply.total / 8.0  # daemons such as earlyoom kill even small tasks below a tenth
+    expected = min(scarce + 2 * peak, supply.total * 2 / 3.0, lent or supply.total)
+    return supply.available >= max(scarce, expected)

@@ -40,7 +40,8 @@ _STDERR_HEAD = re.compile(r"<core_client_version>[^<]*</core_client_version>\s*<
 _STDERR_TAIL = "]]>"
 # The client also inserts its own message, and marks around the task's output.
 _MARKS = re.compile(
-    r"<message>.*?</message>|</?stderr_txt>|^pymw (?:unloadable|exit status): .*$", re.DOTALL | re.MULTILINE
+    r"<message>.*?</message>|</?stderr_txt>|^pymw (?:killed|unloadable|exit status): .*$",
+    re.DOTALL | re.MULTILINE,
 )
 # A message of the launcher or the worker: YYYY-mm-dd HH:MM:SS (pid): text.
 MESSAGE = re.compile(r"^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(\d+\): (.+)$", re.MULTILINE)
@@ -309,6 +310,8 @@ def _failed(job: FinishedJob) -> CallRecord:
     status = ending.LOST
     if not job.cancelled and job.exit_status is not None:
         status = _STATUSES.get(job.exit_status, ending.LOST)
+    if status == ending.UNLOADABLE and exit_codes.stated_kill(job.stderr):
+        status = ending.MEMORY
     messages = MESSAGE.findall(job.stderr)
     if reason := _not_started(job.exit_status, job.stderr) or _exceeded_memory(job.exit_status, job.stderr):
         messages.append(reason)

@@ -7,6 +7,8 @@ worker's heartbeats have its memory, though, and the join script often knows why
     most of what is lent       counts       -                         -
     more than is lent          counts       counts                    -
 
+Others kill only the task. Its worker then says so if it has used most of what is lent, which also counts.
+
 Call the functions in a transaction.
 """
 
@@ -16,12 +18,11 @@ import sqlite3
 from enum import Enum
 
 from pymw.boinc.protocol.statuses import ErrorMask
+from pymw_worker.supervisor.kills import MOST_OF_BATCH_JOB
 
 from pymw_server.embedded.records.schema import IN_PROGRESS, SUCCESS
 from pymw_server.embedded.validation import transitions
 from pymw_server.embedded.validation.causes import Cause, raise_memory_need
-
-_MOST = 0.75  # of what a job lends; its other calls and its workers have used the rest
 
 _LENT = "SELECT lent_memory FROM host WHERE id = ? AND script_heard IS NOT NULL AND lent_memory > 0"
 _RUNNING = f"SELECT id, workunit FROM result WHERE name = ? AND host = ? AND {IN_PROGRESS} AND cause != ?"
@@ -49,7 +50,7 @@ class End(Enum):
 def note_use(db: sqlite3.Connection, host: int, result: str, memory: float) -> None:
     """Take the most bytes that a running result has had. Its batch job may end without a word."""
     computer = db.execute(_LENT, (host,)).fetchone()
-    if computer is None or memory < _MOST * computer["lent_memory"]:
+    if computer is None or memory < MOST_OF_BATCH_JOB * computer["lent_memory"]:
         return
     row = db.execute(_RUNNING, (result, host, Cause.MEMORY.value)).fetchone()
     if row is None:
@@ -66,15 +67,28 @@ def take_back(db: sqlite3.Connection, result: int, end: End, now: float) -> None
     has_exceeded = row["cause"] == Cause.MEMORY.value
     was_large = row["cause"] == Cause.LARGE.value
     if (has_exceeded and end is not End.OTHER) or (was_large and end is End.MEMORY):
-        _change_cause(db, result, row["workunit"], Cause.MEMORY)
-        if row["calls"] > 1:  # the others must not wait with it: its program sends them in smaller jobs
-            transitions.fail(db, [row["workunit"]], ErrorMask.TOO_MANY_ERRORS)
+        _await_larger(db, result, row)
     elif has_exceeded:
         db.execute(_FORGET_NEED, (row["workunit"],))  # only its other results count now
         _change_cause(db, result, row["workunit"], Cause.LEFT)
     else:
         db.execute(_SET_CAUSE, (Cause.LEFT.value, result))
     transitions.take_back(db, result, now)
+
+
+def note_kill(db: sqlite3.Connection, result: int, host: int) -> bool:
+    """Let a result that was killed for its batch job's memory wait for more; return False if it had none."""
+    if db.execute(_LENT, (host,)).fetchone() is None:
+        return False
+    _await_larger(db, result, db.execute(_RESULT, (result,)).fetchone())
+    return True
+
+
+def _await_larger(db: sqlite3.Connection, result: int, row: sqlite3.Row) -> None:
+    """Keep a result's workunit from batch jobs of this size, given its row of _RESULT."""
+    _change_cause(db, result, row["workunit"], Cause.MEMORY)
+    if row["calls"] > 1:  # the others must not wait with it: its program sends them in smaller jobs
+        transitions.fail(db, [row["workunit"]], ErrorMask.TOO_MANY_ERRORS)
 
 
 def take_back_silent(db: sqlite3.Connection, since: float, now: float) -> None:

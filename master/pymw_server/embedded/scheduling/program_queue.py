@@ -55,7 +55,7 @@ _START = Position(2 * HIGHEST_PRIORITY, 0, 0)
 
 
 class Skips:
-    """What one computer has skipped. That holds only until its volunteer lends more.
+    """What one computer has skipped. That holds only until its volunteer lends more, or a pause ends.
 
     Attributes:
         positions: By type of card; "" for the processors.
@@ -65,19 +65,23 @@ class Skips:
         self.positions: dict[str, Positions] = {}
         self._memory = 0.0
         self._processors = 0
-        self._awaited_disk = math.inf
+        self._awaited_disk = self._awaited_time = math.inf
+
+    def await_time(self, moment: float) -> None:
+        """Note that the computer may get a skipped result from this unix time on."""
+        self._awaited_time = min(self._awaited_time, moment)
 
     def await_disk(self, lent_disk: float) -> None:
         """Note that a skipped result would fit if the computer lent this many bytes."""
         self._awaited_disk = min(self._awaited_disk, lent_disk)
 
-    def review(self, computer: Computer) -> None:
+    def review(self, computer: Computer, now: float) -> None:
         """Forget the positions if a skipped result may fit now."""
         # Free space differs in each request. If every gain counted, a long queue's end would never be read.
-        has_room = computer.lent_disk >= self._awaited_disk
-        if has_room or computer.lent_memory > self._memory or computer.processors > self._processors:
+        has_waited = computer.lent_disk >= self._awaited_disk or now >= self._awaited_time
+        if has_waited or computer.lent_memory > self._memory or computer.processors > self._processors:
             self.positions.clear()
-            self._awaited_disk = math.inf
+            self._awaited_disk = self._awaited_time = math.inf
         self._memory = computer.lent_memory
         self._processors = computer.processors
 

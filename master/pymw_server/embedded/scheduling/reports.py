@@ -20,7 +20,7 @@ from pymw.boinc.protocol.exit_statuses import (
 )
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
-from pymw_worker.boinc.exit_codes import true_status
+from pymw_worker.boinc.exit_codes import OUT_OF_MEMORY, stated_kill, true_status
 
 from pymw_server.embedded.http.uploads import Digest, Uploads
 from pymw_server.embedded.records import (
@@ -36,7 +36,7 @@ from pymw_server.embedded.records import (
 from pymw_server.embedded.scheduling import paces, volunteer_disk
 from pymw_server.embedded.scheduling.request import ReportedResult, SchedulerRequest, UploadedFile
 from pymw_server.embedded.settings import Settings
-from pymw_server.embedded.validation import causes, comparisons, transitions
+from pymw_server.embedded.validation import causes, comparisons, kills, transitions
 from pymw_server.embedded.validation.causes import Cause
 from pymw_server.embedded.validation.transitions import Role
 
@@ -159,7 +159,8 @@ def _take(
     now: float,
 ) -> bool:
     """Record a reported result; return whether it is a success."""
-    report = replace(report, exit_status=true_status(report.exit_status, report.stderr))
+    status = true_status(report.exit_status, report.stderr)
+    report = replace(report, exit_status=OUT_OF_MEMORY if status and stated_kill(report.stderr) else status)
     outcome, digest = Outcome.CLIENT_ERROR, None
     fault = _fault(report, row["deadline"], now)
     if report.exit_status == 0 and report.state == FILES_UPLOADED:
@@ -199,7 +200,9 @@ def _note_failure(
     db: sqlite3.Connection, row: sqlite3.Row, host: int, report: ReportedResult, fault: Fault, now: float
 ) -> None:
     """Record why a result has failed, and count it against its computer if that is at fault."""
-    if _note_cause(db, row, host, report) == Cause.DAMAGED:
+    if report.exit_status == OUT_OF_MEMORY and (kind := stated_kill(report.stderr)):
+        kills.note(db, row, host, kind, now)
+    elif _note_cause(db, row, host, report) == Cause.DAMAGED:
         fault = Fault.UNFIT  # the file may have been damaged here
     if fault == Fault.HOST and _is_open(row) and report.exit_status != ABORTED_BY_PROJECT:
         transitions.count_errors(db, [host], now)

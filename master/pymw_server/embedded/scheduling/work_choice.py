@@ -40,7 +40,7 @@ from pymw_server.embedded.scheduling.reservations import SOON, SWITCH_COST, Rese
 from pymw_server.embedded.scheduling.turns import LONGEST_ADVANCE, TurnOrder, Turns
 from pymw_server.embedded.scheduling.volunteer_disk import VolunteerDisk
 from pymw_server.embedded.scheduling.workload import Share, Task, Workload, lacking, width
-from pymw_server.embedded.validation import causes, deadlines, transitions
+from pymw_server.embedded.validation import causes, deadlines, kills, transitions
 from pymw_server.protocol.waiting_causes import Stage
 
 # Results that one request may skip. Each program gets its part, so that none can hide the others.
@@ -331,7 +331,7 @@ class ResultQueue:
     def take(self, db: sqlite3.Connection, wanted: WorkRequest, now: float) -> Work:
         """Assign results to a computer, and add them to its workload. Call it in a transaction."""
         skips = self._skips_of(wanted.host.id)
-        skips.review(wanted.request.computer)
+        skips.review(wanted.request.computer, now)
         search = _Search(wanted, skips, now)
         self._take_in_turns(db, search, now)
         if not search.is_busy():
@@ -445,6 +445,8 @@ class ResultQueue:
             return None
         if not self._suits(db, row, wanted.host, search.kind, now):
             return None
+        if is_retry and self._is_barred_by_kill(db, search, row, now):
+            return None
         workunit = wanted.estimates.apply(jobs.read(row["job"]), is_retry)
         platforms = wanted.request.platforms
         if workunit.shared_disk and not shared_disks.may_take(db, wanted.host.id, platforms, row["workunit"]):
@@ -471,6 +473,14 @@ class ResultQueue:
             return False
         values = {"workunit": row["workunit"], "host": host.id, "account": host.account, "now": now}
         return db.execute(_HAD_BY_ACCOUNT if self._per_account else _HAD_BY_HOST, values).fetchone() is None
+
+    def _is_barred_by_kill(
+        self, db: sqlite3.Connection, search: _Search, row: sqlite3.Row, now: float
+    ) -> bool:
+        until = kills.barred_until(db, row["workunit"], search.wanted.host.id, self._per_account, now)
+        if until > now:
+            search.skips.await_time(until)
+        return until > now
 
     def _send(
         self, db: sqlite3.Connection, search: _Search, candidate: Candidate, offer: _Offer, now: float

@@ -35,7 +35,13 @@ class Cause(Enum):
     LEFT = "left"  # the computer has left the project while it had the task
     LARGE = "large"  # the running task has used most of its batch job's memory (records/memory_kills.py)
     MEMORY = "memory"  # it has used too much of that
+    KILLED = "killed"  # the task was killed, although its computer had room (kills.py)
+    SHORTAGE = "shortage"  # it was killed while its computer had none
+    OUTGROWN = "outgrown"  # the same, but the kill counts, because the computer has room for other calls
 
+
+# Whether a row of `result` was given back after a kill.
+IS_KILL = f"cause IN ('{Cause.KILLED.value}', '{Cause.SHORTAGE.value}', '{Cause.OUTGROWN.value}')"
 
 # Older app versions call a damaged file untrusted, so only the message tells.
 _DAMAGE = re.compile(
@@ -67,6 +73,7 @@ _SHORT_OF_MEMORY = f"""
 SELECT lent_memory * max(CASE cause WHEN '{Cause.MEMORY.value}' THEN {_EQUAL} ELSE 1 END) AS lent
 FROM result JOIN host ON host.id = result.host
 WHERE workunit = :workunit AND (cause = '{Cause.MEMORY.value}' OR exit_status IN ({EXCEEDED_MEMORY}, :status))
+    AND NOT {IS_KILL}
 GROUP BY host.id ORDER BY lent DESC
 LIMIT 1 OFFSET (SELECT max(min_quorum, :witnesses) - 1 FROM workunit WHERE id = :workunit)"""
 _TOO_LITTLE = f"""

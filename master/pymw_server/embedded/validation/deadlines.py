@@ -3,7 +3,7 @@
 It also defines which results count as a computer's one attempt at a workunit. A task that it gave
 back unstarted does not count forever: an app version that refused the task may be replaced, and a wrong clock
 of the server or the computer may be corrected. Neither does one that it was too busy for, or whose files it
-had to download again (causes.py), or one that the project took from it.
+had to download again (causes.py), one that was killed there (kills.py), or one that the project took from it.
 
 A batch job may queue for days, so nothing is given up only because computers have left (departures.py).
 """
@@ -24,7 +24,7 @@ from pymw_server.embedded.scheduling import cards, pauses
 from pymw_server.embedded.scheduling.forecast import LONG_STALL
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.validation import causes, transitions
-from pymw_server.embedded.validation.causes import Cause
+from pymw_server.embedded.validation.causes import IS_KILL, Cause
 from pymw_server.embedded.validation.transitions import Role
 
 CLOCK_SECONDS = 3600  # after which a task that seemed late may go to the same computer again
@@ -39,7 +39,7 @@ COUNT = f"""NOT (
     OR (exit_status IS {UNSTARTED_LATE} AND received < :now - {CLOCK_SECONDS})
     OR (role = '{Role.MOVED.value}' AND outcome = {Outcome.DIDNT_NEED:d})
     OR (delivered_work IS NOT NULL AND state = {State.OVER:d})
-    OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}', '{Cause.INSTALLATION.value}'))"""
+    OR {IS_KILL} OR cause IN ('{Cause.BUSY.value}', '{Cause.DAMAGED.value}', '{Cause.INSTALLATION.value}'))"""
 # Whether it keeps its computer from getting the workunit now:
 BARS = f"({COUNT} OR (cause = '{Cause.BUSY.value}' AND received > :now - {BUSY_SECONDS}))"
 
@@ -58,10 +58,11 @@ def was_at(host: str) -> str:
 def _was_left(workunit: str) -> str:
     """Return the SQL for whether the workunit with this id waits because its last computer has left.
 
-    One that lacks the shared disk or memory counts, too: the next batch job may have them.
+    One that lacks the shared disk or memory counts, too: the next batch job may have them. So does one on
+    which it was killed, which may be switched off for the night.
     """
     without_attempt = f"'{Cause.LEFT.value}', '{Cause.UNSHARED.value}', '{Cause.MEMORY.value}'"
-    return f"""coalesce((SELECT cause IN ({without_attempt}) FROM result AS earlier
+    return f"""coalesce((SELECT {IS_KILL} OR cause IN ({without_attempt}) FROM result AS earlier
     WHERE earlier.workunit = {workunit} AND sent IS NOT NULL ORDER BY sent DESC, id DESC LIMIT 1), 0)"""
 
 

@@ -28,7 +28,7 @@ from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State, Validity
 
 from pymw_server.embedded.records.attendance import IS_COMPUTING
 from pymw_server.embedded.records.schema import ACTIVE, LEAST_QUOTA
-from pymw_server.embedded.validation.causes import Cause
+from pymw_server.embedded.validation.causes import IS_KILL, Cause
 
 PER_OPERATION = 200 / (86_400 * 1e9)
 LIMIT = 1e6  # for one result
@@ -412,9 +412,8 @@ def _judge(db: sqlite3.Connection, decision: Decision, now: float) -> None:
 
 def _count_task_errors(db: sqlite3.Connection, workunit: int, now: float) -> None:
     """Count the failures of a task against their computers, now that another computer has done it."""
-    rows = db.execute(
-        "SELECT host FROM result WHERE workunit = ? AND fault IN (?, ?)", (workunit, Fault.TASK, Fault.UNFIT)
-    ).fetchall()
+    query = f"SELECT host FROM result WHERE workunit = ? AND fault IN (?, ?) AND NOT {IS_KILL}"
+    rows = db.execute(query, (workunit, Fault.TASK, Fault.UNFIT)).fetchall()
     count_errors(db, [row["host"] for row in rows], now)
 
 

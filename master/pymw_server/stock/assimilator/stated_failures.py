@@ -9,8 +9,9 @@ from __future__ import annotations
 
 from pymw.boinc.protocol.exit_statuses import Fault, fault_of
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, Validity
-from pymw_worker.boinc.exit_codes import INIT_FAILURE, STATED, STATED_WITHIN, true_status
+from pymw_worker.boinc.exit_codes import INIT_FAILURE, STATED, STATED_WITHIN, stated_kill, true_status
 
+from pymw_server.stock.assimilator import killed_jobs
 from pymw_server.stock.database import Database
 from pymw_server.stock.jobs_table import SILENCE
 
@@ -30,29 +31,36 @@ _UNJUDGE = f"""
     WHERE workunitid = %s AND outcome = {Outcome.SUCCESS:d}"""
 _UNTRIED = f"""
     SELECT 1 FROM host h WHERE h.rpc_time > UNIX_TIMESTAMP() - {SILENCE} AND NOT EXISTS (
-        SELECT 1 FROM result r WHERE r.workunitid = %s AND r.hostid = h.id AND r.outcome > {Outcome.SUCCESS:d}
+        SELECT 1 FROM result r WHERE r.workunitid = %s AND {killed_jobs.HOST} = h.id
+        AND r.outcome > {Outcome.SUCCESS:d}
     ) LIMIT 1"""
 _REOPEN = """
     UPDATE workunit SET canonical_resultid = 0, canonical_credit = 0, assimilate_state = 0,
     error_mask = error_mask | %s, max_error_results = max_error_results + %s,
-    transition_time = UNIX_TIMESTAMP() WHERE id = %s"""
+    max_total_results = max_total_results + %s, transition_time = UNIX_TIMESTAMP() + %s WHERE id = %s"""
 
 
 def undo(database: Database, workunit: int, canonical: int) -> None:
     """Record the failure of a workunit's canonical result. Raises ProjectError.
 
     A computer that is unfit for the task does not count against it; the task fails when all active computers
-    have tried it. The workunit changes last, so an interrupted call is repeated.
+    have tried it. Kills have their own rules. The workunit changes last, so an interrupted call is repeated.
     """
-    statuses = {
-        result: true_status(0, (stderr or b"").decode("latin-1"))
-        for result, stderr in database.rows(_RESULTS, (workunit,))
-    }
+    rows = database.rows(_RESULTS, (workunit,))
+    reports = {result: (stderr or b"").decode("latin-1") for result, stderr in rows}
+    statuses = {result: true_status(0, stderr) for result, stderr in reports.items()}
     statuses[canonical] = statuses.get(canonical) or INIT_FAILURE
+    kinds = {result: stated_kill(reports.get(result, "")) for result, status in statuses.items() if status}
+    kills = killed_jobs.read(database, workunit, kinds)
+    statuses |= {kill.result: kill.exit_status for kill in kills}
     for result, status in statuses.items():
         if status:
             database.change(_FAIL, (status, result))
     database.change(_UNJUDGE, (workunit,))
     is_unfit = fault_of(statuses[canonical]) == Fault.UNFIT
     is_hopeless = is_unfit and not database.rows(_UNTRIED, (workunit,))
-    database.change(_REOPEN, (int(ErrorMask.TOO_MANY_ERRORS) if is_hopeless else 0, int(is_unfit), workunit))
+    step = killed_jobs.Step(is_hopeless)
+    if kinds[canonical]:
+        step = killed_jobs.next_step(database, kills, canonical, is_tried_by_all=is_hopeless)
+    mask = int(ErrorMask.TOO_MANY_ERRORS) if step.has_failed else 0
+    database.change(_REOPEN, (mask, int(is_unfit), int(step.is_excused), int(step.pause), workunit))

@@ -95,4 +95,16 @@ def write_steps(data, steps):
 
 
 def take_memory(megabytes):
-    return len(b"x" * (megabytes << 20)) >> 20
+    """Take it in pieces, because Linux refuses a single one that is larger than its memory."""
+    return len([bytearray(b"x") * (1 << 20) for _ in range(megabytes)])
+
+
+def wait_for_file(name):
+    """Return the process's oom_score_adj when this file exists."""
+    import time
+    from pathlib import Path
+
+    Path("waits").touch()
+    while not Path(name).exists():
+        time.sleep(0.5)
+    return int(Path("/proc/self/oom_score_adj").read_text())

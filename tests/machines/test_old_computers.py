@@ -13,9 +13,10 @@ import pytest
 from pymw.boinc.protocol.statuses import Outcome
 
 from tests.embedded import books
+from tests.embedded.conftest import Lab
 from tests.machines import systems, tasks
 from tests.machines.machine import SECONDS, Machine, booted
-from tests.machines.projects import Projects, attached
+from tests.machines.projects import DATA, Projects, attached
 from tests.reach.plugin import Reached
 from tests.support.waiting import wait_for
 
@@ -37,9 +38,9 @@ VALUE = "-0.51958826"
 OWNERS_PROGRAM = "import time; document = b'x' * (440 << 20); open('/run/opened', 'w'); time.sleep(3600)"
 
 
-@pytest.fixture
-def pentium(projects: Projects, tmp_path: Path) -> Iterator[Machine]:
-    with booted(systems.PENTIUM_III, tmp_path / "old", projects.cables) as running:
+@pytest.fixture(scope="module")
+def pentium(projects: Projects, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
+    with booted(systems.PENTIUM_III, tmp_path_factory.mktemp("pentium") / "old", projects.cables) as running:
         yield running
 
 
@@ -54,29 +55,55 @@ def typed(line: str, folder: Path) -> str:
     return done.stdout.decode()
 
 
-def test_a_task_gives_way_to_the_owners_program(
-    pentium: Machine, projects: Projects, tmp_path: Path, reached: Reached
-) -> None:
-    reached(
-        **pentium.columns(), tried="memory runs out beside the owner's program, with `OOMPolicy=continue`"
-    )
-    # As volunteers.md advises. By default, systemd stops a whole service after such a kill.
-    override = "/etc/systemd/system/boinc-client.service.d/override.conf"
-    pentium.run(f"install -D -m 644 /dev/stdin {override}", b"[Service]\nOOMPolicy=continue\n")
-    pentium.run("systemctl daemon-reload")
-    with (
-        projects.served(pentium.system.platform, tmp_path) as lab,
-        attached(pentium, lab),
-        pymw.Master("boinc", project=lab.project.folder, portable=True) as master,
-    ):
+@pytest.fixture
+def lab(pentium: Machine, projects: Projects, tmp_path: Path) -> Iterator[Lab]:
+    """A project for which the Pentium works, with Debian's settings. Its BOINC must survive the test."""
+    pentium.run("dmesg --clear")
+    with projects.served(pentium.system.platform, tmp_path) as served, attached(pentium, served):
+        client = pentium.run("systemctl show --property MainPID boinc-client")
+        yield served
+        assert pentium.run("systemctl show --property MainPID boinc-client") == client
+        assert "postponed" not in pentium.run("journalctl --unit boinc-client")
+
+
+def kernels_victims(machine: Machine) -> list[str]:
+    return re.findall(r"Killed process \d+ \((.*?)\)", machine.run("dmesg"))
+
+
+def test_a_task_gives_way_to_the_owners_program(pentium: Machine, lab: Lab, reached: Reached) -> None:
+    reached(**pentium.columns(), tried="a task gives way to the owner's program, and runs later")
+
+    def count_kills() -> int:
+        return sum(line.outcome == Outcome.CLIENT_ERROR for line in books.lines(lab.project))
+
+    with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
         pentium.run(f'systemd-run --unit owner python3 -c "{OWNERS_PROGRAM}"')
         pentium.wait_until("[ -e /run/opened ]")
         future = master.submit(tasks.take_memory, 280)
-        pentium.run("grep -qi 'postponed' <(journalctl --follow --unit boinc-client); kill $!")
-        assert pentium.run("dmesg").count("Killed process") >= 3
-        pentium.run("systemctl is-active owner && systemctl is-active boinc-client && systemctl stop owner")
-        pentium.run("systemctl restart boinc-client")  # it would otherwise wait for ten minutes
+        wait_for(lambda: count_kills() >= 3 or future.done(), "three kills", SECONDS)
+        assert not future.done() and not kernels_victims(pentium)
+        pentium.run("systemctl is-active owner && systemctl stop owner")
         assert future.result(SECONDS) == 280
+
+
+def test_a_call_that_is_always_killed_fails_alone(pentium: Machine, lab: Lab, reached: Reached) -> None:
+    reached(**pentium.columns(), tried="a call that needs more than all memory fails, and others succeed")
+    with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
+        endless, *others = (master.submit(tasks.take_memory, size) for size in (2000, 1, 2, 3, 4, 5, 6))
+        assert [future.result(SECONDS) for future in others] == [1, 2, 3, 4, 5, 6]
+        assert isinstance(endless.exception(SECONDS), pymw.OutOfMemory)
+        assert "signal 9" in str(endless.exception()) and not kernels_victims(pentium)
+
+
+def test_another_programs_leak_kills_only_that_program(pentium: Machine, lab: Lab, reached: Reached) -> None:
+    reached(**pentium.columns(), tried="another program uses up the memory beside a small task")
+    with pymw.Master("boinc", project=lab.project.folder, portable=True) as master:
+        future = master.submit(tasks.wait_for_file, "enough")
+        pentium.wait_until(f"[ -e {DATA}/slots/**/waits ]")
+        pentium.run("! systemd-run --wait --unit leak tail /dev/zero")
+        assert kernels_victims(pentium) == ["tail"]
+        pentium.run(f"shopt -s globstar; touch $(dirname {DATA}/slots/**/waits)/enough")
+        assert future.result(SECONDS) == 0, "its score"
         assert Outcome.CLIENT_ERROR not in {line.outcome for line in books.lines(lab.project)}
 
 

@@ -1,12 +1,13 @@
 """A task returns the program's value, or PyMW says that it may not."""
 
+import random
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from tests.master import whole_programs
+from tests.master import travelling_things, whole_programs
 from tests.master.programs import RULE_PROGRAMS, copy_rule_program, write
 from tests.support import warm_python
 from tests.support.soak import rounds
@@ -14,6 +15,7 @@ from tests.support.soak import rounds
 pytestmark = pytest.mark.moderate
 
 CASES = {"multicore": 40, "Executor": 10, "joblib": 10, "loky": 10, "generic": 3}
+THINGS = {"multicore": 40, "generic": 6}  # cases in one program
 
 
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
@@ -35,6 +37,18 @@ def test_tasks_of_random_programs_return_what_direct_calls_do(
     done = run(tmp_path, interface)
     warnings = [line for line in done.stderr.splitlines() if interface != "generic" or "sys.argv" not in line]
     assert (done.stdout, warnings) == ("end\n", [])
+
+
+@pytest.mark.slow
+@pytest.mark.soak
+@pytest.mark.parametrize("seed", range(rounds(1, 25)))
+@pytest.mark.parametrize("interface", THINGS)
+def test_a_thing_that_travels_is_the_same_or_pymw_says_why_not(
+    tmp_path: Path, interface: str, seed: int
+) -> None:
+    chance = random.Random(f"{interface} {seed}")
+    travelling_things.write(tmp_path, travelling_things.choose(chance, THINGS[interface]))
+    assert run(tmp_path, interface).stdout == "end\n"
 
 
 @pytest.mark.parametrize("interface", ["multicore", pytest.param("generic", marks=pytest.mark.slow)])

@@ -39,6 +39,14 @@ import subprocess
 def task(_):
     return subprocess.check_output(["mpirun", "--allow-run-as-root", "-n", "1", "env", "-i", "nproc"])
 """
+KILLED_AFTER_EACH_STEP = """
+import os
+from pymw_worker import checkpoint
+def task(_):
+    step = checkpoint.load(0) + 1
+    checkpoint.save(step)
+    return step if step == 5 else os.kill(os.getpid(), 9)
+"""
 IN_BASH = """
 import subprocess
 def task(_):
@@ -77,6 +85,16 @@ def test_a_task_leaves_the_sandbox_if_both_sides_agree(job: Job, tmp_path: Path)
     sign_files(job)
     assert job.run(*TRUST, *TASK) == 0, job.stderr()
     assert job.value() == "amber" and job.log().facts["sandbox"] == "none (shared_disk)"
+
+
+@pytest.mark.usefixtures("job")
+def test_kills_after_new_checkpoints_on_the_shared_disk_do_not_add_up(jobs: Jobs, tmp_path: Path) -> None:
+    job = jobs(KILLED_AFTER_EACH_STEP, "")
+    add_wish(job, tmp_path)
+    sign_files(job)
+    job.start(*TRUST, *TASK, first="import pymw_worker.supervisor.kills as kills;kills.PAUSE=0")
+    assert job.wait() == 0, job.stderr()
+    assert job.value() == 5
 
 
 @pytest.mark.usefixtures("job")

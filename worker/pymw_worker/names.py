@@ -30,6 +30,7 @@ STOPPED = "pymw_stopped"
 CARD = "pymw_card"
 CALL_TIME = "pymw_call_time"
 CALL_NUMBER = "pymw_call_number"
+SAVED_ELSEWHERE = "pymw_saved_elsewhere"
 JOURNAL = "pymw_journal"
 JOURNAL_SUFFIX = ".jnl"  # of the journal itself, after the stem of the checkpoint
 LACKS = "pymw_lacks"

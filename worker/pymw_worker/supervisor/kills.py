@@ -10,6 +10,7 @@ postponing for. The project counts the kills of the jobs that it gets back (pymw
     nothing          ends                                       ends
 
 A job that ends is given back. If it goes on after crashes (crashes.py), it only leaves out the killed call.
+A checkpoint on a shared disk needs no postponing, because the next computer finds it.
 """
 
 import os
@@ -48,6 +49,7 @@ class Kills(object):
         self._files = files
         self._client = client
         self._count = 0
+        self._saves_elsewhere = False  # on a shared disk
 
     def next_step(self, peak, may_go_on):
         """Note a kill, and return what the job does next. Raises EnvironmentError.
@@ -57,8 +59,9 @@ class Kills(object):
             may_go_on: whether the job may go on without its running call.
         """
         self.kind = kind_of_kill(peak, self._client.lent_memory)
+        self._note_saved_elsewhere()
         has_checkpoint = workspace.may_exist(self._files.checkpoint)
-        has_saved = bool(self._files.saved_work())
+        has_saved = self._saves_elsewhere or bool(self._files.saved_work())
         if self.kind == exit_codes.IN_SHORTAGE:
             if has_checkpoint:
                 return POSTPONE
@@ -68,7 +71,16 @@ class Kills(object):
         if may_go_on:
             self._files.state.kills = 0
             return LEAVE_OUT
-        return FAIL if has_checkpoint and self.kind == exit_codes.WITH_ROOM else GIVE_BACK
+        is_stuck = (has_checkpoint or self._saves_elsewhere) and self.kind == exit_codes.WITH_ROOM
+        return FAIL if is_stuck else GIVE_BACK
+
+    def _note_saved_elsewhere(self):
+        """Begin the count anew if the task has saved a checkpoint on a shared disk since the last kill."""
+        sign = self._files.path(names.SAVED_ELSEWHERE)
+        if os.path.lexists(sign):
+            workspace.remove(sign)
+            self._saves_elsewhere = True
+            self._files.state.kills = 0
 
     def _has_tries_left(self):
         """Count a kill against the task; return whether it may start again."""

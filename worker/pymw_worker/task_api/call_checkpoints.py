@@ -13,7 +13,7 @@ import re
 import stat
 import sys
 
-from pymw_worker import text
+from pymw_worker import names, text
 from pymw_worker.formats import digests
 from pymw_worker.system import durable
 
@@ -44,6 +44,7 @@ class CallCheckpoints(object):
         for _, path in earlier:
             if path.endswith(self._attempt):
                 _ignoring(errno.ENOENT, os.remove, path)
+        _tell_supervisor()
 
     def newest_first(self, position, name):
         """Yield the paths of a state, for as long as the caller cannot read them. Raises EnvironmentError."""
@@ -71,6 +72,16 @@ class CallCheckpoints(object):
             if match and match.group(1) == state:
                 files.append((int(match.group(2)), os.path.join(folder, name)))
         return sorted(files, key=lambda file: (file[1].endswith(self._attempt), file), reverse=True)
+
+
+def _tell_supervisor():
+    """Leave a sign of the checkpoint in the slot, because the supervisor never looks at the shared disk."""
+    slot = os.environ.get(names.SLOT_VARIABLE)
+    try:
+        if slot:
+            durable.write_in_place(os.path.join(slot, names.SAVED_ELSEWHERE), text.to_bytes(""))
+    except EnvironmentError:
+        pass  # it matters only after a kill
 
 
 def _ignoring(number, function, *arguments):

@@ -3,6 +3,7 @@
 import os
 import signal
 import ssl
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -19,6 +20,9 @@ from tests.embedded.server import Server
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
+
+HOUR = 3600.0
+DAY = 24 * HOUR
 
 
 def shown(port: int) -> str:
@@ -58,6 +62,44 @@ def test_a_renewed_certificate_is_noticed(
         assert shown(port) == certificate[0].read_text()
         make_certificate(certificate[0].parent)
         wait_for(lambda: shown(port) == certificate[0].read_text(), "the new one")
+
+
+@pytest.mark.parametrize(
+    ("lifetime", "healthy", "overdue", "words"),
+    [
+        (160 * HOUR, 53 * HOUR - 12 * HOUR, 30 * HOUR, "in 30 hours"),  # certbot looks twice a day
+        (45 * DAY, 14 * DAY, 10 * DAY, "in 10 days"),
+        (90 * DAY, 29 * DAY, 20 * DAY, "in 20 days"),
+        (398 * DAY, 29 * DAY, 20 * DAY, "in 20 days"),
+    ],
+)
+def test_only_an_overdue_renewal_is_reported(
+    tmp_path: Path, lifetime: float, healthy: float, overdue: float, words: str
+) -> None:
+    files = Certificate(*make_certificate(tmp_path, age=0, left=lifetime))
+    end = time.time() + lifetime
+    assert files.warning(end - lifetime) == files.warning(end - healthy) == ""
+    assert f"expires {words}, and has not been renewed" in files.warning(end - overdue)
+    assert "expired 3 days ago" in files.warning(end + 3 * DAY)
+
+
+def test_the_warning_is_about_the_certificate_in_use(
+    project: Project, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def notices() -> str:
+        with project._reading() as db:
+            return " ".join(text for (text,) in db.execute("SELECT text FROM notice"))
+
+    monkeypatch.setattr(serve, "RENEWAL_SECONDS", 0.1)
+    chain, key = make_certificate(tmp_path, age=40 * DAY, left=5 * DAY)
+    files = Certificate(chain, key)
+    with served(project, chain, key):
+        wait_for(lambda: "expires in 5 days" in notices(), "the warning", tell=notices)
+        make_certificate(tmp_path, age=100 * HOUR, left=60 * HOUR)
+        wait_for(lambda: "certificate" not in notices(), "the end of the warning", tell=notices)
+    key.write_text("a renewal that has copied only the chain")
+    files.renew(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+    assert "expires in 5 days" in files.warning(time.time())
 
 
 def test_bad_certificate_files_are_explained(tmp_path: Path, certificate: tuple[Path, Path]) -> None:

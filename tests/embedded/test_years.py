@@ -270,7 +270,6 @@ def test_a_key_that_cannot_be_read_for_a_moment_is_read_at_the_next_status(
     certificate: tuple[Path, Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     files, context = Certificate(*certificate), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    assert 0 < files.days_left() < 2
     certificate[0].touch()
     os.utime(certificate[0], (1, 1))
     loaded, load = list[object](), Certificate._load

@@ -13,6 +13,7 @@ import signal
 import socket
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, replace
@@ -23,7 +24,6 @@ from urllib.parse import quote, urlsplit
 
 import uvicorn
 from pymw.errors import ProjectError
-from pymw_packager.plurals import counted
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.types import ASGIApp, Receive, Scope, Send
@@ -51,7 +51,6 @@ STOP_SECONDS = 10  # for running requests to end
 CONNECTIONS = 5000  # of all clients together
 _KEPT = 4500  # above this number, idle connections are closed
 RENEWAL_SECONDS = 60.0  # between checks of the certificate's files
-_WARNING_DAYS = 21  # certbot renews a month before the end
 _SWITCH_SECONDS = 0.0005
 _OBJECTS = 5_000  # new objects between two garbage collections
 
@@ -132,13 +131,10 @@ class Server(uvicorn.Server):
             self._read_certificate(always=True)
 
     async def _renew(self) -> None:
-        """Reload a renewed certificate, and warn the owner if it expires soon."""
+        """Reload a renewed certificate, and warn the owner if its renewal is overdue."""
         self._read_certificate()
         if self.certificate is not None and self.note is not None:
-            days = self.certificate.days_left()
-            days_left = counted(max(0, round(days)), "day")
-            text = f"The server's certificate expires in {days_left}, and has not been renewed."
-            await self.note("certificate", text if days < _WARNING_DAYS else "")
+            await self.note("certificate", self.certificate.warning(time.time()))
 
     def _read_certificate(self, *, always: bool = False) -> None:
         if self.certificate is not None and self.config.ssl is not None:

@@ -5,15 +5,14 @@ from __future__ import annotations
 import asyncio
 import getpass
 import logging
-import math
 import os
 import socket
 import ssl
-import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
+from pymw.durations import ago
 from pymw.errors import ProjectError
 
 from pymw_server.embedded.http.connections import Admission
@@ -24,6 +23,9 @@ log = logging.getLogger("pymw.server")
 _HANDSHAKE_SECONDS = 30.0
 _NETNAME_DELETED = 64  # Windows' error for a connection that was reset before it was accepted
 _PAUSE = 1.0  # seconds after which we try again to accept connections, if there are too many open files
+# Programs such as certbot renew a certificate when a third of its lifetime is left, or a month of a long one.
+_WARNED_PART = 1 / 4
+_LONGEST_WARNING = 21 * 86_400.0  # seconds
 
 
 class Certificate:
@@ -35,6 +37,7 @@ class Certificate:
         self._key = key
         self._seen = self._marks()
         self._load(ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER))
+        self._validity = self._read_validity()
 
     def renew(self, context: ssl.SSLContext, *, always: bool = False) -> None:
         """Reload the files if they have changed, or with `always`.
@@ -52,17 +55,28 @@ class Certificate:
             log.warning("the earlier certificate stays in use: %s", error)
         else:
             self._seen = marks
+            self._validity = self._read_validity()
             log.info("the certificate was read again: %s", self._chain)
 
-    def days_left(self) -> float:
-        """Return for how many days the certificate is valid; infinity if that cannot be read now."""
+    def warning(self, now: float) -> str:
+        """Return what the owner must know if the certificate in use is overdue for renewal; otherwise ""."""
+        if self._validity is None:
+            return ""
+        start, end = self._validity
+        if end - now >= min(_LONGEST_WARNING, _WARNED_PART * (end - start)):
+            return ""
+        verb = "expires" if now < end else "expired"
+        return f"The server's certificate {verb} {ago(end, now)}, and has not been renewed."
+
+    def _read_validity(self) -> tuple[float, float] | None:
+        """Return the unix times at which the certificate begins and ends; None if they cannot be read."""
         from cryptography import x509  # noqa: PLC0415  slow to import, and most servers have no certificate
 
         try:
             certificate = x509.load_pem_x509_certificate(self._chain.read_bytes())
         except (OSError, ValueError):
-            return math.inf
-        return (certificate.not_valid_after_utc.timestamp() - time.time()) / 86_400
+            return None
+        return certificate.not_valid_before_utc.timestamp(), certificate.not_valid_after_utc.timestamp()
 
     def _marks(self) -> tuple[object, ...]:
         """Return values that change with the files, also when certbot redirects their symbolic links."""

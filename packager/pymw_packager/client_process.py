@@ -16,6 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from functools import cache
 from pathlib import Path
+from typing import BinaryIO
 
 from pymw_packager import process_environment, subprocesses
 from pymw_packager.client_folder import PASSWORD_FILE
@@ -31,6 +32,10 @@ _COMMAND_SECONDS = 30.0
 STOP_SECONDS = 70.0
 POLL_SECONDS = 0.1
 LOG_FILE = "client.log"
+# A client appends a line for each job to the first, and for each pause to the second.
+OTHER_LOGS = ("job_log_*.txt", "time_stats_log")
+LARGEST_LOG = 1_000_000  # bytes
+KEPT_OF_LOG = 100_000  # bytes
 _PORT_FILE = "client.port"  # exists while a client may be running
 
 
@@ -66,6 +71,7 @@ class ClientProcess:
         self._options = (*OPTIONS, *options, *([] if gpus else ["--no_gpus"]))
         self._prefix = tuple(prefix) or dies_with_us()
         self._process: subprocess.Popen[bytes] | None = None
+        self._log: BinaryIO | None = None
         self._port = 0
         self._boinccmd = _find("boinccmd", environment)
         self._boinc = "boinc" if prefix else _find("boinc", environment)  # a prefix finds it, as in a chroot
@@ -126,16 +132,37 @@ class ClientProcess:
         self._port = free_port()
         (self.folder / _PORT_FILE).write_text(str(self._port), encoding="ascii")
         command = [*self._prefix, self._boinc, "--gui_rpc_port", str(self._port), *self._options]
-        with (self.folder / LOG_FILE).open("ab") as log:
+        self._close_log()
+        self._log = (self.folder / LOG_FILE).open("ab", buffering=0)
+        try:
             self._process = subprocess.Popen(
                 command,
                 cwd=self.folder,
                 env=self._without_containers(),
                 stdin=subprocess.PIPE,
-                stdout=log,
+                stdout=self._log,
                 stderr=subprocess.STDOUT,
                 start_new_session=True,  # Ctrl-C must reach only us: we stop the client cleanly
             )
+        except BaseException:
+            self._close_log()
+            raise
+
+    def trim_logs(self) -> None:
+        """Cut off the beginning of each log that has grown too large, also while the client runs."""
+        # On Windows the client does not append, but writes at the position that it shares with our file.
+        if self._log is not None:
+            with suppress(OSError):
+                _trim(self._log)
+        for pattern in OTHER_LOGS:
+            for path in self.folder.glob(pattern):
+                with suppress(OSError), path.open("ab", buffering=0) as log:
+                    _trim(log)
+
+    def _close_log(self) -> None:
+        log, self._log = self._log, None
+        if log is not None:
+            log.close()
 
     def _without_containers(self) -> dict[str, str]:
         """Return the client's environment, in whose PATH the HIDDEN_PROGRAMS fail. Raises OSError."""
@@ -198,6 +225,7 @@ class ClientProcess:
             else:
                 process.kill()  # its tasks end when its heartbeats stop
         process.wait()
+        self._close_log()
         with suppress(OSError):
             (self.folder / _PORT_FILE).unlink()
 
@@ -248,6 +276,18 @@ class ClientProcess:
     def last_words(self) -> str:
         """Return the end of the log, for messages."""
         return f"The end of {self.folder / LOG_FILE}:\n" + "\n".join(self.log().splitlines()[-15:])
+
+
+def _trim(log: BinaryIO) -> None:
+    """Keep only the end of a log above LARGEST_LOG. A line that arrives meanwhile may be lost."""
+    if os.fstat(log.fileno()).st_size <= LARGEST_LOG:
+        return
+    with Path(log.name).open("rb") as reader:  # with a position that the client does not move
+        reader.seek(-KEPT_OF_LOG, os.SEEK_END)
+        whole_lines = reader.read(KEPT_OF_LOG).partition(b"\n")[2]
+    log.truncate(0)
+    log.seek(0)
+    log.write(whole_lines)
 
 
 def _is_locked(path: Path) -> bool:

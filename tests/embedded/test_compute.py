@@ -23,6 +23,7 @@ from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.volunteer import Volunteer
 
+from tests.embedded import long_logs
 from tests.embedded.server import Server, reserved_port
 from tests.reach.first_hour import PROGRAM_ON_VOLUNTEERS, PROJECT
 from tests.support.ordinary_user import ordinary_user
@@ -144,6 +145,23 @@ def test_a_client_that_does_not_reach_the_project_is_reported(
             wait_for(
                 lambda: f"has not reached {url}" in caplog.text, "the warning", SOON, lambda: caplog.text
             )
+
+
+@pytest.mark.slow
+def test_the_logs_stay_short_while_the_client_runs(boinc_client: None, project: Project) -> None:
+    folder = project.folder / own_client.FOLDER
+
+    def reread_settings() -> bool:
+        port = (folder / "client.port").read_text()
+        command = ["boinccmd", "--host", f"127.0.0.1:{port}", "--read_cc_config"]
+        return subprocess.run(command, cwd=folder, capture_output=True, check=False).returncode == 0
+
+    with (
+        reserved_port() as closed,
+        own_client.computing(Layout(project.folder), f"http://127.0.0.1:{closed}/pymw/", 1),
+    ):
+        wait_for(lambda: (folder / "time_stats_log").exists() and reread_settings(), "the client", SOON)
+        long_logs.assert_trimmed(folder, reread_settings)
 
 
 @pytest.fixture

@@ -17,6 +17,7 @@ from pymw_packager import client_archive
 from pymw_server.embedded.layout import Layout
 from pymw_server.protocol import code_signing
 
+from tests.embedded import long_logs
 from tests.embedded.conftest import Lab
 from tests.embedded.server import reserved_port
 from tests.join.computers import SOON, Computer, children_of, with_busybox, with_debian
@@ -98,6 +99,19 @@ def test_only_an_option_lets_the_client_pause_for_other_programs(
     os.kill(script.pid, signal.SIGTERM)
     assert script.wait() == 0
     assert re.findall(r"non-BOINC CPU load exceeds (\d+)", log) == limits, log
+
+
+def test_the_logs_stay_short_while_the_client_runs(computer: Computer) -> None:
+    script = computer.start("exec sh -s -- --processors 1 < join.sh")
+    script.wait_to_say(" MB, in /")
+    folder = folder_in(script.said(), computer)
+
+    def reread_settings() -> None:
+        subprocess.run(["boinccmd", "--unix_domain", "--read_cc_config"], cwd=folder, check=True)
+
+    long_logs.assert_trimmed(folder, reread_settings)
+    os.kill(script.pid, signal.SIGTERM)
+    assert script.wait() == 0
 
 
 def test_several_share_a_node_and_clean_up_after_signal_9(lab: Lab, computer: Computer) -> None:

@@ -483,8 +483,18 @@ start_client() {
         ${shared_key:+"PYMW_SHARED_DISK=$shared_key $job_umask $dir"} \
         $(env | grep -E "^($inherited)=[-,./:_[:alnum:]]*\$") \
         ./boinc --library-path client/lib client/bin/boinc --gui_rpc_unix_domain $no_gpus ${batch:+--no_priority_change} \
-        @ARGUMENTS@ >client.log 2>&1 3>&- &
+        @ARGUMENTS@ >>client.log 2>&1 3>&- &
     client=$!
+}
+
+# Cuts off the beginning of each log that has grown too large. That works in place, because the client appends.
+trim_logs() {
+    stat -c '%s %n' @LOGS@ 2>/dev/null | while read -r bytes log; do
+        [ "$bytes" -gt @LARGEST_LOG@ ] || continue
+        whole_lines=$(tail -c @KEPT_OF_LOG@ "$log" | sed 1d)
+        true >"$log"
+        printf '%s\n' "$whole_lines" >>"$log"
+    done
 }
 
 say_once() { [ -z "$1" ] || grep -qsxF -e "$1" said || { printf '%s\n' "$1" >>said; say "$1"; }; }
@@ -601,6 +611,7 @@ main() {
         [ $((rounds % 600)) != 0 ] || ask_slurm  # a suspension or an administrator moves the job's end
         [ $rounds -ge $next_round ] || continue
         follow_project
+        trim_logs
         next_round=$((rounds + rest))
     done
     fail "BOINC's client has ended. The end of its log:$(echo; tail -n 10 client.log)"

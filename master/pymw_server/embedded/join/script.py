@@ -44,6 +44,9 @@ def text(layout: Layout, url: str, archives: Sequence[Archive], shared_key: byte
         "@IDENTITY_PREFIX@": IDENTITY_PREFIX,
         "@ARGUMENTS@": shlex.join(private_client.ARGUMENTS),
         "@HIDDEN_PROGRAMS@": shlex.join(client_process.HIDDEN_PROGRAMS),
+        "@LOGS@": " ".join([client_process.LOG_FILE, *client_process.OTHER_LOGS]),
+        "@LARGEST_LOG@": str(client_process.LARGEST_LOG),
+        "@KEPT_OF_LOG@": str(client_process.KEPT_OF_LOG),
         "@READABLE@": shlex.join(allowed_paths.READABLE),
         "@CERTIFICATES@": " ".join(environment.CERTIFICATES),
     }

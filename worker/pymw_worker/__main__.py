@@ -11,7 +11,7 @@ from pymw_worker.errors import Unloadable
 from pymw_worker.stay import invitation as invitations
 from pymw_worker.stay import messages
 from pymw_worker.stay.client_fields import Forbidden
-from pymw_worker.supervisor import environment, options, supervise, tidying, workspace
+from pymw_worker.supervisor import environment, options, slot_links, supervise, tidying, workspace
 from pymw_worker.supervisor.interruption import Interrupted, Interruption
 from pymw_worker.system.clock import Clock
 from pymw_worker.system.stderr import open_stderr, say, say_unloadable
@@ -86,6 +86,7 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
     code = slot.finish_code()
     if code is not None:
         say("this job has already finished")
+        slot_links.remove_own(slot)
         return code
     try:
         try:
@@ -97,23 +98,11 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
                 )
             if slot.has_client:  # an earlier worker may have been killed before it could do so
                 workspace.remove_links(slot)
+            slot_links.remove_abandoned(slot)
             slot.forget_postponement()
             if task_options.tidy:
                 return tidying.run(slot)
-            clock = Clock()
-            interruption.listen()
-            starter, keeper = environment.starter(interruption, loaded), None
-            try:
-                client = clients.connect(slot.folder, clock)
-                stay, keeper = _stay(slot, client, clock, task_options, interruption, python)
-                supervisor = supervise.Supervisor(
-                    slot, client, clock, task_options, interruption, starter.start, python, stay, keeper
-                )
-                return supervisor.run()
-            finally:
-                if keeper is not None:
-                    keeper.close()
-                starter.close()
+            return _supervise(slot, task_options, interruption, python, loaded)
         except (Interrupted, SlotLost):
             raise
         except supervise.Postponed:
@@ -126,9 +115,32 @@ def run(slot, task_options, interruption, lock_timeout=LOCK_TIMEOUT, python=None
             say_unloadable(
                 "this is a bug in the worker; please report it with the lines above", Unloadable.OTHER
             )
+            slot_links.remove_own(slot)
             return exit_codes.INIT_FAILURE
     finally:
         slot.unlock()
+
+
+def _supervise(slot, task_options, interruption, python, loaded):
+    """Run the job in a locked Slot, and return the exit code. Raises what Supervisor.run does."""
+    clock = Clock()
+    interruption.listen()
+    starter, keeper = environment.starter(interruption, loaded), None
+    try:
+        client = clients.connect(slot.folder, clock)
+        stay, keeper = _stay(slot, client, clock, task_options, interruption, python)
+        supervisor = supervise.Supervisor(
+            slot, client, clock, task_options, interruption, starter.start, python, stay, keeper
+        )
+        code = supervisor.run()
+    finally:
+        if keeper is not None:
+            keeper.close()
+        starter.close()
+    # A job that will start again needs its links: only the state's link names the checkpoint.
+    if code != exit_codes.OK or client.is_aborted or slot.has_finished():
+        slot_links.remove_own(slot)
+    return code
 
 
 def _stay(slot, client, clock, task_options, interruption, python):

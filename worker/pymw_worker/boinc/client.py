@@ -52,6 +52,7 @@ class NoClient(object):
     alarm = None
     reads_stderr = True
     can_resume = True
+    is_aborted = False
     grace = KILL_GRACE
 
     def requests(self):
@@ -78,6 +79,7 @@ class Client(object):
         slot: the number of the job's slot.
         result_name: the job's name in the project.
         is_suspended: whether its last request of that kind was SUSPEND.
+        is_aborted: whether it has ever sent ABORT.
         has_network: whether its last heartbeat has allowed the network; None before the first.
         lent_memory: the bytes that all tasks may have now, according to that heartbeat; 0 if unknown.
     """
@@ -106,6 +108,7 @@ class Client(object):
         self.slot = data.integer("slot")
         self.result_name = data.text("result_name")
         self.is_suspended = False
+        self.is_aborted = False
         self.has_network = None
         self.lent_memory = 0.0
         self._process = None
@@ -120,6 +123,8 @@ class Client(object):
         requests = [request for request in (SUSPEND, RESUME, QUIT, ABORT) if "<%s/>" % request in text]
         if SUSPEND in requests or RESUME in requests:
             self.is_suspended = RESUME not in requests
+        if ABORT in requests:
+            self.is_aborted = True
         # When the volunteer changes settings, the client rewrites the file, with passwords, and may not say
         # so.
         if "<reread_app_info/>" in text or init_data.stamp(self._folder) != self._stamp:

@@ -138,12 +138,16 @@ class Slot(object):
         """Unlock the slot. Harmless if it is not locked."""
         self._lock.release()
 
+    def has_finished(self):
+        """Return whether the finish file exists."""
+        return os.path.exists(self.path(FINISH_FILE))
+
     def finish_code(self):
         """Return the exit code in the finish file of an earlier run, None if there is none.
 
         The client aborts a process that still runs 300 s after such a file was written.
         """
-        if not os.path.exists(self.path(FINISH_FILE)):
+        if not self.has_finished():
             return None
         try:
             return int(_first_line(self.path(FINISH_FILE)))

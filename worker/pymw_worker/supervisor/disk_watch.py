@@ -3,6 +3,8 @@
 A task may exceed its limit while there is room. When the room runs out, a task above its limit fails, and its
 files go at once. A task within its limit waits a moment for that, and then starts again. If no room comes,
 the computer is at fault, and the task's failure is not its result.
+
+A disk also runs out if it allows no more files, or if a quota is used up. Only a refused write shows that.
 """
 
 import time
@@ -60,10 +62,20 @@ class DiskWatch(object):
 
     def has_run_out(self, status):
         """Return whether a full disk may have made the task fail, given the exit status of its process."""
-        free = self._free()
-        if free is None:
+        if not self._is_active:
             return False
-        return disk_use.noted(self._files.folder) is not None or (status != 0 and free < ALMOST_NOTHING)
+        if disk_use.noted(self._files.folder) is not None:
+            return True
+        if status == 0:
+            return False
+        free = self._free()
+        if free is not None and free < ALMOST_NOTHING:
+            return True
+        if not disk_space.is_full(self._slot.folder):
+            return False
+        # No figure will tell whether more room has come than the task had, so it gets only one more try.
+        self._waits = max(self._waits, MOST_WAITS - 1)
+        return True
 
     def is_task_at_fault(self):
         """Return whether the task has more files than it may count on, or had when the disk was full."""
@@ -83,15 +95,19 @@ class DiskWatch(object):
     def await_room(self, too_little):
         """Wait a moment until the task can have clearly more than this many bytes; return whether it can."""
         self._waits += 1
-        if self._free() is None or self._waits > MOST_WAITS:
+        if not self._is_active or self._waits > MOST_WAITS:
             return False
         needed = too_little - self._held() + 2 * ALMOST_NOTHING
         deadline = Deadline(PATIENCE)
-        while (self._free() or 0) < needed:
+        while not self._has_room(needed):
             if deadline.has_passed():
                 return False
             time.sleep(_POLL_PERIOD)
         return True
+
+    def _has_room(self, needed):
+        free = self._free()
+        return (free is None or free >= needed) and not disk_space.is_full(self._slot.folder)
 
     def _free(self):
         return disk_space.free(self._slot.folder) if self._is_active else None

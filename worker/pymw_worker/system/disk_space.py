@@ -2,13 +2,15 @@
 
 import errno
 import os
+import sys
 
-from pymw_worker.system import paths
+from pymw_worker.system import durable, paths
 
 # Bytes below which a disk counts as full. Some file systems refuse writes before they report zero.
 ALMOST_NOTHING = 1 << 20
 
 _FULL = [getattr(errno, name) for name in ("ENOSPC", "EDQUOT") if hasattr(errno, name)]
+_PROBE = "\n".encode("ascii") * 4096  # some file systems keep a smaller file in its inode
 _BLOCK = 512  # bytes; the unit of st_blocks
 
 
@@ -17,8 +19,33 @@ def is_refusal(error):
     return issubclass(type(error), EnvironmentError) and error.errno in _FULL
 
 
+def is_full(folder):
+    """Return whether the disk refuses a new, small file in a folder.
+
+    `free` knows neither quotas nor a lack of inodes, and some file systems always report no free inodes.
+    """
+    path = os.path.join(folder, "pymw_probe.%d%s" % (os.getpid(), durable.TEMPORARY))
+    try:
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 384)  # 0600
+        try:
+            try:
+                os.write(descriptor, _PROBE)
+            finally:
+                os.close(descriptor)  # NFS reports its refusal only now
+        finally:
+            os.remove(path)
+    except EnvironmentError:
+        return is_refusal(sys.exc_info()[1])
+    return False
+
+
+def room(folder):
+    """Return what `free` does, but 0 if the disk `is_full`. That costs a small file."""
+    return 0 if is_full(folder) else free(folder)
+
+
 def free(folder):
-    """Return the bytes that can still be written in a folder; None if the system does not tell."""
+    """Return the bytes that the system reports as free in a folder; None if it does not tell."""
     try:
         if hasattr(os, "statvfs"):
             status = os.statvfs(folder)

@@ -47,7 +47,7 @@ class DiskUse(object):
     def note_if_full(self, errors):
         """Return whether a full disk may have caused a failure; if so, tell the supervisor.
 
-        It is called for each call that raises, so the usual case only asks the system for two numbers.
+        It is called for each call that raises, so the usual case costs only one small file and two numbers.
 
         Args:
             errors: the exception, and its causes.
@@ -75,11 +75,11 @@ class DiskUse(object):
 
     def _free(self):
         """Return the free bytes of the disk; None if they are unknown."""
-        free = disk_space.free(self._slot)
+        free = disk_space.room(self._slot)
         if free is None or free >= ALMOST_NOTHING:
             return free
         gc.collect()  # garbage may keep a removed file open, and leave no room for the outcome
-        return disk_space.free(self._slot)
+        return disk_space.room(self._slot)
 
     def _note(self, peak):
         try:

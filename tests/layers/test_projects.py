@@ -5,6 +5,7 @@ import os
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, wait
+from contextlib import ExitStack
 from importlib import metadata
 from pathlib import Path
 
@@ -22,7 +23,7 @@ from pymw.programs import code_bundle
 from pymw.tasks.options import HERE, Options
 from pymw_packager.errors import NetworkError
 from pymw_packager.interpreters import pip
-from pymw_packager.layers import store, xz
+from pymw_packager.layers import store, targets, xz
 from pymw_packager.layers.targets import Target
 from pymw_server.embedded.http.serve import only_server
 from pymw_server.embedded.layout import Layout
@@ -213,6 +214,58 @@ def test_waiting_tasks_reach_a_platform_whose_first_computer_attaches_later_also
         wait_for(lambda: not project.counts().results_unsent, "the end of the first job", SOON, str)
         assert linux.ask().tasks() == [] and not future.done()
         future.cancel()
+
+
+def test_a_job_without_layers_waits_until_its_packages_are_planned_for_a_new_platform(
+    project: Project,  # noqa: F811
+    two_platforms: tuple[FakeVolunteer, FakeVolunteer],
+    index: Index,
+    site: Path,
+    installed_in_site: None,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The app version for Linux has no Python, so it gets no layers. That for Windows has one."""
+    _, windows = two_platforms
+    install(site, index.add("fitter"))
+    described = {LINUX: "", WINDOWS: f"{HERE}.99"}
+    monkeypatch.setattr(targets, "read", lambda name, *_: Target(name, described[name], takes_layers=True))
+    interface = boinc.BOINCInterface(project.folder)
+    with pymw.Master(interface) as master, ExitStack() as stack:
+        stack.callback(master.cancel)
+        master.submit(needs_fitter)
+        master.submit(abs, -1)
+        wait_for(lambda: project.counts().results_unsent == 2, "the jobs", SOON, str)
+        with interface._submitter.making:  # the program has not noticed the computer yet
+            assert [task.workunit[-2:] for task in windows.ask().tasks()] == ["_2"], "it needs no packages"
+        wait_for(lambda: "pymw_layer_" in windows.ask().text, "the job with layers for Windows", SOON, str)
+
+
+@pytest.mark.parametrize(
+    "first",
+    [
+        Target(LINUX, takes_layers=True),
+        Target(LINUX, f"{HERE}.99", takes_layers=True, packages={"fitter": "1.0"}),
+        Target(LINUX, f"{HERE}.99"),
+    ],
+    ids=["without a Python", "with the package", "too old for layers"],
+)
+@pytest.mark.parametrize("platform", [WINDOWS, LINUX], ids=["new platform", "new version"])
+def test_a_job_without_layers_is_outdated_by_any_app_version_that_needs_them(
+    index: Index, site: Path, installed_in_site: None, monkeypatch: pytest.MonkeyPatch, first, platform
+) -> None:
+    monkeypatch.setattr(environments, "_LOOK_SECONDS", 0.0)
+    install(site, index.add("fitter"))
+    versions = {LINUX: first}
+    made = environments.Environments(
+        lambda: list(versions.values()), str, preparation.Preparation(), has_other_versions=True
+    )
+    task = pymw.Future(None, code_bundle.pickled(needs_fitter), b"", Options(), None)
+    before = made.plan(task.bundle, task.options)
+    assert before.runs_on == (LINUX,) and not before.platforms, "older workers refuse a list of layers"
+    versions[platform] = Target(platform, f"{HERE}.99", takes_layers=True)
+    with made.updated([task]) as outdated:
+        assert outdated == [task]
+    assert made.plan(task.bundle, task.options).platforms[platform].layers
 
 
 @pytest.mark.usefixtures("quick_pip")

@@ -90,6 +90,7 @@ class Environments:
         preparation: shows the long steps.
         is_rehearsal: whether tasks run on this computer.
         limits: returns the only platforms that may run a task; none if all may. Raises InterfaceError.
+        has_other_versions: as for Planner.
     """
 
     def __init__(
@@ -99,6 +100,7 @@ class Environments:
         preparation: Preparation,
         is_rehearsal: bool = False,
         limits: Callable[[Options], tuple[str, ...]] = lambda options: (),
+        has_other_versions: bool = False,
     ) -> None:
         self.warnings = doubts.Doubts()
         self._targets = targets
@@ -106,6 +108,7 @@ class Environments:
         self._preparation = preparation
         self._is_rehearsal = is_rehearsal
         self._limits = limits
+        self._has_other_versions = has_other_versions
         self._looking = threading.Lock()
         self._plans: _Plans | None = None
         self._next_look = 0.0
@@ -155,7 +158,7 @@ class Environments:
 
     @contextmanager
     def updated(self, tasks: Sequence[Task]) -> Iterator[list[Task]]:
-        """Look for changes of the project, and yield which of these tasks can now go to more platforms.
+        """Look for changes of the project, and yield which tasks now get a new platform or other layers.
 
         After an exception the changes count as unseen, so a later look yields the tasks again.
         """
@@ -171,9 +174,9 @@ class Environments:
             yield []
             return
         try:
-            before = {task: self.platforms(task) for task in tasks}
+            before = {task: self._lines(task) for task in tasks}
             self._plans = _Plans(targets)
-            yield [task for task in tasks if self.platforms(task) - before[task]]
+            yield [task for task in tasks if self._lines(task) - before[task]]
         except BaseException:
             self._plans = old
             raise
@@ -185,7 +188,9 @@ class Environments:
     def _planner(self) -> Planner:
         from pymw_packager.layers.planner import Planner
 
-        return Planner(HERE, self._remedy, self.warnings, self._preparation, self._is_rehearsal)
+        return Planner(
+            HERE, self._remedy, self.warnings, self._preparation, self._is_rehearsal, self._has_other_versions
+        )
 
     def _request(self, code: CodeBundle, options: Options) -> Request | None:
         """Return what a task asks for; None if it has no layers in any case."""
@@ -268,18 +273,18 @@ class Environments:
             plans.failures[request] = _Failure(error, delay, time.monotonic() + delay)
             raise error from cause
 
-    def platforms(self, task: Task) -> set[str]:
-        """Return the platforms of a task's layers. Raises NotReadyError."""
+    def _lines(self, task: Task) -> frozenset[str]:
+        """Return what each platform gets for a task, as in Plan.lines. Raises NotReadyError."""
         if task.bundle is None:
-            return set()
+            return frozenset()
         try:
-            return set(self.plan(task.bundle, task.options).platforms)
+            return self.plan(task.bundle, task.options).lines
         except _UnattendedError:  # its computers have left: the job stays, and other tasks are not held up
-            return set()
+            return frozenset()
         except NotReadyError:
             raise
         except InterfaceError:  # its file of packages has been removed: the job stays as it is
-            return set()
+            return frozenset()
 
 
 def _has_provisional(plans: _Plans | None) -> bool:

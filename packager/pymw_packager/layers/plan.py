@@ -51,10 +51,22 @@ class Plan:
     Attributes:
         platforms: the environment of each; others get no tasks. If it is empty, tasks go without layers.
         is_provisional: whether the network or the disk has kept a platform out for now.
+        without_layers: the only platforms that get the task, if it needs packages and none gets layers.
     """
 
     platforms: Mapping[str, Environment] = field(default_factory=dict)
     is_provisional: bool = False
+    without_layers: tuple[str, ...] = ()
+
+    @property
+    def runs_on(self) -> tuple[str, ...]:
+        """The only platforms that get the task; empty if all do."""
+        return tuple(self.platforms) or self.without_layers
+
+    @cached_property
+    def lines(self) -> frozenset[str]:
+        """A line for each of these platforms, which changes with what that platform gets."""
+        return frozenset(self.fact.splitlines() or self.without_layers)
 
     @property
     def brings_python(self) -> bool:

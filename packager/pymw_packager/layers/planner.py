@@ -54,8 +54,10 @@ class Draft:
         lacking: why a platform gets no tasks.
         hindered: why it gets none for now.
         app_bytes: what a computer downloads for its app version; 0 if that is unknown.
-        needs_only_python: whether the task needs no packages. If no platform can be sent its Python, such as
-            2.5, it goes to all without layers, and launchers look for one that the volunteer has installed.
+        needs_packages: whether the standard library is not enough for the task.
+        needs_only_python: whether it needs no packages, and has not asked for layers. If no platform can be
+            sent its Python, such as 2.5, it goes to all without layers, and launchers look for one that the
+            volunteer has installed.
     """
 
     as_it_is: dict[str, Environment] = field(default_factory=dict)
@@ -63,6 +65,7 @@ class Draft:
     lacking: dict[str, str] = field(default_factory=dict)
     hindered: dict[str, str] = field(default_factory=dict)
     app_bytes: dict[str, int] = field(default_factory=dict)
+    needs_packages: bool = False
     needs_only_python: bool = False
 
     @contextmanager
@@ -105,6 +108,7 @@ class Planner:
         warnings: shows how tasks differ from the program, unless earlier plans have.
         progress: shows the long steps.
         is_rehearsal: whether the tasks run on this computer, as on the interface `generic`.
+        has_other_versions: whether computers may come whose app versions differ from the targets.
     """
 
     def __init__(
@@ -114,6 +118,7 @@ class Planner:
         warnings: WarnOnce,
         progress: Progress | None = None,
         is_rehearsal: bool = False,
+        has_other_versions: bool = False,
     ) -> None:
         self._here = here
         self._remedy = remedy
@@ -121,6 +126,7 @@ class Planner:
         self._told = WarnOnce()
         self._progress = progress or Progress()
         self._is_rehearsal = is_rehearsal
+        self._has_other_versions = has_other_versions
 
     def plan(self, request: Request, targets: Sequence[Target]) -> Plan:
         """Return what each platform gets for a task: `draft`, and then `pack`."""
@@ -141,6 +147,7 @@ class Planner:
         minor = self._minor(request, wanted)
         remedy = without_layers.Remedy(self._remedy, minor, targets)
         draft = Draft(needs_only_python=wanted.is_empty and not request.is_explicit)
+        draft.needs_packages = not wanted.is_empty
         draft.app_bytes = {target.platform: target.download for target in targets}
         if not targets:
             why = "the project does not describe its app versions"
@@ -182,7 +189,9 @@ class Planner:
         self._compare_platforms(platforms)
         self._tell_downloads(platforms, draft.app_bytes)
         if not (draft.lacking or draft.hindered or any(each.is_made for each in platforms.values())):
-            return Plan()
+            # Another platform's app version may lack the packages that these have, or leave to volunteers.
+            is_limited = draft.needs_packages and self._has_other_versions
+            return Plan(without_layers=tuple(sorted(platforms)) if is_limited else ())
         return Plan(dict(sorted(platforms.items())), is_provisional=bool(draft.hindered))
 
     def pack_ahead(self, request: Request, platform: str) -> None:

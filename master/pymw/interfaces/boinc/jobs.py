@@ -252,7 +252,11 @@ class JobMaker:
         self._refusals = Refusals(backend)
         self._limits = PlatformLimits(backend)
         self.environments = environments.Environments(
-            self._targets, backend.packaging_command, preparation, limits=self._platforms_of
+            self._targets,
+            backend.packaging_command,
+            preparation,
+            limits=self._platforms_of,
+            has_other_versions=backend.is_embedded,  # a stock server's targets stand for all its versions
         )
         backend.progress = Uploads(preparation)
         # By digest and layers: the bundle in the form that is sent, without its data; its and its large
@@ -344,7 +348,7 @@ class JobMaker:
                 Input(self._layers[layer.sha256], layer.name, True, users, layer.disk)
                 for layer, users in plan.users.items()
             ),
-            platforms=tuple(plan.platforms),
+            platforms=plan.runs_on,
             layers_disk=plan.disk,
             function=task.work.name,
             calls=task.packed_calls if isinstance(task, PackedJob) else 1,

@@ -59,7 +59,7 @@ class Submitter:
 
     Attributes:
         batch: The program's batch, whose name begins those of its jobs. Set it before the first job.
-        platforms: Those of the latest job with layers; none if there is no such job.
+        platforms: Those of the latest job with packages; none if there is no such job.
         making: Only one thread at a time makes jobs. That may take long, because of their layers, and
             results must not wait: so the thread that collects them skips its steps meanwhile.
     """
@@ -163,7 +163,7 @@ class Submitter:
     def terms_of(self, bundle: CodeBundle, options: Options) -> Terms:
         """Return the terms of a job that is made now. Raises NotReadyError, InterfaceError."""
         plan = self._jobs.environments.plan(bundle, options)
-        self.platforms = tuple(plan.platforms) or self.platforms
+        self.platforms = plan.runs_on or self.platforms
         return terms.of(options, self._jobs.demand, self._jobs.agreement, plan)
 
     def refuse(self, jobs: Collection[Job], error: BaseException) -> None:

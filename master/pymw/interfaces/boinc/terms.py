@@ -28,7 +28,7 @@ def of(options: Options, defaults: Demand, agreement: Agreement, plan: Plan) -> 
     of_task.pop("retries", None)  # the program repeats the task, and not the project
     compared = agreements.to_text(agreement) or agreements.kind_of(agreement)
     settings = json.dumps([of_task, vars(defaults), compared], sort_keys=True, default=repr)
-    return frozenset(map(_digest, [settings, *plan.fact.splitlines()]))
+    return frozenset(map(_digest, [settings, *plan.lines]))
 
 
 def _digest(text: str) -> str:

@@ -1,16 +1,18 @@
 """Measures what many computers with long calls cost a project's server.
 
-python -m benchmarks.many_computers [COMPUTERS [SECONDS]]     (1000 computers, calls of 600 seconds)
+python -m benchmarks.many_computers [COMPUTERS [SECONDS]] [--processors N]
 
-The server is real, as in project_server.py. The computers are simulated (staying_computers.py), have four
-processors each, and join within a minute. It runs until each processor is well into its second call of four.
-At first the project knows nothing of the calls' length.
+The server is real, as in project_server.py. The computers are simulated (staying_computers.py), and join
+within a minute. By default there are 1000 with four processors each, and a call takes 600 seconds. It runs
+until each processor is well into its second call of four. At first the project knows nothing of the calls'
+length.
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
+import re
 import resource
 import sqlite3
 import statistics
@@ -27,7 +29,7 @@ from benchmarks.project_server import make, peak_memory, submit
 from benchmarks.simulated_clients import Plan, Swarm, server_cpu
 from benchmarks.staying_computers import Computer, Traffic
 
-PROCESSORS = 4
+MEMORY = 4 << 30  # bytes for each processor
 JOINING = 60.0  # seconds
 LOOK, LOOKS_A_LINE = 2.0, 30  # seconds between two looks for stalled calls; looks between two lines
 STALLED = f"SELECT name FROM result WHERE state = {State.IN_PROGRESS:d} AND stalled IS NOT NULL"
@@ -62,6 +64,7 @@ async def watch(db: sqlite3.Connection, server: int, traffic: Traffic, seconds: 
 async def simulate(db: sqlite3.Connection, plan: Plan, seconds: float) -> None:
     """Let the computers make calls of this length."""
     traffic, template = Traffic(), Swarm(plan).template
+    template = re.sub(rb"<m_nbytes>[^<]*", b"<m_nbytes>%d" % (MEMORY * plan.tasks), template)
     computers = [Computer(plan, template, number, seconds, traffic) for number in range(plan.hosts)]
     work = [each.run(JOINING * number / plan.hosts) for number, each in enumerate(computers)]
     work.append(watch(db, plan.server, traffic, 1.4 * seconds + JOINING))
@@ -75,10 +78,11 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
     parser.add_argument("computers", nargs="?", type=int, default=1000, help="simulated computers (1000)")
     parser.add_argument("seconds", nargs="?", type=float, default=600, help="the length of a call (600)")
+    parser.add_argument("--processors", metavar="N", type=int, default=4, help="of each computer (4)")
     options = parser.parse_args()
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
-    port, jobs = free_port(), 4 * PROCESSORS * options.computers
+    port, jobs = free_port(), 4 * options.processors * options.computers
     with (
         new_bench() as bench,
         make(bench.folder, port, connections_per_address=100_000) as project,
@@ -86,7 +90,7 @@ def main() -> None:
         submit(project, jobs, options.computers, in_parts=True)
         server = serve(bench, project.folder, port)
         with closing(database.connect(Layout(project.folder).database)) as db:
-            plan = Plan(port, project.owner_key(), server.pid, options.computers, PROCESSORS, jobs, 0)
+            plan = Plan(port, project.owner_key(), server.pid, options.computers, options.processors, jobs, 0)
             asyncio.run(simulate(db, plan, options.seconds))
             print(f"finished calls: {project.counts().succeeded}")
             print(f"the server's memory: {peak_memory(server)}")

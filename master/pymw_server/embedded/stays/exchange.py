@@ -51,6 +51,7 @@ from pymw_server.protocol.waiting_causes import Stage
 MAX_STAYS = 2000  # each has a connection, and clients need the others
 _FULL_SECONDS = 5.0  # for which that many are not counted again: it would cost more than all else in an ask
 _MAX_RETURNS = 3  # of a guest, after which it goes through a client, where its failures count
+_MANY_PROCESSORS = 16  # from which one heartbeat in a second looks at a computer's jobs, and not each one
 _TOO_LARGE = -131  # the exit status with which a client fails a job whose output is too large
 _MAX_TRANSFER = 2.0  # seconds besides a guest's run time that count as its processor's
 
@@ -118,10 +119,15 @@ NOTHING, CANCEL, LEAVE = Next(wire.NOTHING), Next(wire.CANCEL), Next(wire.LEAVE)
 
 @dataclass(frozen=True, slots=True)
 class _Worker:
-    """A worker that asks: its job, and the last request of its client. An ask reads each only once."""
+    """A worker that asks: its job, and the last request of its client. An ask reads each only once.
+
+    Attributes:
+        looks_at_computer: Whether this ask also attends to the computer's other jobs.
+    """
 
     carrier: Carrier
     request: SchedulerRequest
+    looks_at_computer: bool = True
 
 
 def wants_job(ask: wire.Ask) -> bool:
@@ -137,6 +143,7 @@ class Exchange:
         self._settings = scheduler.settings
         self._silence = Silence(scheduler.crowd)
         self._full_at = -math.inf  # when it has last counted MAX_STAYS workers
+        self._looked_at = set[int]()  # the large computers that have had a heartbeat since `look_after`
 
     def answer(
         self,
@@ -148,7 +155,8 @@ class Exchange:
         now: float,
     ) -> Next:
         """Take what a worker says, given the digests of its finished job's outputs."""
-        worker = self._worker(db, carrier, now)
+        is_beat = ask.state == wire.RUNNING or (ask.state == wire.STARTED and carrier.started is not None)
+        worker = self._worker(db, carrier, now, is_beat)
         if worker is None:
             return LEAVE
         carrier = worker.carrier
@@ -178,7 +186,7 @@ class Exchange:
             if not self._may_begin(db, carrier, now):
                 return self._leave(db, carrier, now)
         if not wants_job(ask):
-            return self._answer_occupied(db, _Worker(carrier, worker.request), named, ask, now)
+            return self._answer_occupied(db, replace(worker, carrier=carrier), named, ask, now)
         carrier = _release_guest(db, carrier, held, ask, now)
         return self._answer_idle(db, _Worker(carrier, worker.request), ask, now)
 
@@ -196,9 +204,12 @@ class Exchange:
             asking: The names of the carriers whose asks the server is still working on.
             delay: The seconds by which the server is late with this call.
         """
+        self._looked_at.clear()
         self._silence.look(db, now, asking, delay)
 
-    def _worker(self, db: sqlite3.Connection, earlier: Carrier, now: float) -> _Worker | None:
+    def _worker(
+        self, db: sqlite3.Connection, earlier: Carrier, now: float, is_beat: bool = False
+    ) -> _Worker | None:
         """Return a carrier's worker as it is now, and account for its time; None if its stay is over."""
         carrier = stays.current(db, earlier)
         if carrier is None or carrier.ended is not None:
@@ -207,6 +218,11 @@ class Exchange:
         if request is None or not bans.is_admitted(db, carrier.host):
             self._leave(db, carrier, now)
             return None
+        # A heartbeat changes no job. If each read all of them, a computer would cost its processors squared.
+        if is_beat and request.computer.processors >= _MANY_PROCESSORS:
+            if carrier.host in self._looked_at:
+                return _Worker(carrier, request, looks_at_computer=False)
+            self._looked_at.add(carrier.host)
         processor_time.advance(db, carrier.host, request, now)
         return _Worker(carrier, request)
 
@@ -360,7 +376,8 @@ class Exchange:
         )
         if not is_suspended:
             attendance.note_computing(db, carrier.host)
-            _clear_queue(db, worker, self._scheduler.all_versions(db), now)
+            if worker.looks_at_computer:
+                _clear_queue(db, worker, self._scheduler.all_versions(db), now)
         if not ask.kept:  # it has nothing to give up, and heartbeats are most of all asks
             return self._answer_beat(db, NOTHING, carrier, guest, ask, now)
         return self._answer_beat(db, _carry_on(_memory(db, worker), carrier), carrier, guest, ask, now)

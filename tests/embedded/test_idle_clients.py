@@ -6,10 +6,11 @@ from concurrent.futures import ThreadPoolExecutor
 import httpx
 import pytest
 from pymw_server.embedded import private_client
-from pymw_server.embedded.http import idle_clients
+from pymw_server.embedded.http import app, idle_clients
+from pymw_server.embedded.records import builds
 
 from tests.embedded.conftest import served
-from tests.embedded.fake_volunteer import FakeVolunteer
+from tests.embedded.fake_volunteer import PLATFORM, FakeVolunteer
 from tests.support.waiting import wait_for
 
 pytestmark = pytest.mark.moderate
@@ -51,6 +52,34 @@ def test_the_waiting_request_gets_the_next_task(held, new_client, submit) -> Non
     other = new_client()
     other.ask(extra=BRAND)
     assert not other.ask(extra=BRAND).tasks(), "it is answered while another computer may become late"
+
+
+@pytest.mark.parametrize("problem", ["", "the mirror is down"])
+def test_a_request_waits_for_the_end_of_the_first_build(
+    held, project, packages, submit, monkeypatch, problem
+):
+    monkeypatch.setattr(app, "VERSIONS_SECONDS", 0.05)
+    with project._writing() as db:
+        builds.record(db, {PLATFORM: ""})
+    submit()
+    with (
+        ThreadPoolExecutor(1) as pool,
+        served(project) as port,
+        httpx.Client(base_url=f"http://127.0.0.1:{port}", timeout=60, trust_env=False, verify=False) as http,
+    ):
+        private = FakeVolunteer(http, project.volunteer_key(), "cpid")
+        private.ask(extra=BRAND)
+        asking = pool.submit(private.ask, extra=BRAND)
+        wait_for(lambda: held, "the request")
+        submit("later")
+        FakeVolunteer(http, project.volunteer_key(), "other").ask()  # so the server knows of that task
+        assert held
+        if problem:
+            with project._writing() as db:
+                builds.note(db, PLATFORM, problem)
+        else:
+            project.add_version(packages.get(PLATFORM, "none"))
+        assert bool(asking.result(30).tasks()) == (not problem)
 
 
 def test_a_client_that_has_gone_meanwhile_gets_nothing(held, http, new_client, submit) -> None:

@@ -194,9 +194,12 @@ class Application:
         return min(VERSIONS_SECONDS, _BUILDING_SECONDS) if self._is_building else VERSIONS_SECONDS
 
     async def _add_versions(self) -> None:
+        was_building = self._is_building
         self._is_building = any(not build.problem for build in await self._pages.read(builds.unfinished))
         folders = await self._pages.read(self._new_versions.find)
         problem = await asyncio.to_thread(self._new_versions.add, folders) if folders else ""
+        if folders or was_building:
+            self.idle_clients.look_again()
         if problem != self._version_problem:
             self._version_problem = problem
             await self.note("app version", "")

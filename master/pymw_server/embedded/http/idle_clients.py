@@ -1,4 +1,4 @@
-"""Holds the requests of idle private clients, and lets them through as soon as the project has work.
+"""Holds the requests of idle private clients, and lets them through as soon as the project has work for them.
 
 No command makes a client ask sooner than five seconds after its last look, not even `boinccmd --project URL
 update` (BOINC's client/cs_scheduler.cpp). But it waits for a reply, and takes work from that at once. A
@@ -10,9 +10,10 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sqlite3
+import time
 
 from pymw_server.embedded.http.news import News
-from pymw_server.embedded.records import tallies
+from pymw_server.embedded.records import builds, tallies
 from pymw_server.embedded.scheduling.request import SchedulerRequest
 from pymw_server.embedded.settings import Settings
 
@@ -29,7 +30,7 @@ class IdleClients:
         self._room = settings.connections_per_address // _SHARE
         self._wake = asyncio.Event()
         self._is_stopping = False
-        news.on_results = self._wake_all
+        news.on_results = self.look_again
 
     async def hold(self, request: SchedulerRequest) -> bool:
         """Wait for work if a client has nothing to do and nothing to tell; return whether it has waited."""
@@ -39,13 +40,14 @@ class IdleClients:
         asker = (request.hostid, request.computer.cpid, request.clocks.session)
         if self._reader.execute(_HAS_ASKED, asker).fetchone() is None:  # its user waits to hear that it joins
             return False
-        tally = tallies.tally(self._reader)
-        if tally.unsent or tally.in_progress:  # a task elsewhere may become late, and worth a copy
+        if self._may_get_work(request):
             return False
         self._room -= 1
+        end = time.monotonic() + HOLD_SECONDS
         try:
             with contextlib.suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(self._wake.wait(), HOLD_SECONDS)
+                while not (self._is_stopping or self._may_get_work(request)):
+                    await asyncio.wait_for(self._wake.wait(), end - time.monotonic())
         finally:
             self._room += 1
         return True
@@ -53,8 +55,14 @@ class IdleClients:
     def stop(self) -> None:
         """Hold no request any more, because the server waits for them before it ends."""
         self._is_stopping = True
-        self._wake_all()
+        self.look_again()
 
-    def _wake_all(self) -> None:
+    def look_again(self) -> None:
+        """Let the requests through that may get work now."""
         self._wake.set()
         self._wake = asyncio.Event()
+
+    def _may_get_work(self, request: SchedulerRequest) -> bool:
+        tally = tallies.tally(self._reader)
+        has_tasks = tally.unsent or tally.in_progress  # a task elsewhere may become late, and worth a copy
+        return bool(has_tasks) and not builds.is_first_awaited(self._reader, request.platforms)

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import json
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from pymw_server.protocol.waiting_causes import Build
 
 # A version that is built counts as unfinished until the server has added it.
 _UNFINISHED = """
 SELECT platform, problem FROM build WHERE platform NOT IN (SELECT platform FROM app_version) ORDER BY rowid"""
+_FIRST_AWAITED = """
+SELECT 1 FROM build WHERE problem = '' AND platform IN (SELECT value FROM json_each(?1))
+    AND NOT EXISTS (SELECT 1 FROM app_version WHERE platform IN (SELECT value FROM json_each(?1)))"""
 
 
 def record(db: sqlite3.Connection, builds: Mapping[str, str]) -> None:
@@ -27,6 +31,11 @@ def note(db: sqlite3.Connection, platform: str, problem: str) -> None:
 def problems(db: sqlite3.Connection) -> dict[str, str]:
     """Return all builds as they were recorded, also those that renew an app version."""
     return {row["platform"]: row["problem"] for row in db.execute("SELECT platform, problem FROM build")}
+
+
+def is_first_awaited(db: sqlite3.Connection, platforms: Sequence[str]) -> bool:
+    """Return whether a computer with these platforms has no app version yet, and one is being built."""
+    return db.execute(_FIRST_AWAITED, (json.dumps(platforms),)).fetchone() is not None
 
 
 def unfinished(db: sqlite3.Connection) -> list[Build]:

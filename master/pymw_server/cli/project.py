@@ -172,7 +172,8 @@ def _add_create(actions: Any) -> None:
     create.add_argument(
         "--no-accounts",
         action="store_true",
-        help="don't let volunteers create accounts; they can attach only with a key that you give them",
+        help="don't let volunteers create accounts; they can attach only with a key that you give them, "
+        "and the limits suffice for 512 processors behind one IP address",
     )
 
 

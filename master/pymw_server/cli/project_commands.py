@@ -18,8 +18,10 @@ from pymw_server.cli import attaching
 from pymw_server.embedded import backup as backups
 from pymw_server.embedded.administration import Administration
 from pymw_server.embedded.project import Project, existing_project
+from pymw_server.embedded.settings import limits_for
 
 _KEPT_DAYS = 365  # in new projects; earlier ones keep everything
+_OWN_PROCESSORS = 512  # behind one address, for which a project without strangers has room
 _COMPUTERS, _PROGRAMS = 20, 10  # that `status` shows
 
 
@@ -29,6 +31,8 @@ def create(options: argparse.Namespace) -> int:
     name = options.name or options.folder.absolute().name
     settings: dict[str, object] = {"name": name, "url": url, "create_accounts": not options.no_accounts}
     settings |= {"description": options.description, "keep_batches": _KEPT_DAYS, "keep_computers": _KEPT_DAYS}
+    if options.no_accounts:
+        settings |= limits_for(_OWN_PROCESSORS)
     with Project.create(options.folder, options.key, unsigned=options.unsigned, **settings) as project:
         if sys.stdout.isatty():
             _say_next_step(project, options.folder)

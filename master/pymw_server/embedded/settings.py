@@ -223,6 +223,20 @@ class Settings:
         return urlsplit(self.url).path
 
 
+def limits_for(processors: int) -> dict[str, int]:
+    """Return limits that suffice for this many processors at one address, in one computer or one in each."""
+    return {
+        # Workers may have half of them. Clients and join scripts need the others.
+        "connections_per_address": 4 * processors,
+        # A client asks twelve times a minute, and each job that doesn't stay takes several transfers.
+        "requests_per_minute": 120 * processors,
+        "max_processors": processors,
+        "max_results_per_rpc": processors,
+        # A batch job that is killed cannot sign off, and so counts for the rest of the day.
+        "daily_new_computers": 4 * processors,
+    }
+
+
 def normal_url(url: str) -> str:
     """Return a URL as clients write it. Raises ProjectError if they would refuse it.
 

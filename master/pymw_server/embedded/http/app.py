@@ -27,7 +27,7 @@ from pymw_server.embedded.http.file_server import FileServer
 from pymw_server.embedded.http.idle_clients import IdleClients
 from pymw_server.embedded.http.new_versions import NewVersions
 from pymw_server.embedded.http.news import News
-from pymw_server.embedded.http.request_limits import Rate, RateLimiter, address_of, busy
+from pymw_server.embedded.http.request_limits import Rate, RateLimiter, Refusals, address_of, busy
 from pymw_server.embedded.http.rounds import SystemClock, regularly
 from pymw_server.embedded.http.uploads import Digest
 from pymw_server.embedded.http.writer import Writer
@@ -42,6 +42,7 @@ from pymw_server.embedded.records import (
     hosts,
     problems,
     processor_time,
+    reached_limits,
     removal,
 )
 from pymw_server.embedded.records.accounts import AccountError
@@ -64,6 +65,7 @@ PRUNE_SECONDS = 3600.0
 VERSIONS_SECONDS = 3.0  # between checks for new app versions
 _BUILDING_SECONDS = 0.2  # the same while the server builds one, because computers wait for it
 STAYS_SECONDS = 10.0  # between checks for computers that don't stay
+LIMITS_SECONDS = 2.0  # between notes of the limits that have refused addresses
 _ACCOUNT = 10  # making or looking up an account counts as this many requests of an address
 _GUESS = 10  # a wrong password counts as this many of those
 UNREADABLE_SECONDS = 60.0  # until a client asks again whose request could not be read
@@ -113,6 +115,7 @@ class Application:
         self._version_problem: str | None = None  # None: what an earlier server has noted
         self._is_building = True
         self._account_rate = Rate(settings.requests_per_minute / _ACCOUNT)
+        self.refusals = Refusals()
         self._large_request = asyncio.Lock()
         self._clock = SystemClock(hosts.last_request(self._files.reader) or 0.0)
 
@@ -130,11 +133,13 @@ class Application:
             Route(f"{path}create_account.php", self._create_account, methods=["GET", "POST"]),
             Route(f"{path}lookup_account.php", self._look_up_account, methods=["GET", "POST"]),
         ]
-        return RateLimiter(routes, self.settings, self._lifespan)
+        return RateLimiter(routes, self.settings, self._lifespan, self.refusals.add)
 
     @contextlib.asynccontextmanager
     async def _lifespan(self, app: object) -> AsyncIterator[None]:
         await self.note(key_delivery.NOTICE, "")  # the owner may have put the right key back
+        with contextlib.suppress(ProjectError, sqlite3.Error):  # as on a full disk; they expire, too
+            await self._writer.run(reached_limits.forget)
         await self._forget_lost_inputs()
         loops = (
             regularly("cannot expire overdue tasks", lambda: TIDY_SECONDS, self._give_up_overdue),
@@ -146,6 +151,7 @@ class Application:
             regularly("cannot remove unused inputs", lambda: PRUNE_SECONDS, self._remove_unused_inputs),
             regularly("cannot check input files", lambda: TIDY_SECONDS, self._check_inputs),
             regularly("cannot check who stays", lambda: STAYS_SECONDS, self._log_stay_problems),
+            regularly("cannot note the limits", lambda: LIMITS_SECONDS, self._note_refusals),
             self._validator.run(),
             self._bell.run(),
             self._stays.long_polls.run(),
@@ -208,6 +214,10 @@ class Application:
 
     async def _log_stay_problems(self) -> None:
         await self._pages.read(partial(self._stay_problems.look, now=time.time()))
+
+    async def _note_refusals(self) -> None:
+        if refusals := self.refusals.take():
+            await self._writer.run(partial(reached_limits.note_refusals, refusals=refusals, now=time.time()))
 
     async def _remove_expired(self) -> None:
         if self._clock.is_trusted:

@@ -38,6 +38,9 @@ class Admission:
 
     Clients keep their connections. When a limit is reached, an idle one is closed to make room for the new
     one.
+
+    Attributes:
+        on_refusal: Is called with the name of the setting and the address.
     """
 
     def __init__(self, per_address: int, max_total: int, is_proxy: Callable[[str], bool]) -> None:
@@ -46,6 +49,7 @@ class Admission:
         self._is_proxy = is_proxy
         self._open = dict[str, set[Any]]()
         self._count = 0
+        self.on_refusal: Callable[[str, str], None] = lambda setting, address: None
 
     def admit(self, connection: Any, address: str) -> bool:
         """Count a connection, once; return False if there are too many."""
@@ -54,6 +58,7 @@ class Admission:
             return True
         if len(same) >= self._per_address and not self._make_room(same):
             log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
+            self.on_refusal("connections_per_address", address)
             return False
         if self._count >= self._max_total:
             self._make_room(chain.from_iterable(self._open.values()))

@@ -9,7 +9,7 @@ import logging
 import sqlite3
 import time
 from collections import Counter, OrderedDict
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any
 
 from pymw.errors import ProjectError
@@ -19,6 +19,7 @@ from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route, Router
 from starlette.types import Lifespan, Receive, Scope, Send
 
+from pymw_server.embedded.records.reached_limits import Refusal
 from pymw_server.embedded.settings import Settings
 
 # A client reports each finished task, with up to 64 KiB of stderr, in every request until it is acknowledged.
@@ -30,6 +31,7 @@ FIRST_SECONDS = 60.0  # in which a body may arrive at any speed
 BYTES_PER_SECOND = 500  # the least average speed of a body after the first minute
 HELD_BYTES_PER_SECOND = 5000  # the same for a body that is held in memory until it is complete
 _ADDRESSES = 100_000  # whose requests are counted
+_MOST_REFUSALS = 1000  # different ones that are kept until they are taken
 _RATE = "pymw.rate"  # the key of the Rate in a request's scope
 
 log = logging.getLogger("pymw.server")
@@ -109,19 +111,43 @@ class Rate:
             self._buckets[address] = tokens + 1, then
 
 
+class Refusals:
+    """The recent refusals by the limits of an address. Only the event loop may use it."""
+
+    def __init__(self) -> None:
+        self._recent = set[Refusal]()
+
+    def add(self, setting: str, address: str) -> None:
+        """Note that a setting has refused an address."""
+        if len(self._recent) < _MOST_REFUSALS:
+            self._recent.add(Refusal(setting, address))
+
+    def take(self) -> set[Refusal]:
+        """Return the refusals since the last call."""
+        recent, self._recent = self._recent, set()
+        return recent
+
+
 class RateLimiter:
     """Rejects addresses that send too many requests, and turns errors into short answers.
 
     A client tries again later after 5xx only: to it, any 4xx means that the file does not exist.
     """
 
-    def __init__(self, routes: Sequence[Route], settings: Settings, lifespan: Lifespan[Any]) -> None:
+    def __init__(
+        self,
+        routes: Sequence[Route],
+        settings: Settings,
+        lifespan: Lifespan[Any],
+        on_refusal: Callable[[str, str], None] = lambda setting, address: None,
+    ) -> None:
         # Not a Starlette application, which would answer every exception with status 500 before we see it.
         # With redirect_slashes it would redirect to whichever host the request names.
         self._app = Router(routes, redirect_slashes=False, lifespan=lifespan)
         self._rate = Rate(settings.requests_per_minute)
         self._at_once = settings.connections_per_address  # behind a proxy, connections.py can't enforce it
         self._open = Counter[str]()
+        self._on_refusal = on_refusal
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         """Answer a request (ASGI)."""
@@ -131,10 +157,12 @@ class RateLimiter:
         address = (scope.get("client") or ("",))[0]
         if not self._rate.allows(address):
             log.warning("%s must wait: it exceeds requests_per_minute of pymw_project.toml", address)
+            self._on_refusal("requests_per_minute", address)
             await busy(scope["path"])(scope, receive, send)
             return
         if self._open[address] >= self._at_once:
             log.warning("%s exceeds connections_per_address of pymw_project.toml", address)
+            self._on_refusal("connections_per_address", address)
             await busy(scope["path"])(scope, receive, send)
             return
         # Ranges of other units must be ignored (RFC 9110, 14.2), but Starlette rejects them.

@@ -235,6 +235,13 @@ def left_today(host: Host, settings: Settings, now: float) -> int:
     return max(0, int(quota) - sent)
 
 
+def daily_limits(host: Host, settings: Settings) -> list[str]:
+    """Return the settings that decide a computer's tasks of a day; none if its successes and errors do."""
+    if host.quota < settings.daily_quota:
+        return []
+    return ["daily_quota", "max_processors"] if host.ncpus > settings.max_processors else ["daily_quota"]
+
+
 def count_sent(db: sqlite3.Connection, host: int, tasks: int, now: float) -> None:
     """Count the tasks that were sent to a computer today."""
     today = int(now // _DAY)

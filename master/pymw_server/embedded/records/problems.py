@@ -46,10 +46,12 @@ def causes(db: sqlite3.Connection, batch: str | None = None) -> list[Cause]:
     return [Cause(text, count, latest[text]["workunit"]) for text, count in counts.most_common()]
 
 
-def put_notice(db: sqlite3.Connection, kind: str, text: str, now: float) -> None:
-    """Record a notice for the owner, in place of an earlier one of the same kind."""
+def put_notice(
+    db: sqlite3.Connection, kind: str, text: str, now: float, renewal: float = _AGAIN_SECONDS
+) -> None:
+    """Record a notice for the owner, in place of one of the same kind that is `renewal` seconds old."""
     row = db.execute("SELECT text, at FROM notice WHERE kind = ?", (kind,)).fetchone()
-    if row is None or not 0 <= now - row["at"] < _AGAIN_SECONDS:
+    if row is None or not 0 <= now - row["at"] < renewal:
         db.execute("INSERT OR REPLACE INTO notice VALUES (?, ?, ?)", (kind, text, now))
 
 

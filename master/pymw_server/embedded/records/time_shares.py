@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import json
 import sqlite3
+import time
 from collections.abc import Collection
 from dataclasses import astuple, dataclass, fields
 
 from pymw.boinc.protocol.statuses import Outcome, State
+
+from pymw_server.embedded.records import reached_limits
 
 # Before this, a program's time is mostly the first downloads of its computers.
 _LEAST_SECONDS, _LEAST_ATTEMPTS_PER_COMPUTER = 60.0, 3
@@ -134,6 +137,12 @@ def _is_mostly_overhead(db: sqlite3.Connection, program: str, shares: TimeShares
 
 
 def advice(db: sqlite3.Connection, program: str) -> str:
+    """Return what slows a program, with the remedy; "" if the project knows none."""
+    # A limit also shows as time for handing tasks over, whose remedies would not help.
+    return reached_limits.advice(db, program, time.time()) or _advice_on_shares(db, program)
+
+
+def _advice_on_shares(db: sqlite3.Connection, program: str) -> str:
     """Return what most of a program's time goes to, with the remedy; "" if its author can't change that."""
     extent = db.execute(_EXTENT, (program,)).fetchone()
     if extent is None or extent["seconds"] < _LEAST_SECONDS:

@@ -50,6 +50,7 @@ from pymw_server.embedded.records import (
     problems,
     processor_time,
     programs,
+    reached_limits,
     stages,
     tallies,
 )
@@ -219,6 +220,7 @@ class Scheduler:
                 standing.refusal = f"The volunteers' key has been replaced: {_NEW_SCRIPT}"
                 return self.refusal("This account key has been replaced: attach with the project's new one")
             log.warning("account %d exceeds daily_new_computers of pymw_project.toml", account.id)
+            reached_limits.note(db, "daily_new_computers", now)
             standing.refusal = "Too many computers have joined today: raise the setting daily_new_computers"
             return self.refusal("This account has attached too many computers today: try again tomorrow")
         if ban := bans.refusal(db, host.id):
@@ -439,6 +441,12 @@ class Scheduler:
         gzipped = gzipped_files.offered(db, host.id, [each.version for each in assigned])
         return replies.work(assigned, host.fpops, staged, gzipped, self.secret, self._urls, held)
 
+    def _daily_limit(self, db: sqlite3.Connection, host: Host, now: float) -> str:
+        """Note that a computer gets no more tasks today, and return the message for it."""
+        for setting in hosts.daily_limits(hosts.read(db, host.id), self.settings):
+            reached_limits.note(db, setting, now)
+        return "This computer has reached its daily limit of tasks"
+
     def _assign(
         self,
         db: sqlite3.Connection,
@@ -473,7 +481,7 @@ class Scheduler:
             if limit <= 0 or not (asked.seconds or asked.instances):
                 continue
             if not (limit := min(limit, left_today)):
-                notes.add("This computer has reached its daily limit of tasks")
+                notes.add(self._daily_limit(db, host, now))
                 continue
             processors = cards.number if cards else request.computer.processors
             workload = _workload(request, processors, held, resent, host, estimates, now)

@@ -26,6 +26,7 @@ from pymw_server.embedded.records import (
     messages,
     parts,
     processor_time,
+    reached_limits,
     stays,
     undelivered,
 )
@@ -343,6 +344,7 @@ class Exchange:
             self._full_at = now
             return full
         if of_address >= self._settings.connections_per_address // 2:
+            reached_limits.note(db, "connections_per_address", now)
             return "the workers at its address have half of connections_per_address"
         return ""
 

@@ -1,7 +1,10 @@
 """A project without strangers has room for 512 processors at one address, and programs name other limits."""
 
+import socket
 import time
+from contextlib import ExitStack
 
+import httpx
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
 from pymw.cli.main import main
@@ -13,6 +16,8 @@ from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays import client_queue
 from pymw_worker.stay import messages
 
+from tests.embedded.conftest import served
+from tests.embedded.fake_volunteer import FakeVolunteer
 from tests.embedded.fake_worker import start_workers
 from tests.support.waiting import wait_for
 
@@ -86,6 +91,20 @@ def test_only_the_refused_requests_of_a_computer_count(project, http, new_client
     wait_for(lambda: http.get("/pymw/get_project_config.php").status_code == 503, "the limit")
     wait_for(lambda: named(project) == ["requests_per_minute"], "the advice")
     assert "requests_per_minute" in project.problems()[0]
+
+
+@with_settings(connections_per_address=2)
+def test_refused_connections_count_until_the_server_starts_again(project, submit):
+    submit(batch="sweep")
+    with served(project) as port, ExitStack() as stack:
+        transport = httpx.HTTPTransport(local_address="127.0.0.2", verify=False)  # 127.0.0.1 is a proxy
+        with httpx.Client(base_url=f"http://127.0.0.1:{port}", transport=transport, trust_env=False) as http:
+            FakeVolunteer(http, project.volunteer_key(), "a" * 32).ask(0)
+        for _ in range(3):
+            stack.enter_context(socket.create_connection(("127.0.0.1", port), 20, ("127.0.0.2", 0)))
+        wait_for(lambda: named(project) == ["connections_per_address"], "the advice")
+    with served(project):
+        wait_for(lambda: not named(project) and not project.problems(), "the notice to go")
 
 
 @with_settings(daily_quota=2, max_processors=1, daily_new_computers=1)

@@ -210,6 +210,7 @@ def make(
     application = Application(layout, settings, browsers, awaited)
     server = _server(application.asgi(), settings, listening)
     server.note, server.stop_holding = application.note, application.idle_clients.stop
+    server.admission.on_refusal = application.refusals.add
     return server
 
 

@@ -8,7 +8,8 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw_worker.task_process import call_checks, findings
+from pymw_packager.warn_once import WarnOnce
+from pymw_worker.task_process import call_checks, findings, task_changes
 
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
@@ -18,6 +19,7 @@ _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of report
 # The name comes from a volunteer, too. It can only be a variable's name, or a few words.
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
 _NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
+_COST = re.compile(r"(?P<name>.*) (?P<milliseconds>[0-9]{1,9}\.[0-9]{1,2})")
 _SETTING = re.compile(r"[\w.]{1,100}")
 _OLD_PYTHON = re.compile(r"(2\.[0-7]|3\.[0-5])(?![0-9])")
 _WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
@@ -60,6 +62,15 @@ _MESSAGES = {
         "return the attribute separately if you need it, and delete it from the object"
     ),
 }
+# These are about time, not values. They are logged, so that a program which makes warnings errors cannot fail
+# by timing.
+_COST_NOTES = {
+    task_changes.COSTLY_VARIABLE: (
+        "{function} spends most of its time on keeping {name} the same for each call, which takes "
+        "{milliseconds} ms per call. If it only reads {name}, define that in a module that your script "
+        "imports, and use map; otherwise let each call work through a list of inputs"
+    ),
+}
 
 
 class TaskFindings:
@@ -72,6 +83,7 @@ class TaskFindings:
     def __init__(self) -> None:
         self._warnings = doubts.Doubts()
         self._count = 0
+        self._notes = WarnOnce()
         self.of_pool = PoolFindings()
 
     def take(self, function_name: str, function: Any, lines: str) -> None:
@@ -80,6 +92,8 @@ class TaskFindings:
         for finding, name in reports:
             if finding in _MESSAGES:
                 self._warn(_MESSAGES[finding], function_name, name, function)
+            elif finding in _COST_NOTES and (cost := _COST.fullmatch(name)):
+                self._note_cost(finding, function_name, cost["name"], cost["milliseconds"])
             elif finding == call_checks.REFUSED_SETTING and (setting := _SETTING.match(name)):
                 self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):
@@ -93,6 +107,13 @@ class TaskFindings:
                 'random numbers and the order of a dict: give PyMW_Master the option python="3.6-", or '
                 "portable=True to accept any Python"
             )
+
+    def _note_cost(self, finding: str, function_name: str, name: str, milliseconds: str) -> None:
+        shown_name = name if _NAME.fullmatch(name) else "a variable"
+        message = _COST_NOTES[finding].format(
+            function=function_name, name=shown_name, milliseconds=milliseconds
+        )
+        self._notes.warn(message, topic=(finding, function_name))
 
     def _warn_of_setting(self, name: str) -> None:
         if self._count >= _MAX_WARNINGS or name.startswith(_WITHOUT_EFFECT):

@@ -22,6 +22,7 @@ unchecked, but the task ends with a comparison. If that finds a change, calls ma
 A library may change contents without any sign in the function's code. The comparison at the task's end finds
 that too, unless they are very large, and from then on they are compared after each call.
 Contents whose changes stay may grow with each call. They are read again only as often as time allows.
+If all this takes longer than the calls themselves, the costliest variable is reported once.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
 master chooses what to watch (pymw/programs/graph/changed_by_tasks.py). In the place of a pool, changes are
@@ -40,10 +41,14 @@ from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN
 
 VERSION = 7
 
+COSTLY_VARIABLE = "costly-variable"  # a finding; its name is followed by the milliseconds for each call
+
 _SMALL = 300  # elements of contents that are compared after every call
 _MODERATE = 100000  # elements of contents that are compared after every task with several calls
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
 _HUGE = 1000000  # elements of a pool's contents that get only that share, whatever the task's code does
+_NOTICEABLE_SECONDS = 1.0  # of watching, before which its cost is not reported
+_MANY_CALLS = 10  # fewer ones cost little more than loading the variables
 
 _in_modules = {}  # the _WatchedGroup of each variable of an imported module; all functions share these
 _defined_in_modules = {}  # those of them that calls have defined
@@ -138,6 +143,42 @@ class _WatchedGroup(object):
         self.has_kept_changes = False
 
 
+class _Cost(object):
+    """Adds up the time for watching a function's variables. Reports it if the calls take less."""
+
+    def __init__(self):
+        self._seconds_by_group = {}
+        self._seconds = 0.0
+        self._seconds_in_calls = 0.0
+        self._calls = 0
+        self._call_began = 0.0
+        self._is_reported = False
+
+    def add(self, group, began):
+        """Count the time since `began` for a group. The first call has to load it in any case."""
+        if self._calls:
+            seconds = time.time() - began
+            self._seconds_by_group[group] = self._seconds_by_group.get(group, 0.0) + seconds
+            self._seconds += seconds
+
+    def begin_call(self):
+        """Take note that the function's own work begins."""
+        self._call_began = time.time()
+
+    def end_call(self, state):
+        """Take note that it has ended."""
+        self._seconds_in_calls += time.time() - self._call_began
+        self._calls += 1
+        if self._seconds < _NOTICEABLE_SECONDS or self._is_reported:
+            return
+        if self._calls >= _MANY_CALLS and self._seconds > self._seconds_in_calls:
+            self._is_reported = True
+            group = max(self._seconds_by_group, key=self._seconds_by_group.get)
+            milliseconds = 1000 * self._seconds_by_group[group] / self._calls
+            name = state.describe(group.variables[0])
+            call_checks.report(COSTLY_VARIABLE, "%s %.2f" % (name, milliseconds))
+
+
 class TaskChanges(object):
     """Watches the variables of one program_state.State."""
 
@@ -162,6 +203,7 @@ class TaskChanges(object):
         self._cached_by_initializer = 0  # values of functools.cache
         self._began = time.time()
         self._seconds = 0.0
+        self._cost = _Cost()
 
     def _watched_group(self, number, variables, reads_large_arrays, is_only_read=False):
         is_imported = any([variable[0] in self._state.imported_names for variable in variables])
@@ -221,6 +263,7 @@ class TaskChanges(object):
             self._guarded(self._prepare)
         if self._namespaces:  # the call's arguments may have defined names
             self._lengths = list(map(len, self._namespaces))
+        self._cost.begin_call()
 
     def note_process(self):
         """Note what a call can change in the process, now that the program's settings are made."""
@@ -248,6 +291,7 @@ class TaskChanges(object):
     def after_call(self):
         """Find out what the call has changed."""
         if len(self._running) == 1:
+            self._cost.end_call(self._state)
             self._guarded(self._compare)
             if self._process is not None and self._restores:
                 self._guarded(self._restore_process)
@@ -267,15 +311,20 @@ class TaskChanges(object):
 
     def _prepare(self):
         while self._stale:
-            self._state.load(self._stale.pop())
+            group = self._stale.pop()
+            began = time.time()
+            self._state.load(group)
+            self._cost.add(group, began)
         began = time.time()
         self._find_namespaces()
         noted = []
         for watched in self._watched:
+            began_group = time.time()
             try:
                 watched.note(self._state, self._own_modules, self._has_time(), self._is_of_pool(watched))
             except LookupError:  # this computer cannot import the module
                 continue
+            self._cost.add(watched.group, began_group)
             noted.append(watched)
             self._report(watched.overwritten)
         self._bindings = [binding for watched in noted for binding in watched.bindings]
@@ -394,6 +443,7 @@ class TaskChanges(object):
         watched.unchecked_calls = 0
         if watched.contents.size > _SMALL:
             self._seconds += time.time() - began
+            self._cost.add(watched.group, began)
 
     def _decide(self, changes):
         """Let each change stay, or be undone before the next call."""

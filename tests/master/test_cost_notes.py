@@ -1,0 +1,49 @@
+"""A safeguard that takes most of a program's time says so, once."""
+
+import sys
+
+import pytest
+from pymw.dispatching.task_findings import TaskFindings
+from pymw_worker.task_process import call_checks
+
+from tests.master.programs import write
+from tests.support import warm_python
+
+# The checks count the time on a clock that only a comparison of TABLE and the calls themselves move.
+MAP = """
+import sys, types, pymw
+TABLE = {n: [n] for n in range(500)}
+SMALL = {1: [1]}
+def begin():
+    from pymw_worker.task_process import task_changes as module
+    if not hasattr(module, "now"):
+        module.now, changes = [module.time.time()], module.Contents.changes
+        module.time = types.SimpleNamespace(time=lambda: module.now[0])
+        def slowly(self, caches):
+            module.now[0] += 0.1 * (self.size > 500)
+            return changes(self, caches)
+        module.Contents.changes = slowly
+    return module.now
+def collect(found, n):
+    found.append(TABLE[n][0] + SMALL[1][0])
+def look_up(n, seconds=float(sys.argv[1])):
+    begin()[0] += seconds
+    collect([], n)
+with pymw.Pool(2) as pool:
+    pool.map(look_up, range(200))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("seconds", "notes"), [("0.05", 1), ("0.2", 0)])
+def test_the_variable_whose_comparison_takes_most_of_a_map_is_named_once(tmp_path, seconds, notes):
+    write(tmp_path, {"main.py": MAP})
+    command = [sys.executable, "-W", "error::UserWarning", "main.py", seconds]
+    done = warm_python.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=True)
+    assert done.stderr.count("look_up spends most of its time on keeping TABLE the same") == notes
+
+
+@pytest.mark.parametrize("cost", ["\x1b[2J 1.00", "TABLE \x1b[2J", "TABLE", "TABLE " + "9" * 5000 + ".0"])
+def test_a_volunteer_cannot_write_into_the_note(caplog, cost):
+    TaskFindings().take("f", None, f"{call_checks.REPORT}costly-variable {cost}\n")
+    assert "\x1b" not in caplog.text and len(caplog.text) < 500

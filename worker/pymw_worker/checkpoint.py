@@ -20,7 +20,7 @@ from pymw_worker.boinc import init_data
 from pymw_worker.errors import FormatError, Unreadable
 from pymw_worker.formats import container, outcome
 from pymw_worker.system import durable
-from pymw_worker.task_api import reports, task_files
+from pymw_worker.task_api import reports, saving_cost, task_files
 
 PERIOD = 60.0  # seconds between two checkpoints: the clients' default
 COST = 20  # `every` waits for at least this many times the duration of the last `save`
@@ -30,6 +30,7 @@ COST = 20  # `every` waits for at least this many times the duration of the last
 _job = {"call": "", "ended": None, "pickled": None}
 _due = {}  # by name: when `every` next returns True, and how many seconds it waits for that
 _took = [0.0]  # seconds for the last `save`
+_cost = saving_cost.SavingCost()
 _on_shared_disk = []  # the job's CallCheckpoints, with the option shared_disk
 
 
@@ -59,6 +60,7 @@ def save(state, name=""):
     else:
         _save_in_slot(path, state, name)
     _took[0] = max(0.0, time.time() - began)
+    _cost.add(began, _took[0])
 
 
 def _save_in_slot(path, state, name):
@@ -121,6 +123,7 @@ def begin_job(name):
     _job.update({"call": "", "ended": None, "pickled": None})
     _due.clear()
     _took[0] = 0.0
+    _cost.reset()
 
 
 def use_shared_disk(checkpoints):

@@ -9,6 +9,7 @@ from types import FunctionType
 from typing import Any
 
 from pymw_packager.warn_once import WarnOnce
+from pymw_worker.task_api import saving_cost
 from pymw_worker.task_process import call_checks, findings, task_changes
 
 from pymw.dispatching.pool_findings import PoolFindings
@@ -69,6 +70,10 @@ _COST_NOTES = {
         "{function} spends most of its time on keeping {name} the same for each call, which takes "
         "{milliseconds} ms per call. If it only reads {name}, define that in a module that your script "
         "imports, and use map; otherwise let each call work through a list of inputs"
+    ),
+    saving_cost.FINDING: (
+        "{function} spends most of its time on saving checkpoints, which takes {milliseconds} ms each time, "
+        "and longer the more files the task has: save only `if checkpoint.every(60)`"
     ),
 }
 

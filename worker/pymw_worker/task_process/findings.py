@@ -98,9 +98,14 @@ def send_to(receiver):
 
 
 def _of_lost_attribute(name):
+    report(LOST_ATTRIBUTE, name)
+
+
+def report(finding, name):
+    """Save a finding in the form of call_checks.py."""
     from pymw_worker.task_process import call_checks  # few tasks need it
 
-    of_process(["%s%s %s\n" % (call_checks.REPORT, LOST_ATTRIBUTE, name)])
+    of_process(["%s%s %s\n" % (call_checks.REPORT, finding, name)])
 
 
 class Reader(object):

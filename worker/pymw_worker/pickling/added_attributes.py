@@ -26,34 +26,29 @@ _FORGETFUL = {
     "pandas": ("DataFrame", "Index", "Series"),
     "pathlib": ("PurePath",),
 }
+_FORGETFUL_NAMES = frozenset([name for names in _FORGETFUL.values() for name in names])
 _PICKLING_METHODS = ("__reduce__", "__reduce_ex__", "__getstate__", "__setstate__")
 # By class, the attributes that its library sets besides the private ones.
 _OWN_NAMES = {
     "memmap": ("filename", "mode", "offset"),  # a copy is not in that file
     "MultiIndex": ("sortorder",),  # its pickle has that
 }
-_UNLISTED_OF_TABLES = ("_attrs", "_typ")  # missing from `_internal_names_set`
+_UNLISTED_OF_TABLES = ("_attrs", "_metadata", "_typ")  # `_internal_names_set` may lack these
 
 _layouts = weakref.WeakKeyDictionary()  # by class
 
 
 def are_possible_in(kind):
     """Return whether the instances of a class may have attributes that their pickles lack."""
-    library = _forgetful_library(kind)
-    if library is None:
-        return False
-    others = [cls for cls in kind.__mro__[:-1] if _package_of(cls) != library]
-    takes_attributes = bool(others or kind.__dictoffset__)
-    return takes_attributes and not any(map(has_own_pickling, others))
+    for cls in kind.__mro__:
+        if cls.__name__ in _FORGETFUL_NAMES:  # the quick way for most classes
+            return _layout_of(kind) is not None
+    return False
 
 
 def of(obj):
     """Return the attributes of such an instance that are not the library's own."""
-    kind = type(obj)
-    layout = _layouts.get(kind)
-    if layout is None:
-        layout = _layouts[kind] = _Layout(kind)
-    return layout.added_to(obj)
+    return _layout_of(type(obj)).added_to(obj)
 
 
 def is_cached_property(kind, name):
@@ -67,12 +62,28 @@ def has_own_pickling(cls):
     return cls is not object and any(name in vars(cls) for name in _PICKLING_METHODS)
 
 
+def _layout_of(kind):
+    """Return the _Layout of a class; None if its instances' pickles omit nothing."""
+    try:
+        return _layouts[kind]
+    except KeyError:
+        pass
+    library = _forgetful_library(kind)
+    others = [cls for cls in kind.__mro__[:-1] if _package_of(cls) != library]
+    takes_attributes = others or kind.__dictoffset__
+    layout = None
+    if library and takes_attributes and not any(map(has_own_pickling, others)):
+        layout = _Layout(kind, library)
+    _layouts[kind] = layout
+    return layout
+
+
 class _Layout(object):
     """Tells the library's entries in the instances of one class from those of the program."""
 
-    def __init__(self, kind):
-        library = _forgetful_library(kind)
+    def __init__(self, kind, library):
         bases = [cls for cls in kind.__mro__ if _package_of(cls) == library]
+        self._has_dictionary = bool(kind.__dictoffset__)
         self._slots = [name for cls in kind.__mro__ if cls not in bases for name in _slots_of(cls)]
         self._own_names = set([name for cls in bases for name in _OWN_NAMES.get(cls.__name__, ())])
         self._is_table = hasattr(bases[0], "_internal_names_set")
@@ -83,24 +94,31 @@ class _Layout(object):
 
     def added_to(self, obj):
         """Return the program's attributes of an instance."""
-        entries = {}
-        if type(obj).__dictoffset__:
-            entries.update(object.__getattribute__(obj, "__dict__"))
+        entries = self._entries_of(obj)
+        if self._own_names.issuperset(entries):  # the quick way for most instances
+            return {}
+        added = {}
+        for name, value in list(entries.items()):
+            if name not in self._own_names and isinstance(name, str) and not self._is_own(obj, name, value):
+                added[name] = value
+        return added
+
+    def _entries_of(self, obj):
+        entries = object.__getattribute__(obj, "__dict__") if self._has_dictionary else {}
+        if self._slots:
+            entries = dict(entries)
         for name in self._slots:
             try:
                 entries[name] = object.__getattribute__(obj, name)
             except AttributeError:  # it has no value
                 pass
-        added = {}
-        for name, value in entries.items():
-            if name not in self._own_names and isinstance(name, str) and not self._is_own(obj, name, value):
-                added[name] = value
-        return added
+        return entries
 
     def _is_own(self, obj, name, value):
         if self._owns_private and name.startswith("_"):
+            self._own_names.add(name)  # so that the next instance takes the quick way
             return True
-        if self._is_table and (name == "_metadata" or name in obj._metadata):  # pandas pickles these
+        if self._is_table and name in obj._metadata:  # pandas pickles these
             return True
         return _is_cached_accessor(type(obj), name, value)
 

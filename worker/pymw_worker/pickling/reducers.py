@@ -42,6 +42,8 @@ class Forms(object):
     Attributes:
         table: the reducers by class, as in a pickler's dispatch_table.
         copies: the instances.Copies on which reducers try classes' code; None if it must not run.
+        forgetful: the classes whose pickles omit the attributes that were added to an instance.
+        may_omit_attributes: whether the value has an instance with such an attribute.
 
     Args:
         can_pickle: as in raised.by_name.
@@ -53,6 +55,7 @@ class Forms(object):
         if text.PYTHON_3:
             self.table = self.table.copy()
         self.has_errors = False
+        self.forgetful = set()
         self.may_omit_attributes = False
         self._can_pickle = can_pickle
         self.copies = instances.Copies() if restore else None
@@ -63,7 +66,7 @@ class Forms(object):
         if not isinstance(kind.__module__, (str, text.TEXT)):
             return True
         if added_attributes.are_possible_in(kind):
-            self.may_omit_attributes = True
+            self.forgetful.add(kind)
         reducer = self._reducer(kind)
         is_value = kind in _BUILT_IN or "%s.%s" % (kind.__module__, kind.__name__) in _VALUES
         is_mutable = not is_value and (reducer in (None, _method) or reducer in _CHANGEABLE)

@@ -26,7 +26,7 @@ import types
 
 from pymw_worker import text
 from pymw_worker.errors import Unreturnable
-from pymw_worker.pickling import omitted_attributes, state_comparison, value_paths
+from pymw_worker.pickling import added_attributes, omitted_attributes, state_comparison, value_paths
 from pymw_worker.pickling.reducers import Forms
 
 if text.PYTHON_3:
@@ -212,6 +212,7 @@ class _Survey(object):
         """Return a persistent_id for a pickler: called with each object, None lets it be written as usual."""
         forms, budget, goes_on, spent = self._forms, self._budget, self._goes_on, [0]
         changeable = {list: True, dict: True, set: True, frozenset: False}
+        forgetful = forms.forgetful
         met = {}
 
         def look(obj):
@@ -229,6 +230,8 @@ class _Survey(object):
                     _define_by_name(obj)
                     return None
                 changeable[kind] = forms.learn(kind)
+            if kind in forgetful and added_attributes.of(obj):
+                forms.may_omit_attributes = True
             if goes_on:
                 return None
             if changeable[kind]:

@@ -17,6 +17,7 @@ import pytest
 from pymw.interfaces.pool import returned
 from pymw.programs.pickles import pickling
 from pymw_worker.pickling import added_attributes, omitted_attributes
+from pymw_worker.task_process.contents import Contents
 
 pytestmark = pytest.mark.moderate
 
@@ -212,3 +213,23 @@ def test_an_attribute_that_the_constructor_sets_again_is_not_lost(lost):
     returned.dumps(tally)
     assert lost == ["Tally.unit"]
     assert pickle.loads(pickling.dumps(tally)[0]).unit == "mm"
+
+
+class Copying:
+    def __reduce__(self):
+        table = MAKERS["frame"]()
+        table.weights = datetime.timedelta(1)
+        return id, (table,)
+
+
+@pytest.mark.parametrize("kind", MAKERS)
+def test_a_comparison_finds_a_change_of_an_added_attribute_and_no_other(kind):
+    value, inner = MAKERS[kind](), MAKERS["frame"]()
+    value.origin = SimpleNamespace(table=inner)
+    contents = Contents([("value", value), ("other", Copying())], [__name__] * (kind == "groups"), True)
+    getattr(value, "peak", None), getattr(value, "str", None)
+    assert not contents.changes(())
+    inner.scale = 1000
+    assert contents.changes(()) == {"added"}
+    value.origin = None
+    assert "overwritten" in contents.changes(())

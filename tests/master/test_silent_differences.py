@@ -280,8 +280,8 @@ def task():
     lab.HISTORY.extend([n] for n in range(5000))
 def count():
     from pymw_worker.task_process import task_changes
-    walk = task_changes.Contents._walk
-    task_changes.Contents._walk = lambda self, waiting: (print("read"), walk(self, waiting))
+    note = task_changes.Contents._note_all
+    task_changes.Contents._note_all = lambda self, values: print("read") or note(self, values)
 with pymw.Master(max_workers=1) as master:
     master.submit(count).result()
     for _ in range(30):

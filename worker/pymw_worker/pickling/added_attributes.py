@@ -54,7 +54,8 @@ def of(obj):
 def is_cached_property(kind, name):
     """Return whether a class computes an attribute, and may then keep it in the instance."""
     member = getattr(kind, name, None)
-    return hasattr(member, "__get__") and not (hasattr(member, "__set__") or callable(member))
+    is_method = hasattr(member, "__call__")  # noqa: B004  Python 3.0 lacks `callable`
+    return hasattr(member, "__get__") and not (hasattr(member, "__set__") or is_method)
 
 
 def has_own_pickling(cls):

@@ -109,17 +109,33 @@ class Contents(object):
         """
         seen = set()
         self._walk(named_values, seen)
-        while True:
-            count = len(self._library_objects)
-            checksum = _Checksum(self._reads_large_arrays, self._attributes, True)
-            self._checksum = checksum.of(self._library_objects)
-            for obj in checksum.forgetful_objects:
-                if id(obj) not in self._added:
-                    attributes = _attributes_to_compare(obj)
-                    self._added[id(obj)] = obj, attributes
-                    self._walk(list(attributes.items()), seen)
-            if len(self._library_objects) == count:
-                return checksum.size
+        first_count = len(self._library_objects)
+        checksum = self._note_checksum(self._library_objects)
+        pickled_count = first_count
+        while checksum.forgetful_objects:
+            self._walk(self._note_added(checksum.forgetful_objects), seen)
+            if len(self._library_objects) == pickled_count:
+                break
+            # Only the new objects: each pickling of the others may create further tables.
+            checksum = self._note_checksum(self._library_objects[pickled_count:])
+            pickled_count = len(self._library_objects)
+        if pickled_count > first_count:
+            checksum = self._note_checksum(self._library_objects)
+        return checksum.size
+
+    def _note_checksum(self, objects):
+        checksum = _Checksum(self._reads_large_arrays, self._attributes, True)
+        self._checksum = checksum.of(objects)
+        return checksum
+
+    def _note_added(self, objects):
+        """Note the added attributes of some objects, and return them with their names."""
+        parts = []
+        for obj in objects:
+            attributes = _attributes_to_compare(obj)
+            self._added[id(obj)] = obj, attributes
+            parts.extend(attributes.items())
+        return parts
 
     def _walk(self, waiting, seen):
         while waiting:

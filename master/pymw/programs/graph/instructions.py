@@ -64,7 +64,8 @@ _TESTS_OF_VALUE = re.compile(
 )
 _TESTS_OF_KEY = re.compile(r"(\w+) (?=CONTAINS_OP|get |setdefault )")
 _COMPARISONS = re.compile(r"(\w+) (?=(?:\S+ )?COMPARE_OP)")  # `best is None or x > best` is not a cache
-_CALL_WITH_DEFAULT = re.compile(rf"' {_CONSTANT} CALL3 ")
+_CALL_WITH_DEFAULT = re.compile(rf"' {_CONSTANT} CALL3")
+_ENDS_OF_EXPRESSIONS = ("STORE_", "RETURN_", "POP_TOP", "COPY", "DUP_TOP", "RAISE_", "RERAISE")
 _TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars|globals)\b")
 
 
@@ -102,20 +103,43 @@ def tested_names(steps: list[dis.Instruction], words: str, code: CodeType) -> fr
 def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
     """Yield the strings that may be the name of a cache, unlike that in `x * getattr(table, "scale", 1)`."""
     steps = [step for step in steps if step.opname not in _WITHOUT_MEANING]
+    assigned = {step.argval for step in steps if step.opname == "STORE_ATTR"}
     for position, step in enumerate(steps):
-        if loads_string(step) and not _is_read_with_default(steps[position : position + 6]):
+        if not loads_string(step):
+            continue
+        if not _CALL_WITH_DEFAULT.fullmatch(" ".join(map(_word, steps[position : position + 3]))):
+            yield step.argval
+            continue
+        default = steps[position + 1].argval
+        # This may be a getter, whose caller tests the value and fills the cache.
+        is_left_to_caller = (default is None or default is False) and step.argval not in assigned
+        if is_left_to_caller or _may_decide_jump(steps, position):
             yield step.argval
 
 
-def _is_read_with_default(steps: list[dis.Instruction]) -> bool:
-    """Return whether the first step names an attribute with a constant default, which is not tested."""
-    words = " ".join(map(_word, steps))
-    call = _CALL_WITH_DEFAULT.match(words)
-    if call is None or _TESTS_OF_VALUE.match(f"value {words[call.end() :]}"):
-        return False
-    _, default, _, following, *_ = steps
-    is_kept = following.opname.startswith(("STORE_", "COPY", "DUP_TOP"))  # a later statement may test it
-    return not (is_kept and (default.argval is None or default.argval is False))
+def _may_decide_jump(steps: list[dis.Instruction], position: int) -> bool:
+    """Return whether a step's value may reach a jump, in its own statement or through local variables."""
+    waiting, followed = [position], set()
+    while waiting:
+        end = next(filter(_ends_expression, steps[waiting.pop() :]), steps[-1])
+        if end.opname.startswith(("RETURN_", "POP_TOP", "STORE_ATTR", "STORE_SUBSCR")):
+            continue
+        if end.opname != "STORE_FAST":
+            return True
+        if end.argval not in followed:
+            followed.add(end.argval)
+            waiting += [number for number, step in enumerate(steps) if _loads_local(step, end.argval)]
+    return False
+
+
+def _ends_expression(step: dis.Instruction) -> bool:
+    """Return whether a step takes a value away. After a copy, as by `:=`, the value has two ways."""
+    return step.opcode in _JUMPS or step.opname.startswith(_ENDS_OF_EXPRESSIONS)
+
+
+def _loads_local(step: dis.Instruction, name: str) -> bool:
+    names = step.argval if type(step.argval) is tuple else (step.argval,)  # two since Python 3.13
+    return "LOAD_FAST" in step.opname and name in names
 
 
 def _with_locals(tested: list[str], code: CodeType) -> set[str]:

@@ -105,7 +105,9 @@ class _Layout(object):
         return added
 
     def _entries_of(self, obj):
-        entries = object.__getattribute__(obj, "__dict__") if self._has_dictionary else {}
+        entries = {}
+        if self._has_dictionary:
+            entries = object.__getattribute__(obj, "__dict__") or entries
         if self._slots:
             entries = dict(entries)
         for name in self._slots:

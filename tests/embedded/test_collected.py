@@ -2,13 +2,19 @@
 
 from contextlib import closing
 
+import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw.boinc.protocol.statuses import Outcome
 from pymw_server.embedded.backend import EmbeddedBackend
 from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.records import collected
+from pymw_server.embedded.rpc import batches
 from pymw_server.embedded.validation import transitions
+from pymw_server.embedded.web import listings
 from pymw_worker import names
 
 from tests.embedded.fake_worker import start_workers
+from tests.embedded.situations import change
 
 
 def uploads(project):
@@ -84,3 +90,87 @@ def test_a_stopped_computer_may_report_after_the_release(project, new_client, su
     assert uploads(project) == [b"late value", b"log", b"log"]
     assert project.comparisons("batch") == [], "the file to compare it with is gone"
     assert [host.errors for host in project.hosts()] == [0, 0]
+
+
+@pytest.fixture
+def few_recent(monkeypatch):
+    monkeypatch.setattr(collected, "RECENT_JOBS", 3)
+    monkeypatch.setattr(collected, "RECENT_FAILURES", 2)
+
+
+def rows(project, query):
+    with project._reading() as db:
+        return [tuple(row) for row in db.execute(query)]
+
+
+def collect(project, client, submit, number, has_error=False, **fields):
+    """Let a job end with a value, after one error if that is asked for, and release it."""
+    name = f"program_{number}"
+    submit(name, **{"batch": "program", "function": "f", **fields})
+    client.ask()
+    finish(client, b"value")
+    if has_error:
+        change(project, "UPDATE result SET problem = 'ValueError' WHERE name = ?", f"{name}_0")
+    assert project.release_collected([name]) == [name]
+
+
+def test_only_the_latest_jobs_and_failures_stay_but_all_count(project, new_client, submit, few_recent):
+    client = new_client()
+    for number in range(20):
+        collect(project, client, submit, number, has_error=number in (2, 4, 6))
+    submit("program_20", batch="program", function="f")
+    project.cancel(["program_20"])
+    assert project.release_collected(["program_20"]) == ["program_20"]
+    kept = [name for (name,) in rows(project, "SELECT name FROM workunit ORDER BY id")]
+    assert kept == [f"program_{number}" for number in (4, 6, 18, 19, 20)]
+    assert uploads(project) == [b"log"] * 4
+    counts = project.counts()
+    assert (counts.workunits, counts.succeeded, counts.failed) == (21, 20, 1)
+    assert [(each.function, each.done) for each in project.account().functions] == [("f", 20)]
+    with project._reading() as db:
+        page = listings.batch(db, "program")
+    assert (page["tasks"], page["done"], page["failed"], page["calls_ended"]) == (21, 20, 1, 21)
+    assert project.damage() == []
+    project.forget("program")
+    assert project.counts().workunits == 0 and rows(project, "SELECT * FROM collected") == []
+
+
+def test_each_function_keeps_its_totals_although_its_batches_go(project, new_client, submit, few_recent):
+    """By URL, each submission is a batch."""
+    client = new_client()
+    for number in range(1, 21):
+        with project._writing() as db:
+            batches.create(db, f"program_{number}", 0, 0)
+        collect(project, client, submit, number, batch=f"program_{number}", function="fg"[number > 5])
+    assert sorted((each.function, each.done) for each in project.account().functions) == [("f", 5), ("g", 15)]
+    assert project.counts().succeeded == 20
+    kept = [(f"program_{number}",) for number in (1, 6, 18, 19, 20)]
+    assert rows(project, "SELECT name FROM batch ORDER BY id") == kept
+    assert rows(project, "SELECT batch FROM batch_tally ORDER BY created") == kept
+
+
+def test_a_computer_that_never_reports_keeps_a_job_only_until_its_deadline(project, new_client, submit):
+    submit("job")
+    silent, other = new_client(), new_client()
+    silent.ask()
+    with project._writing() as db:
+        transitions.give_up(db, db.execute("SELECT * FROM result").fetchone(), Outcome.CLIENT_DETACHED, 0.0)
+        db.execute("DELETE FROM stay")
+    other.ask()
+    finish(other, b"value")
+    assert project.release_collected(["job"]) == []
+    change(project, "UPDATE result SET deadline = 1")
+    assert project.release_collected(["job"]) == ["job"]
+    finish(silent, b"value")
+    assert [host.errors for host in project.hosts()] == [0, 0]
+
+
+def test_the_results_of_a_collected_failure_are_not_missed(project, new_client, submit):
+    arguments = Input(project.stage(b"own", "arguments"), names.ARGUMENTS)
+    project.submit([Workunit(name="job", inputs=(arguments,), target_nresults=2, min_quorum=2)])
+    client = new_client()
+    client.ask()
+    finish(client, b"value")
+    project.cancel(["job"])
+    assert project.release_collected(["job"]) == ["job"]
+    assert uploads(project) == [b"log"] and project.damage() == []

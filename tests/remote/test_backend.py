@@ -238,6 +238,7 @@ def _news(backend: RemoteBackend, count: int) -> list[tuple[str, bool]]:
 
 def test_a_program_that_was_killed_finds_its_jobs_again(site: Site) -> None:
     lost = BOINCInterface(site.url)
+    lost._reporter.tell_collected = lambda: None  # it does not live to release its job
     master = pymw.Master(lost)
     future = master.submit(same, 7)
     future.result(SOON)
@@ -288,6 +289,20 @@ def test_a_full_disk_here_leaves_results_at_the_project(
     with pymw.Master(BOINCInterface(site.url)) as master:
         assert master.submit(same, 1).result(SOON) == 1
     assert caplog.text.count("No space left on device; results stay at the project") == 1
+
+
+def test_a_stock_server_s_batch_is_retired_with_its_last_job(backend: RemoteBackend, idle: Site) -> None:
+    backend.is_embedded = False
+    made = jobs(backend, 3)
+    backend.submit(made[:2], BATCH)
+    backend.submit(made[2:], BATCH)
+    first, second, third = (job.name for job in made)
+    backend.cancel([first, second])
+    assert backend.release_jobs([first]) == [first]
+    assert idle.project.unknown([first, second, third]) == set()
+    backend.release_jobs([second])
+    assert idle.project.unknown([first, second, third]) == {first, second}
+    assert (backend.status()["failed"], backend.status()["unsent"]) == (2, 1)
 
 
 def test_jobs_that_the_project_has_deleted_are_reported(

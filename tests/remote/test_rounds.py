@@ -15,9 +15,6 @@ from pymw.interfaces.boinc.blobs import StagedBlobs
 from pymw.interfaces.boinc.collected import CollectedJobs
 from pymw.programs.large_data.blob_files import BlobFile
 from pymw.programs.large_data.blobs import Blob
-from pymw.tasks import ending
-from pymw.tasks.ending import Ending
-from pymw.tasks.options import Options
 from pymw_server.embedded.records import input_files
 from pymw_worker.formats import container
 
@@ -129,31 +126,54 @@ def test_a_job_is_released_only_when_its_run_has_saved_all_calls_and_until_the_p
     collected = CollectedJobs(
         SimpleNamespace(is_embedded=True, release_jobs=lambda names: asked.append(names) or names[:1])
     )
-    task = SimpleNamespace(call=b"", options=Options())
-    for name, nbytes in {"b_1": 10**5, "b_2": 10**5, "b_3": 10**5, "b_4": 10**5, "b_small": 10}.items():
-        collected.add(name, task, Ending(ending.VALUE, bytes(nbytes)))
+    collected.add(["b_1", "b_2", "b_3", "b_4"])
     for run in (Run("b_1:7", "b_2"), Run("b_1:7"), None, None, None):
         collected.release(run)
-    assert asked == [["b_3", "b_4"], ["b_2", "b_4"], ["b_1", "b_4"], ["b_4"]]
+    assert asked == [["b_3", "b_4"], ["b_4", "b_2"], ["b_2", "b_1"], ["b_1"]]
 
 
-def test_only_releases_that_are_slow_twice_put_off_the_next(monkeypatch):
+def test_a_job_that_has_failed_stays_while_its_copy_runs():
+    collected = CollectedJobs(SimpleNamespace(release_jobs=lambda names: names))
+    collected.add(["b_1", "b_2"])
+    assert collected.release(None, unfinished={"b_1"}) == ["b_2"]
+    assert collected.release(None) == ["b_1"]
+
+
+def test_only_a_run_that_answers_slowly_twice_puts_off_the_next_question(monkeypatch):
     clock = SimpleNamespace(now=0.0)
     monkeypatch.setattr("pymw.interfaces.boinc.collected.time", SimpleNamespace(monotonic=lambda: clock.now))
     durations = [0.0, 5.0, 0.0, 5.0, 5.0, 0.0]
 
-    def release_none(names):
+    def wanted():
         clock.now += durations.pop(0)
-        return []
+        return ["b_1"]
 
-    collected = CollectedJobs(SimpleNamespace(is_embedded=True, release_jobs=release_none))
-    collected.add("b_1", SimpleNamespace(call=b"", options=Options()), Ending(ending.VALUE, bytes(10**5)))
+    collected, run = CollectedJobs(None), SimpleNamespace(wanted=wanted)
+    collected.add(["b_1"])
     for _ in range(10):
-        collected.release(None)
+        collected.release(run)
     assert durations == [0.0]
     clock.now += 100
-    collected.release(None)
+    collected.release(run)
     assert not durations
+
+
+def test_jobs_that_the_project_still_needs_take_turns_and_hold_up_no_others():
+    asked = []
+
+    def release_jobs(names):
+        asked.extend(names)
+        return [name for name in names if name.startswith("new")]
+
+    collected = CollectedJobs(SimpleNamespace(release_jobs=release_jobs))
+    needed = {f"needed_{number}" for number in range(1000)}
+    collected.add(needed)
+    collected.release(None)
+    asked.clear()
+    for number in range(5):
+        collected.add([f"new_{number}"])
+        assert collected.release(None) == [f"new_{number}"]
+    assert len(asked) == 1005 and needed < set(asked)
 
 
 def test_a_stock_server_is_asked_to_keep_large_data_only_briefly(idle, monkeypatch):

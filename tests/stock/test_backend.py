@@ -9,12 +9,14 @@ from typing import Any
 
 import pymw
 import pytest
+from pymw.boinc.protocol.backend import FinishedJob
 from pymw.boinc.protocol.job_defaults import Demand
 from pymw.boinc.protocol.jobs import TYPICAL_FPOPS
 from pymw.boinc.protocol.project_facts import Facts
 from pymw.errors import ProjectError
 from pymw.interfaces.boinc import BOINCInterface
 from pymw_server.stock.backend import ServerBackend
+from pymw_server.stock.task_folder import TaskFolder, line_of
 
 from tests.stock import create_work_facts
 from tests.stock.stock_project import StockProject
@@ -225,3 +227,18 @@ def test_a_program_leaves_nothing_behind(project: StockProject) -> None:
         master.shutdown(cancel_futures=True)
     assert [path.name for path in project.task_dir.iterdir()] == [".lock"]
     assert not [name for name in files_in_download(project) if "bundle" in name]
+
+
+def test_the_files_of_a_collected_job_leave_the_task_directory(
+    project: StockProject, backend: ServerBackend
+) -> None:
+    batch = TaskFolder(project.task_dir).create(BATCH)
+    collected, other = f"{BATCH}_1", f"{BATCH}_2"
+    for name in (collected, other):
+        result, log = batch.file(name, ".result"), batch.file(name, ".log")
+        result.write_bytes(b"value")
+        log.write_bytes(b"log")
+        batch.record([line_of(FinishedJob(name, result, log))])
+    assert backend.release_jobs([collected]) == [collected]
+    assert {path.name for path in batch.folder.glob(f"{BATCH}_*")} == {f"{other}.log", f"{other}.result"}
+    assert [each.is_removed for each in backend.finished_jobs([collected, other])] == [True, False]

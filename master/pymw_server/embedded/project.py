@@ -342,14 +342,17 @@ class Project:
         return removed
 
     def release_collected(self, names: Sequence[str]) -> list[str]:
-        """Remove the results and own inputs of workunits that have succeeded; their logs and records stay.
+        """Remove workunits that have ended. The logs and records of the latest ones stay.
 
-        Returns the names, except those whose results the project still needs. Raises ProjectError.
+        Returns the names, except those that the project still needs. Raises ProjectError.
         """
+        released = []
         with files.error_context(self.folder, "written"):
-            with self._writing() as db:
-                released, leftovers = collected.release(db, self._layout, names)
-            leftovers.remove(Uploads(self._layout))
+            for start in range(0, len(names), removal.PORTION):
+                portion = names[start : start + removal.PORTION]
+                done_with, leftovers = self._portion(collected.release, self._layout, portion, time.time())
+                leftovers.remove(Uploads(self._layout))
+                released += done_with
         return released
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:

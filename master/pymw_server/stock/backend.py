@@ -11,6 +11,7 @@ import os
 import threading
 import time
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -88,6 +89,15 @@ class ServerBackend(DescribedBackend):
         self._staging.release(names, batch)
         for name in names:
             self._bundles.pop(name, None)
+        return names
+
+    def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
+        """Remove the jobs' files from TASK_DIR. BOINC's daemons remove what the project has of them."""
+        for name in names:
+            self._folder.batch(batch_of(name)).remove_files(name)
+        with self._lock:
+            for name in names:
+                self._jobs.get(batch_of(name), set()).discard(name)
         return names
 
     def submit(self, jobs: Sequence[Job], batch: str) -> None:
@@ -199,7 +209,8 @@ class ServerBackend(DescribedBackend):
     def finished_jobs(self, names: Sequence[str]) -> list[FinishedJob]:
         """Return those of these jobs that are in a journal."""
         wanted, batches = set(names), {batch_of(name) for name in names}
-        return [job for batch in batches for job in self._folder.batch(batch).poll() if job.name in wanted]
+        jobs = [job for batch in batches for job in self._folder.batch(batch).poll() if job.name in wanted]
+        return [replace(job, is_removed=job.result is not None and not job.result.exists()) for job in jobs]
 
     def cancel(self, names: Sequence[str]) -> None:
         self._table.cancel(names)

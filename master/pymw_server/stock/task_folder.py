@@ -88,6 +88,13 @@ class BatchFolder:
         names = [path.name for path in folder.iterdir()] if folder.is_dir() else []
         return tuple(Replica(name, folder / name) for name in sorted(filter(str.isdecimal, names), key=int))
 
+    def remove_files(self, job: str) -> None:
+        """Remove the files of a job that its program has collected. Raises OSError."""
+        with contextlib.suppress(PermissionError):  # asking again would not help
+            for suffix in (RESULT, LOG, FILES):
+                self.file(job, suffix).unlink(missing_ok=True)
+        shutil.rmtree(self.file(job, REPLICAS), ignore_errors=True)
+
     def poll(self) -> list[FinishedJob]:
         """Return the jobs that have ended since the last call. Raises ProjectError."""
         with error_context(self.folder / JOURNAL, "read"):

@@ -268,14 +268,14 @@ class Backend(
         return self.stage(data, batch)
 
     def release_blobs(self, names: Sequence[str], batch: str) -> Sequence[str]:
-        """Let the project delete files from `stage_blobs` that no unfinished job of the batch names.
+        """Let the project delete staged files that no unfinished job of the batch names.
 
         It keeps those that other programs need. Returns the names for which this need not be called again.
         """
         return names
 
     def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
-        """Let the project delete the results and arguments of jobs that no program will ask for again.
+        """Let the project delete jobs that have ended, and that no program will ask for again.
 
         It keeps those that a quorum may still need. Returns the jobs for which this need not be called again.
         """

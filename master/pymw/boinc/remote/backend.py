@@ -118,6 +118,7 @@ class RemoteBackend(DescribedBackend):
         self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.is_embedded)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
+        self._unconfirmed: dict[str, int] = {}  # by batch: the number of one whose submission has failed
         self._bundles: dict[str, bytes | Path] = {}
         self._reported: list[FinishedJob] = []
         self._changes_since, self._last_sweep = 0.0, 0.0
@@ -173,10 +174,15 @@ class RemoteBackend(DescribedBackend):
         return released
 
     def release_jobs(self, names: Sequence[str]) -> Sequence[str]:
-        try:
-            return self._quick_rpc.release_jobs(names)
-        except Rejected:  # servers of earlier versions lack the call
-            return names
+        """Ask an embedded project to remove jobs. A stock server removes only whole BOINC batches."""
+        if self.is_embedded:
+            with suppress(Rejected):  # servers of earlier versions lack the call
+                names = self._quick_rpc.release_jobs(names)
+        else:
+            for batch in self._jobs.batches_within(names):
+                self._quick_rpc.retire_batch(batch.id)
+        self._jobs.release(names)
+        return names
 
     def _upload_bundle(self, data: bytes | Path) -> str:
         name = job_names.remote_file("bundle", data)
@@ -249,15 +255,13 @@ class RemoteBackend(DescribedBackend):
         with self._lock:
             self._load(batch)
             self._last_numbers[batch] += 1
-            name = f"{batch}_{self._last_numbers[batch]}"
-        self._jobs.limit_outputs(
-            {workunit.name: tuple(map(workunit.max_nbytes_of, workunit.outputs)) for workunit in workunits}
-        )
+            number = self._last_numbers[batch]
+        name = f"{batch}_{number}"
         try:
             batch_id = self._submission.submit(name, workunits, app)
         except ProjectError as error:
             if not isinstance(error, LimitExceeded) or len(workunits) == 1:
-                self._last_numbers.pop(batch)  # it may have some of them: the next call asks for them
+                self._unconfirmed[batch] = number  # it may have some of them: the next call asks for them
                 # Another program with the same data may just have released them.
                 if isinstance(error, Rejected) and _NOT_STAGED in error.reason:
                     raise NotStaged(str(error)) from error
@@ -266,6 +270,9 @@ class RemoteBackend(DescribedBackend):
             self._create(workunits[:half], batch, app)
             self._create(workunits[half:], batch, app)
             return
+        self._jobs.limit_outputs(
+            {workunit.name: tuple(map(workunit.max_nbytes_of, workunit.outputs)) for workunit in workunits}
+        )
         self._jobs.add(RemoteBatch(name, batch_id, {workunit.name for workunit in workunits}), {})
         self._last_change = time.monotonic()
         self._next_query = min(self._next_query, self._last_change + _BESIDE_NEWS * self._news.is_offered)
@@ -513,11 +520,12 @@ class RemoteBackend(DescribedBackend):
         return server_time
 
     def _load(self, batch: str) -> None:
-        """Ask for a batch's jobs from earlier programs, unless they are known."""
+        """Ask for a batch's jobs from earlier programs or a failed submission, unless they are known."""
         with self._lock:
-            if batch in self._last_numbers:
+            if batch in self._last_numbers and batch not in self._unconfirmed:
                 return
-            remote_batches = _remote_batches(batch, self._rpc)
+            first = self._unconfirmed.get(batch, 0)  # this program may have released jobs of earlier ones
+            remote_batches = [each for each in _remote_batches(batch, self._rpc) if _number(each) >= first]
             for each in remote_batches:
                 try:
                     _, statuses = self._rpc.statuses([each.name], 0.0)
@@ -528,8 +536,8 @@ class RemoteBackend(DescribedBackend):
                 self._jobs.add(RemoteBatch(each.name, each.id, set(statuses)), statuses)
                 if each.state == rpc.ABORTED:
                     self._jobs.mark_cancelled(statuses)
-            numbers = [int(each.name.rpartition("_")[2]) for each in remote_batches]
-            self._last_numbers[batch] = max(numbers, default=0)
+            self._last_numbers[batch] = max(map(_number, remote_batches), default=max(0, first - 1))
+            self._unconfirmed.pop(batch, None)
 
     def _load_batches_of(self, jobs: Sequence[str]) -> None:
         for batch in {batch_of(job) for job in jobs if batch_of(job)}:
@@ -549,6 +557,10 @@ def _remote_batches(batch: str, calls: Rpc) -> list[rpc.BatchStatus]:
     """Return the BOINC batches that a program's batch consists of."""
     name = re.compile(re.escape(batch) + "_[0-9]+")
     return [each for each in calls.batches(f"{batch}_") if name.fullmatch(each.name)]
+
+
+def _number(batch: rpc.BatchStatus) -> int:
+    return int(batch.name.rpartition("_")[2])
 
 
 def check_account(http: HttpClient, key: AccountKey) -> Facts:

@@ -43,6 +43,7 @@ class JobStates:
         self._max_nbytes: dict[str, tuple[int, ...]] = {}
         self._running: dict[str, set[str]] = {}  # by batch: the unfinished jobs
         self._unreported: dict[str, None] = {}  # finished jobs, in order
+        self._released = Counter[str]()  # by their last state
 
     def add(self, batch: RemoteBatch, statuses: Mapping[str, str]) -> None:
         """Add a batch and its jobs. Those that `statuses` lacks are UNSENT."""
@@ -119,11 +120,22 @@ class JobStates:
         """Forget jobs that the project no longer has."""
         with self._lock:
             for job in jobs:
-                if (batch := self._batch_of.pop(job, None)) is not None:
-                    batch.jobs.discard(job)
-                    self._running[batch.name].discard(job)
-                    self._unreported.pop(job, None)
-                    self._status.pop(job, None)
+                self._drop(job)
+
+    def batches_within(self, jobs: Iterable[str]) -> list[RemoteBatch]:
+        """Return the batches that have no other jobs left than these."""
+        with self._lock:
+            counts = Counter(self._batch_of[job].name for job in set(jobs) if job in self._batch_of)
+            batches = [self._batches[name] for name in counts]
+            return [batch for batch in batches if len(batch.jobs) == counts[batch.name]]
+
+    def release(self, jobs: Iterable[str]) -> None:
+        """Forget jobs that the program is done with, but keep them in `counts`."""
+        with self._lock:
+            for job in jobs:
+                if job in self._status:
+                    self._released[self._status[job]] += 1
+                    self._drop(job)
 
     def reopen(self, job: str) -> None:
         """Record that a job is unfinished again, because an earlier state of the project was restored."""
@@ -135,6 +147,7 @@ class JobStates:
     def forget(self, prefix: str) -> None:
         """Forget the batches whose names begin with this prefix."""
         with self._lock:
+            self._released.clear()
             for name in [name for name in self._batches if name.startswith(prefix)]:
                 self._running.pop(name)
                 for job in self._batches.pop(name).jobs:
@@ -145,13 +158,24 @@ class JobStates:
     def counts(self) -> dict[str, int]:
         """Return the numbers of jobs that are unsent, in_progress, done and failed."""
         with self._lock:
-            counts = Counter(self._status.values())
+            counts = Counter(self._status.values()) + self._released
         return {
             "unsent": counts[UNSENT],
             "in_progress": counts[WORKING],
             "done": counts[DONE],
             "failed": counts[ERROR] + counts[CANCELLED],
         }
+
+    def _drop(self, job: str) -> None:
+        batch = self._batch_of.pop(job, None)
+        if batch is None:
+            return
+        batch.jobs.discard(job)
+        self._running[batch.name].discard(job)
+        for facts in (self._unreported, self._status, self._max_nbytes):
+            facts.pop(job, None)
+        if not batch.jobs:
+            del self._batches[batch.name], self._running[batch.name]
 
     def _set_status(self, job: str, status: str) -> None:
         running = self._running[self._batch_of[job].name]

@@ -319,10 +319,16 @@ class Rpc:
 
     def remove_batch(self, batch: int) -> None:
         """Stop the unfinished jobs of a batch, and let the project remove its files."""
-        batch_id = element("batch_id", batch)
+        self._end_batch("abort_batch", batch)
+        self.retire_batch(batch)
+
+    def retire_batch(self, batch: int) -> None:
+        """Let the project remove the files of a batch."""
+        self._end_batch("retire_batch", batch)
+
+    def _end_batch(self, command: str, batch: int) -> None:
         try:
-            self._query("abort_batch", batch_id)
-            self._query("retire_batch", batch_id)
+            self._query(command, element("batch_id", batch))
         except Rejected as error:
             if error.reason != "no such batch":  # an earlier call succeeded, but its reply was lost
                 raise

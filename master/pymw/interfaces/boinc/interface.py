@@ -514,7 +514,7 @@ class BOINCInterface(Interface):
         part_reader.read_finished(self._backend, self._table, jobs)
         with self._reporting:
             if not self._closing.is_set():
-                self._reporter.report_ended(jobs)
+                self._reporter.report_ended(jobs, self._batches)
 
     def _report_delivered(self, jobs: Iterable[Job]) -> None:
         """Do the same for the calls that these unfinished jobs have delivered."""

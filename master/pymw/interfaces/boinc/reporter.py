@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from pymw.boinc.protocol.backend import Backend, FinishedJob
 from pymw.boinc.protocol.endings import ending_of
+from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Interface, Task
@@ -54,7 +55,7 @@ class Reporter:
         self._table = interface.job_table
         self._copies = copies
         self._collected = CollectedJobs(backend)
-        self._comparers: dict[str, _Comparer] = {}  # by job, including those that have ended
+        self._comparers: dict[str, _Comparer] = {}  # by job, until the project is done with it
         # By job, including those of an earlier program that are adopted later.
         self._messages: dict[str, TaskMessages] = {}
         # The counts that the project has; None once it has changed them itself, at the end of a job.
@@ -79,8 +80,8 @@ class Reporter:
 
     # From the project to the program.
 
-    def report_ended(self, jobs: Sequence[FinishedJob]) -> None:
-        """Report the ends of the tasks that these jobs decide."""
+    def report_ended(self, jobs: Sequence[FinishedJob], batches: Collection[str]) -> None:
+        """Report the ends of the tasks that these jobs decide. `batches` are this program's."""
         reports = []
         for task, job in self._take_decided(jobs):
             self._note_worker(task, job)
@@ -88,6 +89,8 @@ class Reporter:
         if reports:
             self._told = None
             self._interface.listener.ended(reports)
+        # Also those that were cancelled or replaced, which no task waits for.
+        self._collected.add(job.name for job in jobs if batch_of(job.name) in batches)
 
     def _take_decided(self, jobs: Sequence[FinishedJob]) -> list[tuple[Task, FinishedJob]]:
         """Remove the jobs that have ended from the table; return their tasks, each with its deciding end."""
@@ -113,7 +116,7 @@ class Reporter:
             self._jobs.run_times.note(task.bundle.unbound_digest, float(job.by["elapsed"]))
 
     def _take_ending(self, task: Task, job: FinishedJob) -> Ending:
-        """Return how a task has ended, with its files and records, and count its result as collected."""
+        """Return how a task has ended, with its files and records."""
         files = None
         # In a run, the job may be from a program that did not ask for what files=True brings back now.
         if task.options.outputs and (job.files is not None or not task.options.sends_named_files):
@@ -125,8 +128,6 @@ class Reporter:
         end = ending_of(job, self._jobs.limit(task), self._interface.read, files)
         messages = self._messages.pop(job.name, _NO_MESSAGES)
         end.records = end.records or messages.records
-        if job.result is not None:
-            self._collected.add(job.name, task, end)
         return end
 
     def report_started(self) -> None:
@@ -189,5 +190,7 @@ class Reporter:
                 self._messages.pop(name, None)
 
     def tell_collected(self) -> None:
-        """Let the project delete the large files of jobs whose values the program has."""
-        self._collected.release(self._interface.run_leftovers)
+        """Let the project delete the jobs whose endings the program has."""
+        for name in self._collected.release(self._interface.run_leftovers, self._table.in_project()):
+            self._comparers.pop(name, None)
+            self._messages.pop(name, None)

@@ -67,7 +67,10 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Counts:
-    """Counts of workunits, results, computers and app versions."""
+    """Counts of workunits, results, computers and app versions.
+
+    Collected workunits count until their program ends, and results only while the project keeps them.
+    """
 
     workunits: int
     succeeded: int
@@ -191,8 +194,16 @@ def counts(db: sqlite3.Connection) -> Counts:
         for rows in ("result", f"host WHERE NOT {HAS_LEFT}", "app_version")
     )
     over = results - tally.unsent - tally.in_progress
+    removed_done, removed_failed = tallies.removed(db)
     return Counts(
-        tally.workunits, tally.succeeded, tally.failed, tally.unsent, tally.in_progress, over, hosts, versions
+        workunits=tally.workunits + removed_done + removed_failed,
+        succeeded=tally.succeeded + removed_done,
+        failed=tally.failed + removed_failed,
+        results_unsent=tally.unsent,
+        results_in_progress=tally.in_progress,
+        results_over=over,
+        hosts=hosts,
+        app_versions=versions,
     )
 
 

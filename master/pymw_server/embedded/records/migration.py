@@ -65,7 +65,8 @@ _RECOUNTS = (
         (SELECT count(*) FROM result WHERE {UNSENT}), (SELECT count(*) FROM result WHERE {IN_PROGRESS})
     FROM workunit""",
     f"""
-    INSERT INTO batch_tally SELECT batch, count(*), {_WITH_VALUE}, {_FAILED}, min(created), {NOW}
+    INSERT INTO batch_tally (batch, tasks, done, failed, created, ended)
+    SELECT batch, count(*), {_WITH_VALUE}, {_FAILED}, min(created), {NOW}
     FROM workunit GROUP BY batch
     ON CONFLICT (batch) DO UPDATE SET done = excluded.done, failed = excluded.failed""",
 )

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from pymw.boinc.protocol.statuses import Outcome, State, Validity
 
-SCHEMA = 4  # PRAGMA user_version
+SCHEMA = 5  # PRAGMA user_version
 APPLICATION = 0x70796D70  # "pymp": PRAGMA application_id of a project
 HOUR = 3600
 DAY = 86_400
@@ -235,6 +235,14 @@ CREATE TABLE alike (workunit INTEGER PRIMARY KEY, kind TEXT NOT NULL);
 
 -- The order in which workunits have ended. A program remembers the last number that it has read.
 CREATE TABLE finished (sequence INTEGER PRIMARY KEY AUTOINCREMENT, workunit INTEGER NOT NULL UNIQUE);
+
+-- The latest workunits that their programs have collected, in that order (collected.py).
+CREATE TABLE collected (
+    sequence INTEGER PRIMARY KEY,
+    workunit INTEGER NOT NULL UNIQUE,
+    has_failure INTEGER NOT NULL  -- whether it has failed, or one of its results
+);
+CREATE INDEX collected_order ON collected (has_failure, sequence);
 """
 
 _RESULTS = f"""
@@ -489,7 +497,11 @@ CREATE TABLE batch_tally (
     done INTEGER NOT NULL,
     failed INTEGER NOT NULL,
     created REAL NOT NULL,
-    ended REAL NOT NULL  -- when one of them has last ended
+    ended REAL NOT NULL,  -- when one of them has last ended
+
+    -- The collected workunits that are gone. They count in the batch of their function's first job.
+    removed_done INTEGER NOT NULL DEFAULT 0,
+    removed_failed INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
 -- How far a batch's program says it is, in calls, of which a workunit may have many.

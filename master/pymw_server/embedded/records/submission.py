@@ -130,6 +130,6 @@ def forget(db: sqlite3.Connection, workunits: Sequence[int]) -> None:
     db.execute(
         f"DELETE FROM comparison WHERE result IN (SELECT id FROM result WHERE workunit {_IN})", (these,)
     )
-    for table in ("finished", "input_use", "alike", "message", "piece", "result"):
+    for table in ("finished", "collected", "input_use", "alike", "message", "piece", "result"):
         db.execute(f"DELETE FROM {table} WHERE workunit {_IN}", (these,))
     db.execute(f"DELETE FROM workunit WHERE id {_IN}", (these,))

@@ -42,6 +42,13 @@ def tally(db: sqlite3.Connection) -> Tally:
     return Tally(*db.execute("SELECT * FROM tally").fetchone())
 
 
+def removed(db: sqlite3.Connection) -> tuple[int, int]:
+    """Return how many collected workunits of the present batches are gone: with a value, and without."""
+    query = "SELECT total(removed_done), total(removed_failed) FROM batch_tally"
+    done, failed = db.execute(query).fetchone()
+    return int(done), int(failed)
+
+
 def totals(db: sqlite3.Connection) -> tuple[int, int]:
     """Return how many successes and errors were ever received."""
     good, bad = db.execute("SELECT total(good), total(bad) FROM hourly").fetchone()

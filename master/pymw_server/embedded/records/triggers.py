@@ -47,7 +47,8 @@ def _of_function(row: str) -> str:
 _WORKUNITS = f"""
 CREATE TRIGGER workunit_made AFTER INSERT ON workunit BEGIN
     UPDATE tally SET workunits = workunits + 1;
-    INSERT INTO batch_tally VALUES (NEW.batch, 1, 0, 0, NEW.created, NEW.created)
+    INSERT INTO batch_tally (batch, tasks, done, failed, created, ended)
+    VALUES (NEW.batch, 1, 0, 0, NEW.created, NEW.created)
     ON CONFLICT (batch) DO UPDATE SET tasks = tasks + 1;
     INSERT INTO function_tally
     VALUES ({program_of("NEW")}, NEW.function, NEW.batch, 1, NEW.calls, 0, 0, NEW.created, NEW.created, NULL)

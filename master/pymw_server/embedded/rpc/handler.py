@@ -50,7 +50,7 @@ log = logging.getLogger("pymw.server")
 _REQUEST_BYTES = 10_000_000  # bytes of a request, without files
 _UPLOAD = 2**53
 # A program with rounds, or one that cancels its calls one by one, would fill the log.
-_FREQUENT = ("note_calls", "create_batch", "submit_batch", "recall_jobs")
+_FREQUENT = ("note_calls", "create_batch", "submit_batch", "abort_jobs", "recall_jobs")
 _HEAD = '<?xml version="1.0" encoding="UTF-8" ?>\n'
 
 
@@ -161,7 +161,8 @@ class RemoteHandler:
     async def _release_jobs(self, request: str) -> str:
         """Remove the files of jobs that their program has collected; return those that are done with."""
         names = [name.strip() for tag, name in markup.elements(request) if tag == "job_name"][:PORTION]
-        released, leftovers = await self._writer.run(lambda db: collected.release(db, self._layout, names))
+        release = partial(collected.release, layout=self._layout, workunits=names, now=time.time())
+        released, leftovers = await self._writer.run(release)
         await self._remove(leftovers)
         return "".join(markup.element("job_name", markup.escape(name)) for name in released)
 

@@ -23,10 +23,12 @@ INSERT OR IGNORE INTO comparison (result, by_program) SELECT :result, :by_progra
 _IS_DECIDED = """
 SELECT 1 FROM workunit JOIN result ON result.workunit = workunit.id
 WHERE workunit.id = ? AND canonical IS NOT NULL AND min_quorum = 1 AND role != ''"""
+# A program forgets how to compare the results of a job that it has collected.
 _WAITING = """
 SELECT result.name, result.nonce, result.workunit, workunit.name AS job
 FROM comparison JOIN result ON result.id = comparison.result JOIN workunit ON workunit.id = result.workunit
 WHERE by_program = ? AND substr(workunit.name, 1, length(?)) = ?
+    AND NOT (by_program AND workunit.id IN (SELECT workunit FROM collected))
 ORDER BY comparison.sequence LIMIT ?"""
 _EARLIER = f"""
 SELECT name, nonce, digest FROM result WHERE workunit = ? AND outcome = {Outcome.SUCCESS:d}

@@ -50,13 +50,17 @@ _NEWEST = f"SELECT {_COLUMNS} FROM workunit WHERE id < ? ORDER BY id DESC LIMIT 
 _OF_BATCH = f"SELECT {_COLUMNS} FROM workunit WHERE batch = ? AND id < ? ORDER BY id DESC LIMIT ?"
 _TIMES_OF_BATCH = """FROM function_tally JOIN function_time USING (program, function)
     WHERE program IN (batch_tally.batch, rtrim(rtrim(batch_tally.batch, '0123456789'), '_'))"""
+_WITH_REMOVED = """
+SELECT batch, created, ended, tasks + removed_done + removed_failed AS tasks, done + removed_done AS done,
+    failed + removed_failed AS failed FROM batch_tally"""
 # Progress counts calls if the program reports them: a map puts many into a workunit, and makes few at a time.
 # By URL, each submission is a batch NAME_1, NAME_2..., and the program's calls are noted with the first.
 _PROGRESS = f"""
 SELECT batch_tally.*, coalesce(calls, tasks) AS calls, coalesce(calls_ended, done + failed) AS calls_ended,
     (SELECT min(total(busy), max(ended) - min(created) + 1) {_TIMES_OF_BATCH}) AS busy,
     (SELECT max(is_open) {_TIMES_OF_BATCH}) AS is_open
-FROM batch_tally LEFT JOIN (SELECT batch AS noted, calls, calls_ended FROM batch_calls)
+FROM ({_WITH_REMOVED}) AS batch_tally
+LEFT JOIN (SELECT batch AS noted, calls, calls_ended FROM batch_calls)
     ON noted IN (batch, rtrim(batch, '0123456789') || '1')"""
 _BATCHES = f"{_PROGRESS} WHERE (created, batch) < (?, ?) ORDER BY created DESC, batch DESC LIMIT ?"
 _BATCH = f"{_PROGRESS} WHERE batch = ?"

@@ -10,7 +10,7 @@ import sqlite3
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import AbstractContextManager
+from contextlib import contextmanager
 from os import PathLike
 from pathlib import Path
 from typing import Any
@@ -20,7 +20,7 @@ from pymw_packager.user_path import user_path
 
 from pymw.errors import RunError
 from pymw.files.file_names import RUN_DATABASE, RUNS_FOLDER
-from pymw.system import claims, files
+from pymw.system import claims, files, full_disks
 
 DATABASE, LOCK, OWNER = RUN_DATABASE, "lock", "owner.json"
 CLAIMS = f"{LOCK}.claims"  # `check` of every release accepts the names that begin like the lock's
@@ -58,9 +58,11 @@ def is_run(folder: Path) -> bool:
     return (folder / DATABASE).is_file()
 
 
-def error_context(folder: Path, action: str) -> AbstractContextManager[None]:
+@contextmanager
+def error_context(folder: Path, action: str) -> Iterator[None]:
     """Turn errors of SQLite and the system into a RunError: the run cannot be "read" or "written"."""
-    return files.database_context(f"the run {folder}", action, RunError)
+    with files.database_context(f"the run {folder}", action, RunError), full_disks.behind_sqlite(folder):
+        yield
 
 
 def check(folder: Path) -> None:

@@ -27,12 +27,14 @@ from pymw.boinc.protocol.backend import Backend, FinishedJob, Job
 from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
-from pymw.errors import ProjectError
+from pymw.errors import ProjectError, PyMWError
+from pymw.system import full_disks
 from pymw.system.files import free_bytes
 from pymw.tasks import task_keys
 from pymw.tasks.counts import FunctionCounts
 from pymw_packager.layers.targets import Target
 from pymw_packager.private_files import own_keys
+from pymw_packager.warn_once import WarnOnce
 from pymw_worker import names
 
 from pymw_server.embedded import task_key_files
@@ -56,7 +58,7 @@ class EmbeddedBackend(Backend):
         self._project = Project.open(folder)
         own_keys.remember_project(folder)
         self._sequence = self._project.newest()  # `finished_jobs` reports the earlier ones
-        self._was_full = False
+        self._warnings = WarnOnce()
         self._next_look, self._restored = time.monotonic() + _LOOK_SECONDS, 0
         self._last_messages: dict[str, int] = {}  # by batch
 
@@ -134,16 +136,16 @@ class EmbeddedBackend(Backend):
         return self._project.settings.keep_batches
 
     def is_full(self) -> bool:
-        """Return whether the project's disk is full, and log when that changes."""
+        """Return whether the project's disk is full. Warn only once: it may be so again and again."""
         try:
             self._project.require_room()
         except ProjectError as error:
-            if not self._was_full:
-                log.warning("%s; until then no more tasks are submitted", error)
-            self._was_full = True
-        else:
-            self._was_full = False
-        return self._was_full
+            self._warnings.warn(f"{error}; until then no more tasks are submitted", "full", log.warning)
+            return True
+        return False
+
+    def may_recover(self, error: PyMWError) -> bool:
+        return full_disks.is_cause(error)
 
     def poll(self, seconds: float) -> list[FinishedJob]:
         """Return all jobs that have ended since the last call, also those of other programs."""

@@ -11,6 +11,7 @@
     keys/                  code_sign_private, upload_secret, task.pem, code_sign_public, task.pub; and the
                            account keys owner_key and volunteer_key; later also upload_secrets_replaced
     apps/                  app versions, as `pymw-package --output DIR/apps` builds them
+    spare/                 small files whose room results may use when the disk takes no more
     client/                the data folder of the BOINC client that `serve --compute` runs
     join/                  the archives of BOINC's client that the scripts of `join-script` download
     download/XX/NAME       input files and files of app versions; immutable
@@ -38,7 +39,7 @@ from pathlib import Path
 from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.job_names import is_name
 from pymw.errors import ProjectError
-from pymw.system import files
+from pymw.system import files, full_disks
 from pymw.terminal import typed
 from pymw_packager.project_paths import APPS, DATABASE, DOWNLOAD, KEYS, SETTINGS, TASK_KEY
 
@@ -96,6 +97,11 @@ class Layout:
     def claims(self) -> Path:
         """Says which computer has the database open: see claims.py."""
         return self.folder / "open"
+
+    @property
+    def spare(self) -> Path:
+        """The reserve of files: see spare_files.py."""
+        return self.folder / "spare"
 
     @property
     def apps(self) -> Path:
@@ -207,6 +213,16 @@ class Layout:
                 f"{reserve:g} MB free: remove something there"
             )
 
+    @contextlib.contextmanager
+    def room_context(self) -> Iterator[None]:
+        """Turn the block's OSError into DiskFull if the disk lacks room, which `require_room` may not see."""
+        try:
+            yield
+        except OSError as error:
+            if full_disks.is_cause(error):
+                raise no_room(error) from error
+            raise
+
     def close_to_others(self) -> None:
         """Make the folder and its files private. Earlier versions let other users read them."""
         if os.name != "posix":
@@ -227,6 +243,14 @@ class Layout:
             raise ProjectError(f"{name!r} is not a file name")
         bucket = hashlib.md5(name.encode("latin-1"), usedforsecurity=False).hexdigest()[:2]
         return self.folder.joinpath(kind, bucket, name)
+
+
+def no_room(cause: OSError) -> DiskFull:
+    """Return the error for a project whose disk has refused a file for lack of room."""
+    return DiskFull(
+        f"the project's disk takes no more files ({cause.strerror}): remove something there, or ask for a "
+        "larger quota"
+    )
 
 
 @contextlib.contextmanager

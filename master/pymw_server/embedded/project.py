@@ -17,7 +17,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
@@ -30,16 +29,16 @@ from pymw.boinc.protocol.project_facts import Pythons
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.errors import ProjectConflict, ProjectError
-from pymw.system import files
+from pymw.system import files, full_disks
 from pymw.tasks.counts import FunctionCounts, total
 from pymw.terminal import typed
 from pymw_packager.layers.targets import Target
 from pymw_packager.user_path import user_path
 
-from pymw_server.embedded import integrity, settings, signing_key, task_key_files, upload_secrets
+from pymw_server.embedded import integrity, settings, signing_key, spare_files, task_key_files, upload_secrets
 from pymw_server.embedded.bell import ProgramBell
 from pymw_server.embedded.http.uploads import Uploads
-from pymw_server.embedded.layout import Layout, held
+from pymw_server.embedded.layout import Layout, held, no_room
 from pymw_server.embedded.records import (
     accounts,
     app_versions,
@@ -214,9 +213,11 @@ class Project:
         with self._reading() as db:
             sentences = waiting.warnings(db, self.settings, time.time())
         try:
-            self.require_room()
+            self._layout.require_room(0, self.settings.disk_reserve)
         except ProjectError as error:
-            sentences.insert(0, f"Volunteers have to keep their results: {error}.")
+            return [f"Volunteers have to keep their results: {error}.", *sentences]
+        if refusal := full_disks.probe(self.folder):
+            sentences.insert(0, f"Programs have to keep their tasks: {no_room(refusal)}.")
         return sentences
 
     def damage(self) -> list[integrity.Damage]:
@@ -356,26 +357,39 @@ class Project:
         return released
 
     def _store(self, contents: Sequence[bytes | Path], kind: str) -> list[Staged]:
+        """Store all of these files, or none: the rest would take the room that results need."""
         # Half of the reserve: programs have checked the full one, and may finish the submission they began.
-        self._layout.require_room(0, self.settings.disk_reserve / 2)
-        store = partial(input_files.store, self._layout, kind=kind, reserve=self.settings.disk_reserve / 2)
-        if len(contents) == 1:  # a thread would only delay it
-            return [store(contents[0])]
+        reserve = self.settings.disk_reserve / 2
+        self._layout.require_room(0, reserve)
+        spare_files.restore(self._layout)
+        stored: list[Staged] = []
+
+        def store(data: bytes | Path) -> Staged:
+            file = input_files.store(self._layout, data, kind, reserve)
+            stored.append(file)
+            return file
+
         try:
-            with ThreadPoolExecutor(_STORED_AT_ONCE) as threads:
-                return list(threads.map(store, contents))
-        except RuntimeError:  # a program that is ending gets no threads any more
-            return list(map(store, contents))
+            return _side_by_side(store, contents)
+        except DiskFull:
+            with files.error_context(self.folder, "written"), self._writing() as db:
+                input_files.discard(db, self._layout, stored)
+            raise
 
     def _make_room(self, contents: Sequence[bytes | Path]) -> None:
-        """Remove cached inputs until these fit."""
-        with files.error_context(self.folder, "written"), self._writing() as db:
+        """Remove the records of collected jobs, and cached inputs until these fit."""
+        with files.error_context(self.folder, "written"):
+            while (leftovers := self._portion(collected.give_way, self._layout)).workunits:
+                leftovers.remove(Uploads(self._layout))
+            self._drop_inputs(input_files.SUBMISSION)
             nbytes = sum(data.stat().st_size if isinstance(data, Path) else len(data) for data in contents)
-            input_files.give_way(db, self._layout, nbytes, self.settings.disk_reserve, time.time())
+            with self._writing() as db:
+                input_files.give_way(db, self._layout, nbytes, self.settings.disk_reserve, time.time())
 
     def require_room(self) -> None:
         """Raise ProjectError if the project's disk is full, except for its reserve."""
         self._layout.require_room(0, self.settings.disk_reserve)
+        spare_files.restore(self._layout)
 
     def submit(self, workunits: Iterable[Workunit]) -> int:
         """Submit workunits; return how many are new. Those that the project has already are ignored.
@@ -554,13 +568,17 @@ class Project:
         while (leftovers := self._portion(removal.forget_some, batch)).workunits:
             leftovers.remove(uploads)
             forgotten += leftovers.workunits
-        with self._reading() as db:
-            unused = input_files.unused(db, time.time())
-        for start in range(0, len(unused), removal.PORTION):
-            names = unused[start : start + removal.PORTION]
-            self._portion(input_files.drop, self._layout, names, time.time())
+        self._drop_inputs(input_files.GRACE)
         database.shrink(self._layout.database)
         return forgotten
+
+    def _drop_inputs(self, grace: float) -> None:
+        """Remove the input files that no job uses, unless they were staged in the last `grace` seconds."""
+        with self._reading() as db:
+            unused = input_files.unused(db, time.time(), grace)
+        for start in range(0, len(unused), removal.PORTION):
+            names = unused[start : start + removal.PORTION]
+            self._portion(input_files.drop, self._layout, names, time.time(), grace)
 
     def _portion(self, work: Callable[..., T], *arguments: object) -> T:
         """Do one step of a long operation in a transaction, then pause so that the server can write."""
@@ -613,6 +631,16 @@ class Project:
         self._db.close()
         self._db, self._identity = new, identity
         self.restored += 1
+
+
+def _side_by_side(store: Callable[[bytes | Path], Staged], contents: Sequence[bytes | Path]) -> list[Staged]:
+    if len(contents) == 1:  # a thread would only delay it
+        return [store(contents[0])]
+    try:
+        with ThreadPoolExecutor(_STORED_AT_ONCE) as threads:
+            return list(threads.map(store, contents))
+    except RuntimeError:  # a program that is ending gets no threads any more
+        return list(map(store, contents))
 
 
 def existing_project(folder: Path) -> Layout:

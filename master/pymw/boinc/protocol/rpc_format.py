@@ -20,6 +20,7 @@ from pymw.errors import ProjectError
 from pymw.tasks.counts import FunctionCounts
 
 LONGEST_LINE = 3500  # bytes of a command line for create_work, whose lines also contain file names
+DISK_FULL = "PyMW-Disk-Full"  # the header of an embedded project's status 503, if that is its cause
 FILE_MODE = "local_staged"  # for input files that are already in the project
 
 

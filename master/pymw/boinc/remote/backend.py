@@ -27,6 +27,7 @@ from pymw.boinc.protocol import job_names, project_facts, project_status
 from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, StoredPiece
 from pymw.boinc.protocol.backend import (
     DescribedBackend,
+    DiskFull,
     FinishedJob,
     Job,
     JobState,
@@ -226,6 +227,10 @@ class RemoteBackend(DescribedBackend):
         except FileTooLarge as error:
             error.jobs = frozenset(job.name for job in jobs if self._largest_input(job) >= error.nbytes)
             error.is_about_arguments = any(error.nbytes in self._sizes_of_arguments(job) for job in jobs)
+            raise
+        except DiskFull:  # those that have arrived would take the room of the next try, which has other names
+            for start in range(0, len(arguments), _FILES_IN_RELEASE):
+                self._quick_rpc.release_files(arguments[start : start + _FILES_IN_RELEASE])
             raise
         self._create([job.workunit(file, "") for job, file in zip(jobs, arguments, strict=True)], batch, app)
 

@@ -17,7 +17,8 @@ from urllib.parse import SplitResult, urlsplit
 from pymw_packager import proxies
 from pymw_packager.quiet_http import hide_own_requests, httpx
 
-from pymw.boinc.protocol.backend import Unreachable
+from pymw.boinc.protocol.backend import DiskFull, Unreachable
+from pymw.boinc.protocol.rpc_format import DISK_FULL
 from pymw.boinc.remote import contents
 from pymw.boinc.remote.contents import Content
 from pymw.errors import ProjectError
@@ -199,6 +200,8 @@ class HttpClient:
 
     def _check_status(self, response: httpx.Response, path: str) -> None:
         """Raise Unreachable if a later request may succeed, and ForeignAnswer for other redirects."""
+        if response.status_code in _PASSING and DISK_FULL in response.headers:
+            raise DiskFull(f"the disk of {self.url} is full: ask the project's owner to make room")
         if response.status_code in _PASSING:
             raise Unreachable(f"{self.url} answers {response.status_code} {response.reason_phrase}")
         if 300 <= response.status_code < 400:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import Executor
+from concurrent.futures import Executor, wait
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -13,7 +13,7 @@ from pathlib import Path
 from pymw_packager.progress import Progress
 
 from pymw.boinc.protocol import job_names
-from pymw.boinc.protocol.backend import UPLOAD_TITLE, LimitExceeded, Unreachable
+from pymw.boinc.protocol.backend import UPLOAD_TITLE, DiskFull, LimitExceeded, Unreachable
 from pymw.boinc.protocol.jobs import Workunit
 from pymw.boinc.protocol.waiting_reasons import size
 from pymw.boinc.remote import contents, limits
@@ -84,6 +84,9 @@ class Submission:
             try:
                 for upload in uploads:
                     upload.result()
+            except DiskFull:  # the caller may take back what has arrived, so nothing must arrive later
+                wait([upload for upload in uploads if not upload.cancel()])
+                raise
             finally:
                 for upload in uploads:
                     upload.cancel()
@@ -141,6 +144,8 @@ class Submission:
     def _upload(self, files: Mapping[str, Content], progress: Progress, advance: Advance) -> None:
         try:
             self._send(files, advance)
+        except DiskFull:  # these files may never fit together
+            raise
         except (Unreachable, Rejected) as error:
             with progress.interruption(str(error)):
                 if self._closing.wait(_PAUSE):

@@ -19,7 +19,7 @@ from pymw_worker.formats.arguments import Live
 
 from pymw import results
 from pymw.boinc.protocol.abilities import Overview
-from pymw.boinc.protocol.backend import Backend, FinishedJob, Unreachable
+from pymw.boinc.protocol.backend import Backend, DiskFull, FinishedJob, Unreachable
 from pymw.boinc.protocol.job_names import batch_of, labelled
 from pymw.boinc.protocol.waiting_reasons import Delays, Reason, with_card
 from pymw.errors import InterfaceError, PyMWError, RunError
@@ -35,7 +35,7 @@ from pymw.interfaces.held_tasks import HeldTasks
 from pymw.interfaces.job_table import Job, Stage
 from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
-from pymw.system import doubts, patience
+from pymw.system import doubts, full_disks, patience
 from pymw.tasks import agreement as agreements
 from pymw.tasks import dependence, ending
 from pymw.tasks.agreement import Agreement
@@ -122,6 +122,7 @@ class BOINCInterface(Interface):
         self.origin: dict[str, Any] = _origin(project_home, custom_args, key, account)
         self._delays = Delays(self._backend.reasons)
         self._batches = {self._batch}
+        self._full_disks = WarnOnce()
         self._closing = threading.Event()
         self._thread = threading.Thread(target=self._collect, name="pymw boinc", daemon=True)
 
@@ -318,22 +319,36 @@ class BOINCInterface(Interface):
             raise
 
     def _submit(self, tasks: list[Task]) -> None:
+        """Submit the jobs of tasks, and wait while the network is down or a disk is full.
+
+        A failure cancels the jobs that may have arrived. So after one, the portions begin small: the disk may
+        have room for only some jobs, which then end and make room for the next.
+        """
         end = time.monotonic() + _OUTAGE_SECONDS
         outages = WarnOnce()
-        while self._table.error is None:
+        submitted, portion = 0, len(tasks)
+        while submitted < len(tasks):
+            if self._table.error is not None:
+                raise self._table.error
             try:
-                self._submitter.start(tasks)
-            except Unreachable as error:  # the jobs that may have arrived are cancelled
-                if self._closing.is_set():
+                self._submitter.start(tasks[submitted : submitted + portion])
+            except (PyMWError, OSError) as error:
+                is_full = _lacks_room(error)
+                if self._closing.is_set() or not (is_full or isinstance(error, Unreachable)):
                     raise
-                outages.warn(f"{error}; PyMW keeps trying", topic=type(error).__name__)
+                # A disk may be full again and again, for as long as the program runs.
+                warnings = self._full_disks if is_full else outages
+                warnings.warn(f"{error}; PyMW keeps trying", topic=is_full)
+                # The jobs that fill a project's disk may take weeks.
+                is_late = time.monotonic() > end and not isinstance(error, DiskFull)
                 with self.preparation.stage(str(error), is_fixable=True):
-                    if time.monotonic() > end or self._closing.wait(_POLL_SECONDS):
+                    if is_late or self._closing.wait(_POLL_SECONDS):
                         raise
+                portion = 1
             else:
-                self._release_blobs()
-                return
-        raise self._table.error
+                submitted, portion = submitted + portion, 2 * portion
+                end = time.monotonic() + _OUTAGE_SECONDS
+        self._release_blobs()
 
     def _release_blobs(self) -> None:
         """Let the project delete the large data of earlier rounds, if new data have come."""
@@ -576,6 +591,11 @@ class BOINCInterface(Interface):
         if not self._closing.is_set():
             jobs = self._table.fail(error)
             self.listener.ended([(job.task, Ending(ending.REFUSED, error=error)) for job in jobs])
+
+
+def _lacks_room(error: Exception) -> bool:
+    """Return whether a job must wait for room on a disk. A run reports its own disk to the program."""
+    return isinstance(error, DiskFull) or (full_disks.is_cause(error) and not isinstance(error, RunError))
 
 
 def _origin(

@@ -26,6 +26,7 @@ from pymw_worker.formats import log as logs
 from pymw_worker.formats import manifest, outcome
 from pymw_worker.system import durable
 
+from pymw_server.embedded import spare_files
 from pymw_server.embedded.layout import Layout
 from pymw_server.protocol import code_signing
 
@@ -199,6 +200,10 @@ class Uploads:
             log.info("volunteers can upload again")
         self._is_full = False
 
+    def open(self, path: Path, flags: int) -> int:
+        """Return the descriptor of a file for an upload. Raises OSError."""
+        return spare_files.drawing_on(self._layout, lambda: os.open(path, flags, files.PRIVATE))
+
     def digest(self, name: str) -> Digest | None:
         """Return the digest of a complete file; None if it has not arrived. May read all of it.
 
@@ -314,7 +319,7 @@ class Upload:
         if self._file >= 0:
             return
         # With an offset of 0, the client sends everything again.
-        self._file = os.open(self._part, _WRITE | (0 if self.head.offset else os.O_TRUNC), files.PRIVATE)
+        self._file = self._uploads.open(self._part, _WRITE | (0 if self.head.offset else os.O_TRUNC))
         if self.head.offset:
             # We may have more than the client knows of, if its connection broke after it had asked.
             os.ftruncate(self._file, self.head.offset)

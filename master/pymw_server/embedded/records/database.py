@@ -13,11 +13,12 @@ from contextlib import AbstractContextManager, ExitStack, closing, contextmanage
 from pathlib import Path
 
 from pymw.errors import ProjectError
-from pymw.system import files
+from pymw.system import files, full_disks
 from pymw.system.claims import ClaimedConnection
 from pymw.system.files import PRIVATE
 from pymw.terminal import typed
 
+from pymw_server.embedded import spare_files
 from pymw_server.embedded.claims import claim_project
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.records import migration, schema, triggers
@@ -156,6 +157,11 @@ def _check(connection: sqlite3.Connection, path: Path) -> None:
 
 
 def _open(path: Path) -> sqlite3.Connection:
+    # A connection needs files too, and without one nothing could be removed from a full disk.
+    return spare_files.drawing_on(Layout(path.parent), lambda: _new_connection(path))
+
+
+def _new_connection(path: Path) -> sqlite3.Connection:
     claim = claim_project(Layout(path.parent.absolute()))
     try:
         connection = _Connection(
@@ -169,7 +175,8 @@ def _open(path: Path) -> sqlite3.Connection:
     try:
         connection.row_factory = sqlite3.Row
         files.sync_fully(connection)
-        connection.execute("PRAGMA journal_mode = WAL")
+        with full_disks.behind_sqlite(path.parent):
+            connection.execute("PRAGMA journal_mode = WAL")
         connection.execute("PRAGMA synchronous = NORMAL")
         connection.execute(f"PRAGMA wal_autocheckpoint = {LOG_BYTES // _PAGE_BYTES}")
         connection.execute(f"PRAGMA journal_size_limit = {LOG_BYTES}")
@@ -184,7 +191,8 @@ def _open(path: Path) -> sqlite3.Connection:
 @contextmanager
 def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
     """Commit what is written in this block, or undo all of it after an exception. Raises ProjectError."""
-    with error_context("written"), files.transaction(connection):
+    folder = layout_of(connection).folder
+    with error_context("written"), full_disks.behind_sqlite(folder), files.transaction(connection):
         yield connection
 
 

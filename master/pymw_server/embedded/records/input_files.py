@@ -40,7 +40,7 @@ WHERE file = ? AND (
 ) LIMIT 1"""
 
 HEADROOM = 64 << 20  # bytes that cached files leave free besides the reserve: a result of the default limit
-_SUBMISSION = 120.0  # seconds between the staging of a file and the submission of its job, at most
+SUBMISSION = 120.0  # seconds between the staging of a file and the submission of its job, at most
 _WORTH_REMOVING = 1 << 16  # bytes
 _LAST_USE = """(
 SELECT created FROM workunit WHERE id = (SELECT max(workunit) FROM input_use WHERE file = input_file.name))"""
@@ -79,7 +79,8 @@ def store(layout: Layout, data: bytes | Path, kind: str, reserve: float = 0) -> 
         staged = _described(data, kind)
         if not is_intact(layout, staged):
             layout.require_room(staged.nbytes, reserve)
-            files.write(layout.download(staged.name), hashing.pieces(data))
+            with layout.room_context():
+                files.write(layout.download(staged.name), hashing.pieces(data))
     return staged
 
 
@@ -136,13 +137,15 @@ def release(db: sqlite3.Connection, workunits: str, now: float) -> None:
     db.execute(f"UPDATE input_file SET created = ? WHERE name IN ({used}) AND +{_IS_LARGE}", (now, workunits))
 
 
-def unused(db: sqlite3.Connection, now: float) -> list[str]:
+def unused(db: sqlite3.Connection, now: float, grace: float = GRACE) -> list[str]:
     """Return inputs that no workunit uses any more. It reads all, and needs no transaction."""
-    rows = db.execute(f"SELECT name FROM input_file WHERE {_UNUSED}", (now - GRACE,))
+    rows = db.execute(f"SELECT name FROM input_file WHERE {_UNUSED}", (now - grace,))
     return [row["name"] for row in rows]
 
 
-def drop(db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: float) -> None:
+def drop(
+    db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: float, grace: float = GRACE
+) -> None:
     """Remove those of these inputs that are still unused, with their files. Raises OSError.
 
     Call it in a transaction. Project.stage_all stores a file again if this has just removed it.
@@ -150,8 +153,17 @@ def drop(db: sqlite3.Connection, layout: Layout, names: Sequence[str], now: floa
     if layout.is_copied():  # a backup has the jobs that use them
         return
     query = f"SELECT name FROM input_file WHERE name = ? AND {_UNUSED}"
-    dropped = [name for name in names if db.execute(query, (name, now - GRACE)).fetchone() is not None]
+    dropped = [name for name in names if db.execute(query, (name, now - grace)).fetchone() is not None]
     _remove(db, layout, dropped)
+
+
+def discard(db: sqlite3.Connection, layout: Layout, stored: Sequence[Staged]) -> None:
+    """Remove the files of a staging that has failed, except those that were staged before. Raises OSError.
+
+    Call it in a transaction.
+    """
+    query = "SELECT 1 FROM input_file WHERE name = ?"
+    _remove(db, layout, [file.name for file in stored if db.execute(query, (file.name,)).fetchone() is None])
 
 
 def drop_finished(db: sqlite3.Connection, layout: Layout, names: Sequence[str]) -> list[str]:
@@ -174,7 +186,7 @@ def give_way(db: sqlite3.Connection, layout: Layout, nbytes: int, reserve: float
     """
     if has_room(layout, nbytes, reserve):
         return
-    for row in db.execute(_CACHED, (now - _SUBMISSION,)).fetchall():
+    for row in db.execute(_CACHED, (now - SUBMISSION,)).fetchall():
         if drop_finished(db, layout, [row["name"]]) and has_room(layout, nbytes, reserve):
             return
 

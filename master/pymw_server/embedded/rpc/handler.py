@@ -16,13 +16,15 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from urllib.parse import parse_qs
 
-from pymw.boinc.protocol import jobs, markup, project_status
+from pymw.boinc.protocol import jobs, markup, project_status, rpc_format
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.markup import BadRequest, Fields
 from pymw.boinc.protocol.project_facts import ANY_CORES, Facts
 from pymw.boinc.protocol.statuses import State
 from pymw.tasks import task_keys
 from pymw.tasks.agreement import ALIKE, CLOSE, FUNCTION
 from pymw_packager.names import APP, WASI
+from pymw_packager.warn_once import WarnOnce
 from starlette.requests import Request
 from starlette.responses import FileResponse, HTMLResponse, Response
 from starlette.routing import Route
@@ -78,8 +80,9 @@ class RemoteHandler:
         self._uploads = uploads
         self._disk = disk
         self._read = read
+        self._full_disks = WarnOnce()
         self._finished_jobs = FinishedJobs(layout, settings, read, news)
-        self._files = InputFiles(layout, settings.disk_reserve, writer, disk)
+        self._files = InputFiles(layout, settings.disk_reserve, writer, disk, self._give_way)
         self._queries: dict[str, Query] = {
             **queries.QUERIES,
             "query_reasons": partial(queries.query_reasons, settings),
@@ -124,12 +127,19 @@ class RemoteHandler:
         if leftovers.outputs:
             await self._disk.run(lambda: leftovers.remove(self._uploads))
 
-    async def drop_inputs(self) -> None:
-        """Remove input files that no job uses any more."""
-        unused = await self._read(lambda db: input_files.unused(db, time.time()))
+    async def _give_way(self) -> None:
+        """Remove what no program needs, because the disk lacks room."""
+        work = partial(collected.give_way, layout=self._layout)
+        while (leftovers := await self._writer.run(work)).workunits:
+            await self._remove(leftovers)
+        await self.drop_inputs(input_files.SUBMISSION)
+
+    async def drop_inputs(self, grace: float = input_files.GRACE) -> None:
+        """Remove the input files that no job uses, unless they were staged in the last `grace` seconds."""
+        unused = await self._read(lambda db: input_files.unused(db, time.time(), grace))
         for start in range(0, len(unused), PORTION):
             names = unused[start : start + PORTION]
-            drop = partial(input_files.drop, layout=self._layout, names=names, now=time.time())
+            drop = partial(input_files.drop, layout=self._layout, names=names, now=time.time(), grace=grace)
             await self._writer.run(drop)
 
     async def _rpc(self, http: Request) -> Response:
@@ -198,6 +208,11 @@ class RemoteHandler:
             log.info("%s is refused: %s", command, error)
             number = markup.element("error_num", -1)
             text = markup.block("error", number, markup.element("error_msg", error))
+        except DiskFull as error:
+            self._full_disks.warn(f"programs have to keep their tasks: {error}", topic="", show=log.warning)
+            refusal = request_limits.busy()
+            refusal.headers[rpc_format.DISK_FULL] = "1"
+            return refusal
         body = markup.block(command, text) if command else text
         return Response((_HEAD + body).encode(), media_type="text/xml")
 

@@ -9,7 +9,7 @@ import hashlib
 import html
 import sqlite3
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -20,6 +20,7 @@ from pymw.system import files
 from pymw.system.files import NewFile
 from pymw_packager import hashing
 
+from pymw_server.embedded import spare_files
 from pymw_server.embedded.http.disk import Disk
 from pymw_server.embedded.http.request_limits import TooLarge
 from pymw_server.embedded.http.writer import Writer
@@ -35,8 +36,20 @@ _FILE_BYTES = 1 << 31  # bytes of a file
 class InputFiles:
     """Receives the input files that programs upload."""
 
-    def __init__(self, layout: Layout, reserve: float, writer: Writer, disk: Disk) -> None:
-        """Store files only while `reserve` megabytes of the disk stay free."""
+    def __init__(
+        self,
+        layout: Layout,
+        reserve: float,
+        writer: Writer,
+        disk: Disk,
+        give_way: Callable[[], Awaitable[None]],
+    ) -> None:
+        """Store files only while `reserve` megabytes of the disk stay free.
+
+        Args:
+            give_way: Removes what no program needs, when the disk refuses a file.
+        """
+        self._give_way = give_way
         self._layout = layout
         self._reserve = reserve
         self._writer = writer
@@ -63,10 +76,16 @@ class InputFiles:
         """
         await self.make_room()
         self._layout.require_room(0, self._reserve)
+        await self._disk.run(partial(spare_files.restore, self._layout))
         names, number = _names(request), 0
         async for part in parts:
             if number < len(names):
-                staged = await self._take(names[number], part.content)
+                try:
+                    with self._layout.room_context():
+                        staged = await self._take(names[number], part.content)
+                except DiskFull:
+                    await self._give_way()  # for the program's next try
+                    raise
                 await self._writer.run(partial(input_files.record, staged=[staged], now=time.time()))
             number += 1
         if number != len(names):
@@ -74,7 +93,11 @@ class InputFiles:
         return "<success/>\n"
 
     async def make_room(self) -> None:
-        """Remove cached inputs while the disk is nearly full, so that no result or job waits for them."""
+        """Remove what can be spared while the disk is nearly full, so that no result or job waits for it."""
+        try:
+            await self._disk.run(partial(spare_files.restore, self._layout))
+        except DiskFull:
+            await self._give_way()
         room = (self._layout, input_files.HEADROOM, self._reserve)
         if not await self._disk.run(lambda: input_files.has_room(*room)):
             await self._writer.run(lambda db: input_files.give_way(db, *room, time.time()))

@@ -6,6 +6,7 @@ import select
 import sqlite3
 import subprocess
 import sys
+import time
 from contextlib import closing
 from pathlib import Path
 
@@ -226,3 +227,15 @@ def test_a_run_notices_a_change_in_a_directory_that_settings_name():
         Path("frames/a.txt").write_text(text)
         with pymw.Master("multicore", max_workers=1, files=True, run="frames") as master:
             assert list(master.map(task, ["settings.ini"])) == [[text]]
+
+
+def test_a_new_list_removes_those_of_long_ago(tmp_path, monkeypatch):
+    monkeypatch.setattr(public_list, "KIND", str(tmp_path / "lists"))
+    folder = tmp_path / "lists"
+    folder.mkdir()
+    for name, days in {"old.txt": 31, "recent.txt": 29, "allowed": 400}.items():
+        (folder / name).touch()
+        os.utime(folder / name, (0, time.time() - days * 86_400))
+    public_list.ListFile().add(["data.csv"])
+    names = {path.name for path in folder.iterdir()}
+    assert len(names) == 3 and {"recent.txt", "allowed"} < names

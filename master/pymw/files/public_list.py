@@ -6,6 +6,7 @@ import os
 import tempfile
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from pymw_packager import cache
@@ -14,6 +15,7 @@ from pymw_packager.progress import PlainProgress
 from pymw import terminal
 
 KIND = "published"  # the folder in the user's cache
+_KEPT_SECONDS = 30 * 86_400
 
 
 class ListFile:
@@ -45,9 +47,19 @@ class ListFile:
 
 
 def _new_file() -> Path:
+    _remove_old_lists()
     descriptor, path = tempfile.mkstemp(".txt", time.strftime("%Y-%m-%d_%H%M_"), cache.folder(KIND))
     os.close(descriptor)
     return Path(path)
+
+
+def _remove_old_lists() -> None:
+    """Each start of a program leaves one, and a scheduler may start it every minute."""
+    oldest = time.time() - _KEPT_SECONDS
+    for path in cache.folder(KIND).glob("*.txt"):
+        with suppress(OSError):  # another program has been quicker
+            if path.stat().st_mtime < oldest:
+                path.unlink()
 
 
 def say(*lines: str) -> None:

@@ -30,6 +30,7 @@ from pymw.interfaces.preparation import Preparation
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.own_modules import module_origin, shipped_modules
 from pymw.system import doubts
+from pymw.system.recent import Recent
 from pymw.tasks import platform_names
 from pymw.tasks.options import HERE, Options
 
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 _LOOK_SECONDS = 10.0  # between two looks for new app versions and new kinds of computers
 _LOOKS_AFTER_FAILURE = 12  # that are left out: each attempt may wait for the network, and results with it
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 60.0  # seconds until packages are tried again; it doubles
+_MOST_BUNDLES = 200  # whose imports are remembered
 _PREPARING = "preparing packages"
 
 
@@ -115,7 +117,7 @@ class Environments:
         self._why_no_versions: Reason | None = None
         self._without_versions_until = 0.0
         self._packed_ahead: set[Request] = set()
-        self._imports: dict[str, task_imports.TaskImports] = {}  # by the digest of a bundle
+        self._imports = Recent[str, task_imports.TaskImports](_MOST_BUNDLES)  # by the digest of a bundle
 
     def check(self, code: CodeBundle, options: Options) -> None:
         """Raise InterfaceError if a task can never get its packages, so that `submit` fails at once."""
@@ -196,9 +198,10 @@ class Environments:
         """Return what a task asks for; None if it has no layers in any case."""
         if options.environment is False or options.runtime or options.shared_disk:
             return None
-        if code.digest not in self._imports:
-            self._imports[code.digest] = task_imports.of(code)
-        imports = self._imports[code.digest]
+        imports = self._imports.get(code.digest)
+        if imports is None:
+            imports = task_imports.of(code)
+            self._imports.put(code.digest, imports)
         named = [name for name in options.packages if not isinstance(name, Reported)]
         reported = tuple(str(name) for name in options.packages if isinstance(name, Reported))
         packages = (*named, *_for_gpu(code, options))

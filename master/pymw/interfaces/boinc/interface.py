@@ -348,15 +348,13 @@ class BOINCInterface(Interface):
             else:
                 submitted, portion = submitted + portion, 2 * portion
                 end = time.monotonic() + _OUTAGE_SECONDS
-        self._release_blobs()
+        self._release_files()
 
-    def _release_blobs(self) -> None:
-        """Let the project delete the large data of earlier rounds, if new data have come."""
-        if not self._jobs.blobs.has_new:
-            return
+    def _release_files(self) -> None:
+        """Let the project delete the code and the data of earlier rounds, if new ones have come."""
         with self._submitter.making:
             try:
-                self._jobs.blobs.release_unused({*self._copies.unfinished(), *self._table.in_project()})
+                self._jobs.release_unused(lambda: {*self._copies.unfinished(), *self._table.in_project()})
             except (PyMWError, OSError) as error:  # the next round tries again
                 log.info("the project cannot delete unused data now: %s", error)
 

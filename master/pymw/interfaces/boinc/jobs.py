@@ -6,9 +6,10 @@ import dataclasses
 import logging
 import tempfile
 import threading
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw_packager.layers.plan import Plan
 from pymw_packager.layers.targets import Target
@@ -34,6 +35,7 @@ from pymw.interfaces.base import Task
 from pymw.interfaces.boinc import shared_disk
 from pymw.interfaces.boinc.blobs import StagedBlobs, StagedFile
 from pymw.interfaces.boinc.platform_limits import PlatformLimits
+from pymw.interfaces.boinc.staged_files import MOST_IDLE, StagedFiles
 from pymw.interfaces.kept_processes import may_keep_process
 from pymw.interfaces.packing.job import PackedJob, calls_of
 from pymw.interfaces.preparation import Preparation, Uploads
@@ -44,6 +46,7 @@ from pymw.programs.large_data.blob_files import BlobFile
 from pymw.results import Reader
 from pymw.results.worker_files import digest_of_files, read_ending
 from pymw.system import doubts, files
+from pymw.system.recent import Recent
 from pymw.tasks import agreement as agreements
 from pymw.tasks import task_keys
 from pymw.tasks.agreement import Agreement, Function
@@ -68,7 +71,7 @@ class Refusals:
 
     def __init__(self, backend: Backend) -> None:
         self._backend = backend
-        self._accepted = set[str]()  # digests of code bundles
+        self._accepted = Recent[str, bool](MOST_IDLE)  # by the digests of code bundles
         self._warnings = WarnOnce()
 
     def of(
@@ -154,7 +157,7 @@ class Refusals:
         return InterfaceError(f"the project does not offer agreement={agreement!r}: {remedy}, {_OR_EMBEDDED}")
 
     def _of_python(self, bundle: CodeBundle) -> VersionMismatch | None:
-        if bundle.digest in self._accepted:
+        if self._accepted.get(bundle.digest):
             return None
         is_source = bundle.form == SOURCE
         lack = project_facts.shortage(
@@ -162,7 +165,7 @@ class Refusals:
         )
         if lack is not None and lack.certain:
             return VersionMismatch(lack.text)
-        self._accepted.add(bundle.digest)
+        self._accepted.put(bundle.digest, True)
         if lack is not None:
             self._warnings.warn(lack.text, topic=bundle.python)
         return None
@@ -172,19 +175,20 @@ class RunTimes:
     """The run times of one program's functions. Any thread may use it."""
 
     def __init__(self) -> None:
-        self._means: dict[str, tuple[int, float]] = {}  # by code bundle: number of tasks, and their mean
+        # By code bundle: the number of tasks, and their mean.
+        self._means = Recent[str, tuple[int, float]](MOST_IDLE)
         self._lock = threading.Lock()
 
     def note(self, bundle: str, seconds: float) -> None:
         """Record the run time of a task, by the digest of its code bundle."""
         with self._lock:
-            tasks, mean = self._means.get(bundle, (0, 0.0))
+            tasks, mean = self._means.get(bundle) or (0, 0.0)
             tasks = min(tasks + 1, _LAST)
-            self._means[bundle] = tasks, mean + (seconds - mean) / tasks
+            self._means.put(bundle, (tasks, mean + (seconds - mean) / tasks))
 
     def of(self, bundle: str) -> float | None:
         """Return the rounded run time of a task; None if it is unknown."""
-        tasks, mean = self._means.get(bundle, (0, 0.0))
+        tasks, mean = self._means.get(bundle) or (0, 0.0)
         return rounded(max(1.0, mean)) if tasks else None
 
 
@@ -213,6 +217,14 @@ def agreeing(comparison: Comparison, agree: Function, limit: int, read: Reader) 
         except Exception:
             doubts.log_exception("the function that compares results failed: these count as different")
     return ""
+
+
+class _StagedBundle(NamedTuple):
+    """A code bundle as it is sent, without its data; its and its large files' names in the project."""
+
+    sent: CodeBundle
+    name: str
+    data: tuple[str, ...]
 
 
 class JobMaker:
@@ -259,11 +271,9 @@ class JobMaker:
             has_other_versions=backend.is_embedded,  # a stock server's targets stand for all its versions
         )
         backend.progress = Uploads(preparation)
-        # By digest and layers: the bundle in the form that is sent, without its data; its and its large
-        # files' names in the project.
-        self._staged: dict[tuple[str, str, bool], tuple[CodeBundle, str, tuple[str, ...]]] = {}
+        self._bundles = StagedFiles[_StagedBundle](backend, lambda bundle: bundle.name)
         self._layers: dict[str, str] = {}  # their names in the project, by SHA-256
-        self._parcels: dict[str, str] = {}  # the same for shared parcels
+        self._parcels = StagedFiles[str](backend, str)  # those of shared parcels
 
     def demand_of(self, task: Task, bundle: CodeBundle, longest: float) -> Demand | PyMWError:
         """Return a task's requirements, or the reason why the project cannot run it.
@@ -315,14 +325,14 @@ class JobMaker:
         with doubts.Collecting(task.work.doubts):
             plan = self.environments.plan(bundle, task.options)
             key = bundle.unbound_digest, plan.fact, task.options.reads_originals
-            if key not in self._staged:
-                self._staged[key] = self._stage(bundle.unbound(), task.options, plan, batch_of(name))
+            packed, staged, data = self._bundles.use(
+                key, name, lambda: self._stage(bundle.unbound(), task.options, plan, batch_of(name))
+            )
         self.announcer.announce_additions()
-        packed, staged, data = self._staged[key]
         publishing.refuse_own_keys(call, f"the arguments of {bundle.shown_name}")
         with_blobs = blob_files.of_job(bundle, call)
         staged_blobs = self._stage_blobs(with_blobs, bundle, name)
-        call, separate, own_data = self._stage_parcels(call, batch_of(name))
+        call, separate, own_data = self._stage_parcels(call, name)
         call = blob_files.completed(bundle, call)
         separate |= {file_name: file.name for file_name, file in staged_blobs.items()}
         data_names = [*(file.name for file in packed.large), *separate]
@@ -377,10 +387,22 @@ class JobMaker:
 
     def stage_again(self) -> None:
         """Stage all code bundles again on their next use, because the project may have removed them."""
-        self._staged.clear()
+        self._bundles.stage_again()
         self._layers.clear()
-        self._parcels.clear()
+        self._parcels.stage_again()
         self.blobs.stage_again()
+
+    def release_unused(self, unfinished: Callable[[], Collection[str]]) -> None:
+        """Let the project delete the files that newer ones have displaced. Raises PyMWError, OSError.
+
+        Args:
+            unfinished: Returns the jobs whose files must stay.
+        """
+        if self.blobs.has_new:
+            self.blobs.release_unused(unfinished())
+        for staged in (self._bundles, self._parcels):
+            if staged.is_due:
+                staged.release_unused(unfinished())
 
     def limit(self, task: Task) -> int:
         """Return the maximum size of a job's result file in bytes."""
@@ -454,9 +476,7 @@ class JobMaker:
         staged = self._backend.stage_files([layer.path for layer in new], batch)
         self._layers.update(zip((layer.sha256 for layer in new), staged, strict=True))
 
-    def _stage(
-        self, bundle: CodeBundle, options: Options, plan: Plan, batch: str
-    ) -> tuple[CodeBundle, str, tuple[str, ...]]:
+    def _stage(self, bundle: CodeBundle, options: Options, plan: Plan, batch: str) -> _StagedBundle:
         warnings = self.environments.warnings
         public = publishing.filtered(environments.completed(bundle, plan), options, warnings)
         self.announcer.announce(public, plan)
@@ -475,7 +495,7 @@ class JobMaker:
         else:
             staged = self._backend.stage(b"".join(packed.pieces()), batch)
         data = tuple(self._backend.stage_files([file.path for file in public.beside], batch))
-        # It is kept until the program ends, so it must not keep the function's variables alive.
+        # It is kept for later jobs, so it must not keep the function's variables alive.
         sent = CodeBundle(
             public.entry,
             public.form,
@@ -486,7 +506,7 @@ class JobMaker:
             frozenset(),
             large=public.beside,
         )
-        return sent, staged, data
+        return _StagedBundle(sent, staged, data)
 
     def _stage_blobs(self, files: list[BlobFile], bundle: CodeBundle, job: str) -> dict[str, StagedFile]:
         """Stage the files with a job's large data; return them by their names in the task."""
@@ -495,25 +515,26 @@ class JobMaker:
             publishing.refuse_own_keys(bundle.bound.pickle, f"the variables of {bundle.shown_name}")
         return {file.name: self.blobs.stage(file, job, description) for file in files}
 
-    def _stage_parcels(self, call: bytes, batch: str) -> tuple[bytes, dict[str, str], frozenset[str]]:
+    def _stage_parcels(self, call: bytes, job: str) -> tuple[bytes, dict[str, str], frozenset[str]]:
         """Return whole arguments, the staged parcels by their names in the task, and the unshared ones."""
         with _temporary_space():
             # A stock server deletes a job's own files when that job ends, although a copy of it needs them.
             call, separate = parcels.completed(call, may_share=True, may_stream=self._backend.is_embedded)
-        staged = {name: self._stage_parcel(parcel, batch) for name, parcel in separate.items()}
+        staged = {name: self._stage_parcel(parcel, job) for name, parcel in separate.items()}
         own = frozenset(staged[name] for name, parcel in separate.items() if not parcel.is_shared)
         return call, staged, own
 
-    def _stage_parcel(self, parcel: parcels.Separate, batch: str) -> str:
-        file = parcel.file
+    def _stage_parcel(self, parcel: parcels.Separate, job: str) -> str:
+        file, batch = parcel.file, batch_of(job)
         if not parcel.is_shared:
             return self._stage_through_file(file, batch, is_shared=False)
-        if file.digest not in self._parcels:  # a changed file has another digest
+
+        def stage() -> str:
             if file.nbytes <= parcels.MAX_IN_ARGUMENTS:
-                self._parcels[file.digest] = self._backend.stage(b"".join(file.pieces()), batch)
-            else:
-                self._parcels[file.digest] = self._stage_through_file(file, batch)
-        return self._parcels[file.digest]
+                return self._backend.stage(b"".join(file.pieces()), batch)
+            return self._stage_through_file(file, batch)
+
+        return self._parcels.use(file.digest, job, stage)  # a changed file has another digest
 
     def _stage_through_file(self, streamed: StreamedContainer, batch: str, is_shared: bool = True) -> str:
         """Stage a container that is too large for memory."""

@@ -45,6 +45,7 @@ from pymw.interfaces.packing.running_calls import RunningCalls
 from pymw.programs.code_bundle import CodeBundle
 from pymw.programs.user_function import UserFunction
 from pymw.system import doubts
+from pymw.system.recent import Recent
 from pymw.tasks import call_handles, ending
 from pymw.tasks.dependence import NO_ROOM, Dependence
 from pymw.tasks.ending import Ending
@@ -53,6 +54,7 @@ from pymw.tasks.options import Options
 _PROCESSORS = 2  # assumed for a computer if the number is unknown
 _LEAST_PROCESSORS = 16  # assumed in all if the interface does not know: others show only when they take a job
 _MAX_PROCESSORS = 256  # the maximum that a computer can claim
+_MOST_COMPUTERS = 10_000  # that are remembered; each start of a join script is a new one
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
 _PIECES = 10  # jobs that replace a failed one
@@ -94,7 +96,7 @@ class Packer(Interface):
         self._warnings = WarnOnce()
         self._own_jobs = Lane()  # the tasks that wait for a job of their own
         self._provisional: weakref.WeakKeyDictionary[Task, Ending] = weakref.WeakKeyDictionary()
-        self._computers: dict[str, int] = {}  # the number of processors of each
+        self._computers = Recent[str, int](_MOST_COMPUTERS)  # the number of processors of each
         self._running_calls = RunningCalls(self._table)
         self._recalls = Recalls(interface, self._wait_again)
 
@@ -473,7 +475,8 @@ class Packer(Interface):
     def _note_computer(self, worker: Any, processors: int) -> None:
         """Record a computer, whose name may be "7" or "computer 7", and its processors (0 if unknown)."""
         for name in re.findall(r"\d+", str(worker)):
-            self._computers[name] = min(processors, _MAX_PROCESSORS) or self._computers.get(name, _PROCESSORS)
+            known = min(processors, _MAX_PROCESSORS) or self._computers.get(name)
+            self._computers.put(name, known or _PROCESSORS)
 
     def _new_job(self, group: Group, calls: Calls) -> Job | None:
         """Return a job for those of these calls that have not ended; None if all have."""

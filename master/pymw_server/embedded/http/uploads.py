@@ -36,7 +36,7 @@ _PART = ".part"
 _BLOCK = 4096  # bytes that a file takes more than it has, at most
 _WRITE = os.O_WRONLY | os.O_CREAT | getattr(os, "O_BINARY", 0) | getattr(os, "O_CLOEXEC", 0)
 _COARSEST_TIME = 1.0  # seconds by which a file's time may be rounded down
-_REMEMBERED = 50_000  # digests of the latest files, which clients are about to report
+_REMEMBERED = 5_000  # digests of the latest files, which clients are about to report
 _RESULT = f"PYMW {manifest.VERSION} {outcome.KIND}\n".encode()
 _LONGEST_PROBLEM = 300  # characters
 # The beginning of such a result: the facts in its manifest are sorted by name.

@@ -32,6 +32,7 @@ from dataclasses import replace
 from pymw.boinc.protocol import jobs
 from pymw.boinc.protocol.markup import block, element, escape
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome, State
+from pymw.system.recent import Recent
 from pymw_platforms import BROWSER
 
 from pymw_server.embedded import signing_key
@@ -119,6 +120,7 @@ _BUILD_FAILED = (
     "The project could not build its application for computers of type {platform}, and tries again"
 )
 _NEW_SCRIPT = "make a new script with the command `join-script`"
+_MOST_JOINED = 100_000  # computers; each start of a join script is a new one
 _MAX_TASKS = 5000  # of a client, that are looked up in a request
 # Seconds that a task costs besides its run time: for a worker that stays, for a client, and for a client
 # whose processors are all busy with other projects.
@@ -166,7 +168,7 @@ class Scheduler:
             can_download: whether an app version's worker downloads large inputs (stays/guest_inputs.py).
         """
         self._awaited = awaited
-        self._joined: set[int] = set()  # the computers that have asked since the start
+        self._joined = Recent[int, bool](_MOST_JOINED)  # the computers that have asked since the start
         self._browsers = browsers
         self._can_tidy = can_tidy
         self.can_download = can_download
@@ -297,9 +299,9 @@ class Scheduler:
         return block("scheduler_reply", self._head(), notice)
 
     def _log_arrival(self, request: SchedulerRequest, host: Host) -> None:
-        if host.id in self._joined:
+        if self._joined.get(host.id):
             return
-        self._joined.add(host.id)
+        self._joined.put(host.id, True)
         name = request.computer.domain_name or "without a name"
         processors = request.computer.processors
         lent = f"{processors} processor{'s' * (processors != 1)}"

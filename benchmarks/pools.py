@@ -52,7 +52,7 @@ def new_bench() -> Iterator[Bench]:
 def serve(bench: Bench, lab: Path, port: int, *options: str) -> subprocess.Popen[bytes]:
     """Start a project's server, and wait until it answers."""
     arguments = ["pymw.project", "serve", str(lab), "--host", "127.0.0.1", "--port", str(port)]
-    server = _start(bench, f"server{port}", [*arguments, *options])
+    server = start(bench, f"server{port}", [*arguments, *options])
     wait_for(lambda: answers(port), "the server", 120)
     return server
 
@@ -65,14 +65,14 @@ class Volunteers:
         self._width = computers * processors
         port = free_port()
         url = f"http://127.0.0.1:{self.public_port(bench, port)}/pymw/"
-        with Project.create(self.lab, name="Lab", url=url) as project:
+        with self.create(url) as project:
             key = project.volunteer_key()
         platform = pymw_platforms.this_host()
         assert platform is not None
         trust = (task_keys.read_public(self.lab / "keys" / "task.pub"),)
         recipe = Recipe(platform=platform, version="1.00", trust=trust)
         app_version.build(recipe, self.lab / "apps", Progress())
-        self.server = serve(bench, self.lab, port)
+        self.server = self.serve(bench, port)
         self.clients = []
         for number in range(computers):
             client = _client(bench.folder / f"volunteer{number}", url, key, processors)
@@ -81,6 +81,14 @@ class Volunteers:
             self.clients.append(client)
         with Project.open(self.lab) as project:
             wait_for(lambda: project.counts().hosts == computers, "the clients", 120)
+
+    def create(self, url: str) -> Project:
+        """Create the project, and return it open."""
+        return Project.create(self.lab, name="Lab", url=url)
+
+    def serve(self, bench: Bench, port: int) -> subprocess.Popen[bytes]:
+        """Start its server, and wait until that answers."""
+        return serve(bench, self.lab, port)
 
     def public_port(self, bench: Bench, port: int) -> int:
         """Return the port by which computers reach the server's."""
@@ -109,12 +117,12 @@ class Cluster:
         self.port = free_port()
         address = f"tcp://127.0.0.1:{self.port}"
         local = ["--host", "127.0.0.1", "--no-dashboard", "--dashboard-address", "127.0.0.1:0"]
-        _start(bench, "scheduler", ["distributed.cli.dask_scheduler", "--port", str(self.port), *local])
+        start(bench, "scheduler", ["distributed.cli.dask_scheduler", "--port", str(self.port), *local])
         wait_for(lambda: answers(self.port), "the scheduler", 120)
         worker = ["distributed.cli.dask_worker", address, *local, "--no-nanny"]
         worker += ["--nthreads", str(processors), "--local-directory", str(bench.folder)]
         for number in range(computers):
-            _start(bench, f"worker{number}", worker)
+            start(bench, f"worker{number}", worker)
         with distributed.Client(address) as client:
             client.wait_for_workers(computers, 120)
 
@@ -138,7 +146,8 @@ def _client(folder: Path, url: str, key: str, processors: int) -> ClientProcess:
     return ClientProcess(folder, prefix=(*dies_with_us(), "env", f"PATH={PATH_OF_SERVICE}"))
 
 
-def _start(bench: Bench, name: str, module_and_arguments: list[str]) -> subprocess.Popen[bytes]:
+def start(bench: Bench, name: str, module_and_arguments: list[str]) -> subprocess.Popen[bytes]:
+    """Start a module of Python, which writes to NAME.log and ends with the bench."""
     command = [*dies_with_us(), sys.executable, "-m", *module_and_arguments]
     with (bench.folder / f"{name}.log").open("wb") as output:
         process = subprocess.Popen(command, stdout=output, stderr=output, start_new_session=True)

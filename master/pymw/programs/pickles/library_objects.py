@@ -53,7 +53,7 @@ def is_compiled_routine(obj: Any) -> bool:
     """Return whether an object is a function in machine code, and pickle refuses it."""
     if not callable(obj):
         return False
-    kind = type(obj)
+    kind: Any = type(obj)
     if kind is BuiltinFunctionType:  # pybind11 and cffi bind theirs to an object that is not their module
         is_function = type(obj.__module__) is str  # and not the method of an object with state
         return is_function and not isinstance(obj.__self__, ModuleType | None) and _is_refused(obj.__self__)
@@ -65,8 +65,9 @@ def is_compiled_routine(obj: Any) -> bool:
 
 
 def _is_refused(obj: Any) -> bool:
+    kind: Any = type(obj)  # a compiled object may answer any attribute itself
     try:
-        type(obj).__reduce_ex__(obj, 2)
+        kind.__reduce_ex__(obj, 2)
     except Exception:
         return True
     return False
@@ -123,7 +124,8 @@ def _defining_module(obj: Any) -> Any:
 
 def _all_names_of(obj: Any) -> list[GlobalName]:
     """Search all libraries, for an object that does not say where it comes from, such as an `object()`."""
-    names = _globals_of_type(type(obj), shared_tables.import_mark()).get(id(obj), ())
+    kind: Any = type(obj)
+    names = _globals_of_type(kind, shared_tables.import_mark()).get(id(obj), ())
     return [each for each in names if vars(each.module).get(each.name) is obj]
 
 

@@ -75,7 +75,7 @@ boinc outputs task_api
 posix windows
 formats pickling
 system
-errors names old_paths permissions text
+archive_imports errors names old_paths permissions text
 """
 LAYERS = {"pymw": MASTER_LAYERS, "pymw_server": SERVER_LAYERS, "pymw_worker": WORKER_LAYERS}
 # Masters send the sources of these modules in bundles, also to workers that know only the old paths.

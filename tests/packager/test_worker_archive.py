@@ -119,3 +119,26 @@ def test_an_archive_without_the_worker_is_noticed(tmp_path: Path) -> None:
         archive.writestr("__main__.py", "")
     with pytest.raises(FormatError, match=r"lacks cloudpickle/__init__.py"):
         worker_archive.verify(path)
+
+
+COUNT_COMPILATIONS = """
+import sys
+sys.path[0], paths = sys.argv[1], []
+sys.addaudithook(lambda event, arguments: event == "compile" and paths.append(str(arguments[1])))
+import pymw_worker.task_process.task as task
+print(paths.count(task.__file__), task.__file__[len(sys.path[0]) :])
+sys.path.append(sys.argv[2])
+import users_module
+print(type(users_module.__loader__).__name__)
+"""
+
+
+def test_a_python_for_which_it_is_not_compiled_compiles_a_module_once(pythons, tmp_path: Path) -> None:
+    archive, other = tmp_path / "worker.zip", tmp_path / "worker.zip2"
+    archive.write_bytes(worker_archive.build()[1])
+    with zipfile.ZipFile(other, "w") as users:
+        users.writestr("users_module.py", "")
+    for python in [sys.executable, *(each.path for each in pythons if each.version >= (3, 8))]:
+        command = [python, "-E", "-c", COUNT_COMPILATIONS, archive, other]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+        assert done.stdout.split() == ["1", "/pymw_worker/task_process/task.py", "zipimporter"], python

@@ -6,7 +6,7 @@ import io
 import pickle
 import re
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property
 from typing import Any
 
@@ -74,13 +74,13 @@ class _Unpickler(pickle.Unpickler):
         return program_classes.all_own()
 
 
-def read_trusted(data: bytes) -> Any:
+def read_trusted(data: bytes, buffers: Sequence[bytes] = ()) -> Any:
     """Return the value of a trusted worker's pickle, from any version of Python. Raises anything."""
     if not data.startswith(_PYTHON_2):
         try:
-            return pickle.loads(data)
+            return pickle.loads(data, buffers=buffers)
         except AttributeError:  # only now: a find_class in Python would slow down every instance
-            return _Unpickler(io.BytesIO(data)).load()
+            return _Unpickler(io.BytesIO(data), buffers=buffers).load()
     try:
         return pickle.loads(data, encoding="utf-8", errors="surrogateescape")
     except (UnicodeError, TypeError, ValueError):  # dates and old arrays are bytes in the place of text

@@ -92,7 +92,7 @@ class TaskFeedback:
 
     def fixed(self, value: Any) -> returned.Pickled:
         """Return what stands for the value of one of several calls, in the value of their task."""
-        return returned.Pickled(self.dumps(value))
+        return returned.Pickled(value, self.portable)
 
 
 class Files:

@@ -15,8 +15,9 @@ import weakref
 from abc import ABCMeta
 from collections.abc import Callable
 from enum import EnumMeta
+from functools import partial
 from types import FunctionType, MethodType
-from typing import Any
+from typing import Any, NamedTuple
 
 import cloudpickle
 from pymw_worker.pickling import added_attributes, methods, omitted_attributes, raised, reducers, values
@@ -28,23 +29,56 @@ from pymw.programs.pickles import library_members, library_objects
 _reduced: weakref.WeakKeyDictionary[type, Any] = weakref.WeakKeyDictionary()
 _SENTINEL = vars(builtins).get("sentinel")  # None before Python 3.15
 _NAMED = (type, ABCMeta, EnumMeta)  # other metaclasses may define any __hash__, or none
+_MOST_KINDS = 1000
+
+
+class _Kind(NamedTuple):
+    """What is known of a class's instances. Finding it out takes longer than pickling a small value.
+
+    Attributes:
+        cls: The class. Keeping it reserves its id.
+        is_forgetful: Whether their pickles may lack attributes.
+        is_error: Whether they are exceptions that can be rebuilt.
+    """
+
+    cls: type
+    is_forgetful: bool
+    is_error: bool
+
+
+_kinds: dict[int, _Kind] = {}  # by the id of the class
+
+
+def _learn(cls: type) -> _Kind:
+    if len(_kinds) >= _MOST_KINDS:  # each call may define a class
+        _kinds.clear()
+    kind = _kinds[id(cls)] = _Kind(cls, bool(added_attributes.are_possible_in(cls)), raised.has_form(cls))
+    return kind
 
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Leaves out the parts of exceptions that `can_pickle` refuses; without it, they raise."""
+    """Leaves out the parts of exceptions that `can_pickle` refuses; without it, they raise.
 
-    def __init__(self, stream: io.BytesIO, can_pickle: Callable[[Any], bool] | None) -> None:
-        super().__init__(stream)
+    With a list `copies`, the copies of classes and functions go there instead of into the pickle.
+    """
+
+    def __init__(
+        self, stream: io.BytesIO, can_pickle: Callable[[Any], bool] | None, copies: list[bytes] | None = None
+    ) -> None:
+        super().__init__(stream, buffer_callback=None if copies is None else partial(_is_in_band, copies))
         self._can_pickle = can_pickle
         self.has_errors = False
         self.may_omit_attributes = False
         self._has_copied_function = False
-        self._is_forgetful: dict[int, bool] = {}  # by the id of a class
 
     def reducer_override(self, obj: Any) -> Any:
         """Return how to pickle an object, as in pickle.Pickler."""
-        self._note_attributes(obj)
-        if raised.has_form(type(obj)):
+        if obj is find_class or obj is read:
+            return NotImplemented
+        kind = _kinds.get(id(type(obj))) or _learn(type(obj))
+        if kind.is_forgetful and added_attributes.of(obj):
+            self.may_omit_attributes = True
+        if kind.is_error:
             self.has_errors = True
             return raised.by_class(obj, self._can_pickle)
         slot = vars(obj).get("__slots__") if isinstance(obj, type) else None
@@ -56,13 +90,6 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             return self._reduce(obj)
         finally:
             delattr(obj, slot)
-
-    def _note_attributes(self, obj: Any) -> None:
-        key = id(type(obj))
-        if key not in self._is_forgetful:
-            self._is_forgetful[key] = added_attributes.are_possible_in(type(obj))
-        if self._is_forgetful[key] and added_attributes.of(obj):
-            self.may_omit_attributes = True
 
     def _reduce(self, obj: Any) -> Any:
         if type(obj) is _SENTINEL:
@@ -85,11 +112,20 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return reduced if self._has_copied_function else _reduce_definition(obj, reduced)
 
 
+def _is_in_band(copies: list[bytes], buffer: pickle.PickleBuffer) -> bool:
+    """Take a buffer out of the pickle if it is all of a bytes object, which cannot change."""
+    view = memoryview(buffer)
+    if type(view.obj) is not bytes or view.nbytes != len(view.obj):
+        return True
+    copies.append(view.obj)
+    return False
+
+
 def _reduce_definition(definition: Any, reduced: Any) -> Any:
     if reduced is NotImplemented or not _is_the_program_s(definition):
         return reduced
     try:
-        data = cloudpickle.dumps(definition)
+        data = pickle.PickleBuffer(cloudpickle.dumps(definition))
     except Exception:  # for example, it contains a lock: the name must suffice
         data = None
     return find_class, (definition.__module__, definition.__qualname__, data)
@@ -126,22 +162,25 @@ def find_class(module: str, name: str, data: bytes | None) -> Any:
     return pickle.loads(data)
 
 
-def dumps(value: Any, portable: bool = False) -> bytes:
+def dumps(value: Any, portable: bool = False, copies: list[bytes] | None = None) -> bytes:
     """Pickle a value or an exception. Raises any exception of the value's own code.
 
     Args:
         value: What to pickle.
         portable: Write it as volunteers' workers do, with only the names of the program's classes.
+        copies: Gets the copies of the program's classes and functions, as the buffers for reading the pickle.
     """
     if portable:
         return bytes(values.dumps(value))
     stream = io.BytesIO()
-    pickler = _Pickler(stream, None)
+    pickler = _Pickler(stream, None, copies)
     try:
         pickler.dump(value)
     except BaseException:  # including SystemExit, which the value's own code may raise
         if not pickler.has_errors:
             raise
+        if copies:
+            copies.clear()
         stream = io.BytesIO()
         _Pickler(stream, _can_pickle).dump(value)
     if pickler.may_omit_attributes:
@@ -150,22 +189,26 @@ def dumps(value: Any, portable: bool = False) -> bytes:
 
 
 class Pickled:
-    """A value that was pickled already. A pickle that contains it gives the master the value itself."""
+    """A value that is pickled now. A later pickle that contains it gives the master the value itself.
 
-    __slots__ = ("_data",)
+    That pickle has the copy of a class only once, however many values are instances of it.
+    """
 
-    def __init__(self, data: bytes) -> None:
-        self._data = data
+    __slots__ = ("_copies", "_data")
+
+    def __init__(self, value: Any, portable: bool) -> None:
+        self._copies: list[bytes] = []
+        self._data = dumps(value, portable, self._copies)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return read, (self._data,)
+        return read, (self._data, *self._copies)
 
 
-def read(data: bytes) -> Any:
+def read(data: bytes, *copies: bytes) -> Any:
     """Return the value of a Pickled, in the master."""
     from pymw import results  # noqa: PLC0415  workers only write the name
 
-    return results.read_trusted(data)
+    return results.read_trusted(data, copies)
 
 
 def _can_pickle(value: Any) -> bool:

@@ -76,11 +76,11 @@ class Lab:
             url, owner_key = project.settings.url, project.owner_key()
         self._variables = os.environ | {
             "PYMW_ACCOUNT_KEY": owner_key,
-            "PIP_INDEX_URL": self._node.as_uri(),  # an index without the package
             "TMPDIR": str(self._home / "tmp"),
             "XDG_CACHE_HOME": str(self._home / "cache"),
         }
-        self._program = self._start("long_program.py", url, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+        self._program = self._start("long_program.py", [url], self._variables, **pipes)
         self._calls, self._version = 0, ""
 
     def run_round(self, number: int) -> Sample:
@@ -90,7 +90,9 @@ class Lab:
         script = self._join() if number % EVERY == 1 else None
         is_killed = number % EVERY == 2
         run = self._bench.folder / "run"
-        short = self._start("short_program.py", str(run), self._version, "killed" if is_killed else "well")
+        arguments = [str(run), self._version, "killed" if is_killed else "well"]
+        without_index = self._variables | {"PIP_INDEX_URL": self._node.as_uri()}  # its package is private
+        short = self._start("short_program.py", arguments, without_index)
         before = self._processor_seconds()
         calls = self._ask("round")
         self._calls += calls
@@ -106,12 +108,14 @@ class Lab:
         jobs = self._project.value("SELECT seq FROM sqlite_sequence WHERE name = 'workunit'")
         return Sample(self._calls, jobs, self._count() | times)
 
-    def _start(self, program: str, *arguments: str, **streams: int) -> subprocess.Popen[str]:
+    def _start(
+        self, program: str, arguments: list[str], variables: dict[str, str], **streams: int
+    ) -> subprocess.Popen[str]:
         path = shutil.copy(HERE / program, self._home / "work")
         command = [*dies_with_us(), self._python, path, str(self._project.lab), *arguments]
         with (self._bench.folder / "programs.log").open("ab") as log:
             process = subprocess.Popen(
-                command, cwd=self._home / "work", env=self._variables, stderr=log, text=True, **streams
+                command, cwd=self._home / "work", env=variables, stderr=log, text=True, **streams
             )
         self._bench.running.callback(process.wait)
         self._bench.running.callback(process.kill)

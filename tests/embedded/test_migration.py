@@ -2,6 +2,7 @@
 
 earlier/databases.tar.xz has the database of a project in use, as each release left it, named by its commit.
 ead91b51 has the last additions to version 2, and f6b01b84 has converted that database to version 3.
+c46dc655 has converted that one to version 4.
 """
 
 import random
@@ -32,6 +33,7 @@ RELEASES = (
     "e9a0bb05",
     "ead91b51",
     "f6b01b84",
+    "c46dc655",
 )
 UNUSED = {"pace", "program.heard", "host.availability"}
 # Other tests show where their values go.

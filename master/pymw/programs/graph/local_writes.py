@@ -73,7 +73,7 @@ def _computes_anew(cls: type) -> bool:
 
     For the sake of `sum`, many a class returns the operand itself for `0 + obj`.
     """
-    names = [name for base in cls.__mro__ for name in vars(base)]
+    names = [name for base in cls.__mro__ for name in vars(base).copy()]
     if _is_known(cls) or not any(map(_OPERATOR.fullmatch, names)):
         return True
     return not is_own(str(cls.__module__)) and not any(map(_WRITER.fullmatch, names))
@@ -88,7 +88,9 @@ def _defines_copy(code: CodeType) -> bool:
 
 def _initializes_only_new(cls: type) -> bool:
     """Return whether a class's `__init__` runs only on an instance that has just been created."""
-    methods = [pair for base in cls.__mro__ for pair in vars(base).items() if type(pair[1]) is FunctionType]
+    methods = [
+        pair for base in cls.__mro__ for pair in vars(base).copy().items() if type(pair[1]) is FunctionType
+    ]
     names = {name for name, method in methods if method.__code__.co_name == "__init__"}
     if not names or not is_own(str(cls.__module__)):
         return True

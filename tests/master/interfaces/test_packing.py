@@ -30,6 +30,7 @@ from pymw.tasks.options import Options
 from pymw_worker.formats import bundle
 from pymw_worker.pickling import values
 from pymw_worker.stay import messages
+from pymw_worker.supervisor import process
 from pymw_worker.task_process import function
 from pymw_worker.task_process.loading import Loader
 from pymw_worker.wrappers import calls
@@ -118,12 +119,14 @@ class FakeVolunteer(Interface):
         if self.times_calls:
             facts["call"] = str(self.seconds * len(given))
         try:
-            data = values.dumps(called(*args, **kwargs))
+            value = called(*args, **kwargs)
+            data = values.dumps(value)
         except Exception as error:
             return Ending(ending.EXCEPTION, values.dumps(error), type(error).__name__, facts=facts)
         if self.limit and len(data) > self.limit:
             return Ending(ending.UNRETURNABLE, type="size", message="it is too large", facts=facts)
-        return Ending(ending.VALUE, data, facts=facts)
+        traceback = value[2] if isinstance(task, Job) else ""  # a worker's log has them
+        return Ending(ending.VALUE, data, facts=facts, traceback=traceback)
 
     def finish(self, master: pymw.Master) -> None:
         """Compute until nothing is left to do."""
@@ -623,11 +626,15 @@ def test_each_wanted_call_is_in_one_job_whatever_is_replaced(tmp_path: Path, see
                 assert {handles[task.record.number].partition(":")[0] for task in calls_of(job)} == {name}
 
 
-@pytest.mark.parametrize("is_away", [False, True])
+@pytest.mark.parametrize(
+    ("is_away", "signal", "fails"), [(False, 11, False), (True, 11, True), (True, 9, False)]
+)
 @pytest.mark.usefixtures("prompt")
-def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_path, is_away, monkeypatch):
+def test_a_recorded_crash_counts_at_once_only_in_an_earlier_programs_job_and_a_kill_never(
+    tmp_path, is_away, signal, fails, monkeypatch
+):
     def marker(self) -> None:
-        self._memory, self.crashes = None, {2: "was killed by signal 11"} if not crashed else {}
+        self._memory, self.crashes = None, {2: process.describe(-signal)} if not crashed else {}
         crashed.append(True)
 
     crashed: list[bool] = []
@@ -647,8 +654,8 @@ def test_a_recorded_crash_is_tried_again_only_while_the_program_is_there(tmp_pat
     with master:
         interface.finish(master)
         wrong = [end for x, end in enumerate(mapped) if end != x * x]
-    assert crashed and list(map(type, wrong)) == [pymw.WorkerDied] * is_away
-    assert (interface.jobs == 0) == is_away
+    assert crashed and list(map(type, wrong)) == [pymw.WorkerDied] * fails
+    assert (interface.jobs == 0) == fails
 
 
 def _copy(job: Task) -> Task:

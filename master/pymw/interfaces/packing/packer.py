@@ -57,6 +57,7 @@ _MAX_PROCESSORS = 256  # the maximum that a computer can claim
 _MOST_COMPUTERS = 10_000  # that are remembered; each start of a join script is a new one
 _REMEMBERED = 100  # code bundles whose run times are kept
 _TASKS = 100_000  # the maximum number here: with more known tasks, they can be distributed better
+_KILLED = "killed by signal 9 "  # in the message of a call (pymw_worker/supervisor/process.py)
 _PIECES = 10  # jobs that replace a failed one
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
 _UNPACKED = Reason("unpacked", "it goes into a later job, behind those that the project has")
@@ -689,17 +690,21 @@ class Packer(Interface):
         """Return the ends except crashes: these calls get separate jobs, which the project tries elsewhere.
 
         A crash in an earlier program's job counts at once, because its user has come back for the results.
+        A kill does not, because the volunteer's own programs may have needed the memory.
         A provisional end goes to the master, which may add a package, and then starts its call again.
         """
         self._provisional.update((task, end) for task, end in ends if end.is_provisional)
-        if not isinstance(job, PackedJob) or job.is_adopted:
+        if not isinstance(job, PackedJob):
             return ends
+        final = []
         for task, end in ends:
-            if end.status == ending.DIED:
+            if end.status == ending.DIED and (not job.is_adopted or _KILLED in end.message):
                 log.info("a call has crashed, retrying it in a separate job: %s", end.message)
                 self._recalls.note_begun([task])
                 self._wait_again([task], job.group, most_calls=1)
-        return [(task, end) for task, end in ends if end.status != ending.DIED]
+            else:
+                final.append((task, end))
+        return final
 
     def _divide(self, group: Group, tasks: list[Task], faulty: Task | None) -> None:
         """Queue the calls of a failed job again: the faulty one by itself, or else all in smaller jobs."""

@@ -68,8 +68,8 @@ _MESSAGES = {
 _COST_NOTES = {
     task_changes.COSTLY_VARIABLE: (
         "{function} spends most of its time on keeping {name} the same for each call, which takes "
-        "{milliseconds} ms per call. If it only reads {name}, define that in a module that your script "
-        "imports, and use map; otherwise let each call work through a list of inputs"
+        "{milliseconds} ms per call. If it only reads {name}, move that to a module, write "
+        "`import module` and `module.{name}`, and use map; otherwise give each call a list of inputs"
     ),
     saving_cost.FINDING: (
         "{function} spends most of its time on saving checkpoints, which takes {milliseconds} ms each time, "

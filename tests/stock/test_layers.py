@@ -177,6 +177,26 @@ def test_programs_learn_that_64_bit_computers_would_take_32_bit_jobs(
     assert b"goes_to_others" not in project.home.facts.read_bytes()  # earlier releases would refuse it
 
 
+@pytest.mark.parametrize(
+    ("attended", "other", "planned"),
+    [
+        (Target(LINUX), Target(WINDOWS, "3.11.9"), {LINUX, WINDOWS}),
+        (Target(LINUX, "3.11.9", packages={"numpy": "2.0"}), Target(WINDOWS, "3.11.9"), {LINUX, WINDOWS}),
+        (Target(LINUX, "3.11.9"), Target(WINDOWS, "3.11.9"), {LINUX}),
+        (Target(LINUX), Target(WINDOWS), {LINUX}),
+    ],
+)
+def test_a_version_without_computers_is_planned_for_if_it_could_get_a_job_without_its_packages(
+    project: StockProject, attended: Target, other: Target, planned: set[str]
+) -> None:
+    names = tuple(candidate.name for candidate in offer_layers(project).chosen)
+    Facts("pymw", (), 1, targets=(attended, other), layer_apps=names).write(project.home.facts)
+    status = project_status.Status(time.time(), (LINUX,))
+    project.home.facts.with_name(project_status.FILE).write_bytes(status.data())
+    with closing(ServerBackend(project.home)) as backend:
+        assert {each.platform for each in backend.targets()} == planned
+
+
 def test_maps_are_sized_for_the_processors_of_a_small_project(
     project: StockProject, backend: ServerBackend
 ) -> None:

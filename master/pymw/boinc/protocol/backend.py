@@ -394,9 +394,10 @@ class DescribedBackend(Backend):
         # Until a computer comes, a guess keeps tasks from running without their packages.
         guess = min(able, key=lambda each: each.platform != _COMMONEST)
         attended = [each for each in able if each.platform in platforms] or [guess]
-        # A task whose packages are built in goes to any version, so versions that lack some count too.
-        lacking = [each for each in able if attended[0].packages.keys() - each.packages.keys()]
-        wanted = [each for each in able if each in attended or each in lacking]
+        # A job without layers goes to any version. So those count too for which no attended one can stand.
+        wanted = [
+            each for each in able if each in attended or not any(_stands_for(one, each) for one in attended)
+        ]
         return as_attended(wanted, platforms)
 
     def platform_offer(self, has_card: bool) -> PlatformOffer:
@@ -490,6 +491,13 @@ class DescribedBackend(Backend):
                 ListedLayer(layer.file, layer.logical_name, pieces.get(layer.file, ())) for layer in layers
             )
         return LayerList(app, platforms)
+
+
+def _stands_for(one: Target, other: Target) -> bool:
+    """Return whether a task that gets no packages for one app version gets none for the other."""
+    if not one.python:  # its tasks use what volunteers have installed
+        return not other.python
+    return one.packages.keys() <= other.packages.keys()
 
 
 def _app_of(job: Job) -> str:

@@ -44,7 +44,7 @@ def job(db: sqlite3.Connection, name: str) -> str:
         return str(row["name"])
     title = _JOB.fullmatch(in_a_line(name))
     rows = db.execute(_JOBS_OF_FUNCTION, title.groupdict()) if title else ()
-    matches = {row["name"]: row["name"] for row in rows}
+    matches = {row["name"]: str(row["name"]) for row in rows}
     return _only(matches, "job", name, "the owner's page lists them, and --batch takes a program's name")
 
 

@@ -5,13 +5,15 @@ import time
 from contextlib import ExitStack
 
 import httpx
+import pymw
 import pytest
 from pymw.boinc.protocol.jobs import Input, Workunit
+from pymw.boinc.remote.account_key import VARIABLE
 from pymw.cli.main import main
 from pymw.interfaces.boinc import reporter
 from pymw_server.embedded.http import app
 from pymw_server.embedded.project import Project
-from pymw_server.embedded.records import reached_limits
+from pymw_server.embedded.records import reached_limits, time_shares
 from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.stays import client_queue
 from pymw_worker.stay import messages
@@ -79,6 +81,29 @@ def test_other_projects_keep_the_usual_limits(tmp_path):
     assert main(["project", "create", str(tmp_path / "public"), "--url", URL]) == 0
     with Project.open(tmp_path / "public") as public:
         assert all(getattr(public.settings, name) == getattr(Settings, name) for name in LIMITS)
+
+
+@with_settings(connections_per_address=4)
+@pytest.mark.parametrize("way", ["directory", "url"])
+def test_a_program_says_once_why_workers_cannot_stay_also_after_other_advice(
+    project, http, new_client, monkeypatch, caplog, way
+):
+    monkeypatch.setattr(time_shares, "_advice_on_shares", lambda *_: f"only {time.time()}% goes to calls")
+    monkeypatch.setenv(VARIABLE, project.owner_key())
+    place = project.folder if way == "directory" else str(http.base_url.join("/pymw/"))
+    with pymw.Master("boinc", project=place) as master, ExitStack() as stack:
+        stack.callback(master.cancel)
+        for number in range(3):
+            master.submit(abs, number)
+        wait_for(lambda: project.counts().results_unsent == 3, "the jobs")
+        wait_for(lambda: "goes to calls" in caplog.text, "the other advice")
+        for worker in start_workers(new_client(ncpus=3)):
+            worker.ask(messages.STARTED)
+        wait_for(lambda: "raise connections_per_address in" in caplog.text, "the setting")
+        asked, advice = [], reached_limits.advice
+        monkeypatch.setattr(reached_limits, "advice", lambda *given: asked.append(1) or advice(*given))
+        wait_for(lambda: len(asked) > 2, "further questions")
+    assert caplog.text.count("goes to calls") == caplog.text.count("slows this program") == 1
 
 
 @with_settings(requests_per_minute=10)

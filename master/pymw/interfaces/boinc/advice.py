@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pymw_packager.project_paths import SETTINGS
+
 from pymw.interfaces.base import Task
 from pymw.interfaces.packing.job import GroupJob
 from pymw.interfaces.packing.submits import is_submit
@@ -11,6 +13,11 @@ from pymw.interfaces.packing.submits import is_submit
 # Begins the remedy for jobs that cost more than their calls (pymw_server/embedded/records/time_shares.py).
 _FOR_OVERHEAD = "Give each call more work"
 _OF_OLDER_SERVERS = "Submit many calls with map, give each call more work"
+
+
+def topic_of(advice: str) -> str:
+    """Return what is equal for advice that a program gives only once: its percentages keep changing."""
+    return advice if SETTINGS in advice else "time"
 
 
 def fitted(advice: str, jobs: Collection[Task]) -> str:

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import copy
 import logging
-import math
 import time
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
+
+from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol.backend import Backend, FinishedJob
 from pymw.boinc.protocol.endings import ending_of
@@ -15,7 +16,7 @@ from pymw.boinc.protocol.job_names import batch_of
 from pymw.boinc.protocol.task_messages import TaskMessages, joined
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Interface, Task
-from pymw.interfaces.boinc.advice import fitted
+from pymw.interfaces.boinc.advice import fitted, topic_of
 from pymw.interfaces.boinc.collected import CollectedJobs
 from pymw.interfaces.boinc.copies import Copies
 from pymw.interfaces.boinc.jobs import JobMaker, agreeing
@@ -61,6 +62,7 @@ class Reporter:
         # The counts that the project has; None once it has changed them itself, at the end of a job.
         self._told: dict[str, FunctionCounts] | None = None
         self._next_heartbeat = self._next_advice = 0.0
+        self._advice = WarnOnce()
 
     def note_name(self, name: str, task: Task) -> None:
         """Prepare for the results of a task's job, if a function of the user must compare them."""
@@ -150,14 +152,13 @@ class Reporter:
                     self._messages[name] = joined(self._messages.get(name, _NO_MESSAGES), messages)
 
     def advise(self, batch: str) -> None:
-        """Tell the author, once, if most of the processors' time goes to something that they can change."""
+        """Tell the author, once, if a limit slows the program, or something that they can change in it."""
         if not self._table.count_submitted() or time.monotonic() < self._next_advice:
             return
         self._next_advice = time.monotonic() + _HEARTBEAT_SECONDS
         jobs = self._table.submitted().values()
         if advice := self._backend.advice(batch):
-            log.warning("%s", fitted(advice, [job.task for job in jobs]))
-            self._next_advice = math.inf
+            self._advice.warn(fitted(advice, [job.task for job in jobs]), topic=topic_of(advice))
 
     # From the program to the project.
 

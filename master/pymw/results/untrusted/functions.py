@@ -51,6 +51,8 @@ def method(instance: Any, name: str) -> Function | None:
 
 
 def _member(cls: type, name: str, instance: Any) -> Function | None:
+    if name.startswith("__"):  # such as `__init__`, which changes an instance that the program already has
+        return None
     definer = next((base for base in _bases_of(cls) if name in members_of(base)), None)
     if definer is None:
         return None

@@ -36,10 +36,11 @@ COMMANDS = {
     "programs": "real_programs --rounds 4 --without-dask cross_val_score emcee_astropy new_weights",
     "submits": "cliffs --medians *submit* apply_async*",
     "maps": "cliffs --medians map* Pool* joblib*",
+    "ordinary": "compare --pool",
     "wasi-numpy": "wasi_numpy",
     "traffic": "volunteer_bytes",
 }
-ONLY_BY_NAME = ("wasi-numpy", "traffic")  # each would take `make figures` beyond its 45 minutes
+ONLY_BY_NAME = ("ordinary", "wasi-numpy", "traffic")  # each would take `make figures` beyond its 45 minutes
 
 
 class Headline(NamedTuple):
@@ -145,7 +146,7 @@ def renew(names: Iterable[str], root: Path) -> None:
 def main() -> None:
     """Renew the chosen tables."""
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
-    meaning = f"of {', '.join(COMMANDS)}; default: all except {' and '.join(ONLY_BY_NAME)}"
+    meaning = f"of {', '.join(COMMANDS)}; default: all except {', '.join(ONLY_BY_NAME)}"
     parser.add_argument("tables", nargs="*", metavar="TABLE", help=meaning)
     names = parser.parse_args().tables or [name for name in COMMANDS if name not in ONLY_BY_NAME]
     if not set(names) <= set(COMMANDS):

@@ -1,0 +1,48 @@
+"""The releases, the programs of benchmarks/ordinary, and the costs that are meant to be."""
+
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).parents[2]
+FOLDER = ROOT / "benchmarks" / "ordinary"
+PROGRAMS = sorted(path.stem for path in FOLDER.glob("[!_]*.py") if path.stem != "places")
+
+# The commit of each release, the last one last.
+RELEASES = {
+    "1.8.0": "7184c7c5bb2feb70941473909fc5db74522666be",
+    "1.9.0": "c46dc655ae07608bce0aa9316bfc343120b2116f",
+}
+
+# These also run on a real client. They need no packages, which would have to be downloaded.
+ON_CLIENT = (
+    "checkpoints_when_due",
+    "checkpoints_with_files",
+    "dict_of_dicts",
+    "dict_of_lists",
+    "exceptions",
+    "lru_cache",
+    "many_dicts",
+    "output_files",
+    "printing",
+    "rounds",
+    "shortest_paths",
+)
+
+
+class NeededCost(NamedTuple):
+    """A cost that a right value or a safe file needs. The changelog has it, too.
+
+    Attributes:
+        since: The first release that has it. The program must not become dearer than that or a later one.
+    """
+
+    since: str
+    reason: str
+
+
+NEEDED_COSTS = {
+    "checkpoints_with_files": NeededCost(
+        "1.9.0", "any of the task's files may have changed, and must be synced"
+    ),
+    "defaultdict_graph": NeededCost("1.9.0", "reading a missing key changes a defaultdict"),
+}

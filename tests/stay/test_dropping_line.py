@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from pymw_worker.stay import contact, messages, uploads
-from pymw_worker.stay.connection import Connection, Unreachable
+from pymw_worker.stay.connection import Connection, PutOff, Unreachable
 
 SIZE, PATIENCE = 9_000_000, 10.0
 
@@ -17,7 +17,7 @@ class DroppingLine(contact.Contact):
 
     def __init__(self, nbytes):
         self._nbytes = nbytes
-        self._clock, self._connection = self, None
+        self._clock, self._connection, self.is_patient = self, None, True
         self.seconds = self.outages = self.arrived = 0
 
     def now(self):
@@ -37,6 +37,22 @@ class DroppingLine(contact.Contact):
             if self.arrived < SIZE:
                 raise Unreachable("dropped")
         return b"<status>0</status><file_size>%d</file_size>" % self.arrived
+
+
+class FullProject(DroppingLine):
+    """A contact whose project reads each file and then puts it off, as that of PyMW 1.9 does."""
+
+    def __init__(self):
+        super().__init__(0)
+        self.sent = 0
+
+    def obstacle(self):
+        return ""
+
+    def post(self, route, pieces, size, attend):
+        self._request_size = size
+        self.sent += size
+        return b"<status>1</status>" if size > SIZE else b"<status>0</status><file_size>0</file_size>"
 
 
 @pytest.fixture
@@ -61,6 +77,15 @@ def test_an_upload_that_only_trickles_is_given_up(upload, nbytes):
     with pytest.raises(Unreachable):
         upload(line)
     assert line.seconds < 2 * PATIENCE
+
+
+def test_a_file_that_is_put_off_is_sent_ever_more_seldom(upload, monkeypatch):
+    monkeypatch.setattr(messages, "BEAT", 600)
+    line = FullProject()
+    with pytest.raises(PutOff):
+        upload(line)
+    assert PATIENCE <= line.seconds < PATIENCE + 1
+    assert 3 * SIZE < line.sent < 7 * SIZE
 
 
 @pytest.mark.parametrize("head", [b"Content-Length: 9\r\n\r\n", b"Transfer-Encoding: chunked\r\n\r\n9\r\n"])

@@ -17,6 +17,9 @@ SLOWEST = 5000.0  # bytes a second; a project refuses a slower ask
 _BUFFERED = 4 << 20  # bytes that a system may still be sending when it has taken the last of them
 _CONNECT_TIMEOUT = 3.0  # seconds; a firewall that drops packets delays the job's result by this much
 _BUSY = (429, 502, 503, 504)  # HTTP statuses
+# With this header, the status 503 puts off the result in an ask. A crowded project names a longer time.
+PUT_OFF_HEADER = ("Retry-After", "1")
+NOT_NOW = "the project cannot store a result now"
 _USER_AGENT = "BOINC application (PyMW)"  # services such as Cloudflare challenge a request without one
 
 
@@ -26,6 +29,10 @@ class Broken(Exception):
 
 class Unreachable(Broken):
     """The same, but another attempt may succeed."""
+
+
+class PutOff(Unreachable):
+    """The project itself has answered "later" to a result, as when its disk is full."""
 
 
 class Connection(object):
@@ -135,6 +142,9 @@ class Connection(object):
         headers["User-Agent"] = _USER_AGENT
         self._http.request(method, self._prefix + route, body, headers)
         response = self._http.getresponse()
+        name, value = PUT_OFF_HEADER
+        if response.status == 503 and response.getheader(name) == value:
+            raise PutOff(NOT_NOW)
         if response.status != (206 if "Range" in headers else 200):
             kind = Unreachable if response.status in _BUSY else Broken
             raise kind("the project has answered with the HTTP status %d" % response.status)

@@ -6,7 +6,7 @@ import time
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import messages
 from pymw_worker.stay.client_fields import Forbidden
-from pymw_worker.stay.connection import SLOWEST, Broken, Connection, Unreachable
+from pymw_worker.stay.connection import SLOWEST, Broken, Connection, PutOff, Unreachable
 from pymw_worker.stay.settings import VolunteerSettings
 from pymw_worker.supervisor.supervise import POLL_PERIOD
 from pymw_worker.text import message_of
@@ -15,6 +15,8 @@ _HEARTBEAT_TIMEOUT = 5.0  # seconds; a client sends one every second
 _ANSWER_TIMEOUT = 60.0  # seconds, besides those of the transfer
 _LAST_WORD_TIMEOUT = 1.0  # seconds; the client is waiting for the worker's end
 _RETRY_PERIOD = 0.5  # seconds between attempts during an outage
+_PUT_OFF_PERIOD = 1.0  # the same, at least, if the project has put a result off
+_REPEATED_RATE = 100000.0  # bytes a second that it may cost to send such a result again and again
 _LARGE = 16 << 10  # bytes of a request that may take long on a slow line
 
 
@@ -27,7 +29,10 @@ class Contact(object):
 
     Attributes:
         settings: the VolunteerSettings; None if they rule all contact out.
-        outages: how many attempts have failed because the project could not be reached.
+        outages: how many attempts have failed because the project could not be reached, or has put them off.
+        is_patient: whether it waits for the end of an outage. At first it does not, because the client may
+            reach the project where the worker cannot. A project that puts a result off would put off the
+            client too, for minutes.
     """
 
     def __init__(self, folder, invitation, client, clock):
@@ -37,7 +42,9 @@ class Contact(object):
         self._refusal = ""  # why there can be no contact any more
         self._connection = None
         self._beat = None  # the Exchange of one that is under way
+        self._request_size = 0  # of the last `post`
         self.outages = 0
+        self.is_patient = False
         self.settings = None
         try:
             self.settings = VolunteerSettings(folder, invitation, clock)
@@ -133,32 +140,55 @@ class Contact(object):
         """Return what a function returns that calls `post`. Raises Broken, Forbidden.
 
         Args:
-            patience: the seconds for which it is called again while the project cannot be reached.
+            patience: the seconds for which it is called again during an outage, if this `is_patient`.
             attend: a function to call ten times a second. It may raise an exception.
             moved: a function that returns how many bytes of a transfer have arrived. They renew the patience,
                 unless they only trickle.
         """
-        if self._connection is not None and self._connection.is_open():
-            try:
-                return attempt()
-            except Unreachable:  # servers close idle connections, so this one does not count
-                self.outages += 1
-        deadline = None
-        while True:
-            moved_before = moved()
-            try:
-                return attempt()
-            except Unreachable:
-                self.outages += 1
-                latest = self._clock.now() + patience
-                earned = (moved() - moved_before) / SLOWEST
-                deadline = latest if deadline is None else min(latest, deadline + earned)
-                if self._clock.now() >= deadline:
-                    raise
-            next_attempt = self._clock.now() + _RETRY_PERIOD
-            while self._clock.now() < next_attempt:
-                time.sleep(POLL_PERIOD)
-                attend()
+        was_open = self._connection is not None and self._connection.is_open()
+        began, deadline = self._clock.now(), None
+        heartbeats = _TransferHeartbeats(self, self._clock)
+        try:
+            while True:
+                moved_before = moved()
+                try:
+                    return attempt()
+                except Unreachable:
+                    is_put_off = isinstance(sys.exc_info()[1], PutOff)
+                    self.outages += 1
+                    self.is_patient = self.is_patient or is_put_off
+                    is_stale, was_open = was_open and not is_put_off, False
+                    if is_stale:  # servers close idle connections, so this one does not count
+                        continue
+                    latest = self._clock.now() + (patience if self.is_patient else 0.0)
+                    earned = (moved() - moved_before) / SLOWEST
+                    deadline = latest if deadline is None else min(latest, deadline + earned)
+                    if self._clock.now() >= deadline:
+                        raise
+                if is_put_off:
+                    self._wait(min(self._next_offer(began), deadline), attend, heartbeats)
+                else:
+                    self._wait(self._clock.now() + _RETRY_PERIOD, attend)
+        finally:
+            heartbeats.close()
+
+    def _next_offer(self, began):
+        """Return when to repeat a request that was put off, given the time of the first attempt.
+
+        The project reads a whole request before it answers. So the pauses after a large one keep doubling.
+        """
+        now = self._clock.now()
+        pause = min(now - began, self._request_size / _REPEATED_RATE)
+        return now + max(pause, _PUT_OFF_PERIOD)
+
+    def _wait(self, until, attend, heartbeats=None):
+        """Wait for the next attempt. Without heartbeats, a project that is there would copy the job."""
+        while self._clock.now() < until:
+            time.sleep(POLL_PERIOD)
+            attend()
+            if heartbeats is not None:
+                self._require_permission()
+                heartbeats.send_if_due()
 
     def post(self, route, pieces, size, attend):
         """Make a request once, and return the body of the reply. Raises Unreachable, Broken, Forbidden.
@@ -168,7 +198,7 @@ class Contact(object):
         self._require_permission()
         if self._beat is not None and not self._beat.is_over(POLL_PERIOD):
             self.close()
-        self._beat = None
+        self._beat, self._request_size = None, size
         connection, heartbeats = self._open(), _TransferHeartbeats(self, self._clock)
         exchange = connection.post(route, pieces, size)
         deadline = self._clock.now() + _ANSWER_TIMEOUT + (size + messages.MOST_BYTES) / SLOWEST
@@ -213,7 +243,7 @@ class Contact(object):
 
 
 class _TransferHeartbeats(object):
-    """Tells the project on a second connection that the worker is there, while a transfer fills the first."""
+    """Tells the project on a second connection that the worker is there, while a transfer lasts or waits."""
 
     def __init__(self, contact, clock):
         self._contact = contact

@@ -133,7 +133,7 @@ class Stay(object):
             return max(state.cpu, self._client.previous_cpu)
         self._begin(state)
         self._lease.take_no_more()
-        self._is_open = True
+        self._is_open = self._contact.is_patient = True
         return self._stay(lambda: self._serve(self._run_guest(job, True)))
 
     def _new_starter(self, room):
@@ -199,7 +199,7 @@ class Stay(object):
         ask.stderr = _own_stderr(self._slot)  # it names the sandbox, and the client's report is minutes away
         delivery = Delivery(ask, files)
         outputs = self._own_heartbeat.outputs(self._attend) if delivery.is_large() else {}
-        delivery.prepare(outputs, self._contact, 0.0, self._attend)
+        delivery.prepare(outputs, self._contact, self._lease.patience_in_outage(), self._attend)
         return ask
 
     def _serve(self, ask):
@@ -229,10 +229,9 @@ class Stay(object):
         self._memory.describe(ask)
         self._asked_at = self._clock.now()
         self._keep_at = self._asked_at + ask.wait + _KEEP_AFTER
-        # A first attempt is not repeated: the client may have other jobs, and delivers this one.
-        patience = self._lease.patience_in_outage() if self._is_open else 0.0
-        answer = self._contact.ask(ask, patience, self._attend, self._delivery)
-        self._is_open, self._keep_at = True, None
+        answer = self._contact.ask(ask, self._lease.patience_in_outage(), self._attend, self._delivery)
+        self._is_open = self._contact.is_patient = True
+        self._keep_at = None
         self._memory.obey(answer, has_guest=False)
         delivery, self._delivery = self._delivery, None
         if delivery is not None:

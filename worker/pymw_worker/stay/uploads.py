@@ -4,7 +4,7 @@ import os
 import re
 import sys
 
-from pymw_worker.stay.connection import Broken
+from pymw_worker.stay.connection import NOT_NOW, Broken, PutOff
 
 ROUTE = "file_upload_handler"
 _PIECE = 1 << 18
@@ -15,6 +15,7 @@ _HEAD = (
 )
 _SIZE_QUERY = "<data_server_request>\n<get_file_size>%s</get_file_size>\n</data_server_request>\n"
 _ACCEPTED = re.compile("<status>0</status>")
+_LATER = re.compile("<status>1</status>")
 _SIZE = re.compile("<file_size>([0-9]{1,18})</file_size>")
 
 
@@ -34,7 +35,7 @@ def send(contact, path, output, patience, attend):
         head = (_HEAD % (output.file, output.certificate, output.max_nbytes, size, md5, offset)).encode(
             "ascii"
         )
-        return contact.post(ROUTE, lambda: _pieces(path, offset, head), len(head) + size - offset, attend)
+        return _post(contact, lambda: _pieces(path, offset, head), len(head) + size - offset, attend)
 
     try:
         reply = contact.insist(attempt, patience, attend, lambda: max(offsets))
@@ -42,14 +43,22 @@ def send(contact, path, output, patience, attend):
         error = sys.exc_info()[1]
         contact.report_failed_delivery(error)
         raise error
-    if not _ACCEPTED.search(reply.decode("latin-1")):
+    if not _ACCEPTED.search(reply):
         raise Broken("the project has refused an output file")
+
+
+def _post(contact, pieces, size, attend):
+    """Return the upload handler's reply as text. Raises PutOff, and what Contact.post does."""
+    reply = contact.post(ROUTE, pieces, size, attend).decode("latin-1")
+    if _LATER.search(reply):
+        raise PutOff(NOT_NOW)
+    return reply
 
 
 def _arrived(contact, output, attend):
     """Return how many bytes of a file the project has."""
     query = (_SIZE_QUERY % output.file).encode("ascii")
-    size = _SIZE.search(contact.post(ROUTE, lambda: [query], len(query), attend).decode("latin-1"))
+    size = _SIZE.search(_post(contact, lambda: [query], len(query), attend))
     return int(size.group(1)) if size else 0
 
 

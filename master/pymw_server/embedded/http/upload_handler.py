@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import sqlite3
+from collections import OrderedDict
 from collections.abc import AsyncIterator
 from functools import partial
 
@@ -38,6 +39,7 @@ _BUFFER_BYTES = 262_144  # bytes that are collected before they are written
 _TRAILING_BYTES = 65_536  # bytes after the end of a file that are ignored
 _LARGER_THAN_ANY = 2**53  # bytes
 _UNANNOUNCED_BYTES = 1_000_000  # that are read of an upload that is not taken and has no Content-Length
+_REMEMBERED = 10_000  # uploads that were put off
 
 
 class UploadHandler:
@@ -49,6 +51,7 @@ class UploadHandler:
         self._secrets = partial(upload_secrets.accepted, layout, reader)
         self._disk = disk
         self._watch = UploadWatch(files, reader, layout, disk)
+        self._put_off: OrderedDict[str, UploadHead] = OrderedDict()  # by name
 
     async def answer(self, http: Request) -> Response:
         """Receive an upload. A refusal also has the status 200: see _drain."""
@@ -69,6 +72,7 @@ class UploadHandler:
         head, rest, has_data = await _head(body)
         name = uploads.size_query(head)
         if name is not None:
+            self._require_room_for(name)
             self._watch.expect(name)
             # A client skips a file that seems to be here. That of a removed job would only be dropped.
             is_wanted = removal.is_output(self._reader, name)
@@ -82,12 +86,29 @@ class UploadHandler:
             else:
                 await _drain(body, longest)
         except (UploadRefused, Broken, TooLarge, OSError) as error:
+            if isinstance(error, UploadRefused):
+                self._note_put_off(upload.head)
             await self._watch.end(upload.head.name, _in_words(error))
             raise
         finally:
             upload.end()
+        self._put_off.pop(upload.head.name, None)
         await self._watch.end(upload.head.name)
         return uploads.reply(OK)
+
+    def _note_put_off(self, head: UploadHead) -> None:
+        self._put_off[head.name] = head
+        if len(self._put_off) > _REMEMBERED:
+            self._put_off.popitem(last=False)
+
+    def _require_room_for(self, name: str) -> None:
+        """Raise UploadRefused if a file that was put off has no room yet.
+
+        Otherwise its sender would upload all of it only to hear that. BOINC's own handler, too, answers the
+        question for a file's size with "later" on a full disk (sched/file_upload_handler.cpp).
+        """
+        if (head := self._put_off.get(name)) and removal.is_output(self._reader, name):
+            self._files.require_room(head)
 
     def _announced(self, head: bytes, has_data: bool) -> UploadHead:
         """Return the head of an upload with a valid certificate. Raises UploadRefused."""

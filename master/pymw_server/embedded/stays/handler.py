@@ -14,6 +14,7 @@ from typing import Any
 
 from pymw_worker.errors import FormatError
 from pymw_worker.stay import messages as wire
+from pymw_worker.stay.connection import PUT_OFF_HEADER
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import Route
@@ -99,7 +100,7 @@ class StayHandler:
                 step = await self._next_step(http, carrier, ask)
         except UploadRefused as error:
             log.info("%s: outputs refused: %s", address, error)
-            return request_limits.busy()
+            return PlainTextResponse(f"{error}\n", 503, dict([PUT_OFF_HEADER]))
         if step.guest is not None:
             inputs, present = step.guest.workunit.inputs, {*step.held, *ask.has}
             files = guest_inputs.plan(self._files.reader, inputs, present, step.prefers_downloads)

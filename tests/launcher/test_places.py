@@ -69,6 +69,16 @@ def test_a_full_disk_postpones_the_job_under_a_client_and_is_an_error_by_hand(em
     assert not (embedded.slot / "boinc_temporary_exit").exists()
 
 
+@pytest.mark.fault("the disk has bytes left, but allows no more files")
+@pytest.mark.parametrize("files", [1, 4, 5, 6, 40])
+def test_a_lack_of_files_postpones_the_job_too(embedded: Application, files: int) -> None:
+    places = (embedded.home, embedded.temporary)
+    few = [f"mount -t tmpfs -o nr_inodes={files} none '{folder}'" for folder in places]
+    done = embedded.run("--python", VERSION, before=mounted(read_only(embedded.project), *few))
+    assert done.returncode == 0, done.stderr
+    assert_postponed(embedded, "No space left on device")
+
+
 @pytest.mark.fault("the disk is full while the runtime is unpacked")
 def test_a_disk_that_fills_up_while_unpacking_leaves_nothing(embedded: Application) -> None:
     # The configuration declares too small a size, as if another program had taken the space meanwhile.

@@ -48,6 +48,12 @@ DEBIAN_13 = System(name="Debian 13", image=("trixie", "amd64"))
 WITHOUT_NAMESPACES = replace(
     DEBIAN_13, name="Debian 13, no user namespaces", kernel_options="sysctl.user.max_user_namespaces=0"
 )
+# Its client is confined, but not the applications: scripts/machine-image says why.
+WITH_SELINUX = System(
+    name="Debian 13, SELinux enforcing",
+    image=("trixie", "amd64", "selinux-policy-default"),
+    kernel_options="security=selinux enforcing=1",
+)
 CORE_2 = replace(DEBIAN_12, name="Debian 12, Core 2", processor="core2duo")
 # For programs, because Debian 11's own Python is too old for the master.
 OLD_KERNEL = replace(DEBIAN_12, name="Debian 12, Debian 11's kernel", kernel_image=DEBIAN_11.image)

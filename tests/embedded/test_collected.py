@@ -165,7 +165,7 @@ def test_a_computer_that_never_reports_keeps_a_job_only_until_its_deadline(proje
     assert [host.errors for host in project.hosts()] == [0, 0]
 
 
-def test_the_results_of_a_collected_failure_are_not_missed(project, new_client, submit):
+def test_the_results_of_a_cancelled_job_go_too(project, new_client, submit):
     arguments = Input(project.stage(b"own", "arguments"), names.ARGUMENTS)
     project.submit([Workunit(name="job", inputs=(arguments,), target_nresults=2, min_quorum=2)])
     client = new_client()

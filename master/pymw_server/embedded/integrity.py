@@ -42,7 +42,6 @@ WHERE digest IS NOT NULL AND error_mask = 0 AND (
     result.id = canonical
     OR (canonical IS NULL AND outcome = {Outcome.SUCCESS:d} AND validity != {Validity.INVALID:d}))"""
 _USERS = "SELECT workunit FROM input_use WHERE file = ? LIMIT 2"
-_HAS_ENDED = "SELECT canonical IS NOT NULL OR error_mask != 0 AS has_ended FROM workunit WHERE id = ?"
 _IS_COLLECTED = "SELECT 1 FROM collected WHERE workunit = ?"
 _HAS_TWIN = "SELECT 1 FROM result WHERE workunit = ? AND digest = ? AND id != ?"
 
@@ -231,10 +230,10 @@ def _is_done_with(db: sqlite3.Connection, row: sqlite3.Row, workunit: Workunit) 
     The table `collected` lacks the jobs of earlier releases, and those that hold totals. But their arguments
     have gone with their results, unless another job has the same (records/collected.py).
     """
-    current = db.execute(_HAS_ENDED, (row["workunit"],)).fetchone()
+    current = db.execute("SELECT canonical FROM workunit WHERE id = ?", (row["workunit"],)).fetchone()
     if current is None or db.execute(_IS_COLLECTED, (row["workunit"],)).fetchone():
         return True
     arguments = next((file.file for file in workunit.inputs if file.logical_name == names.ARGUMENTS), None)
-    if not current["has_ended"] or arguments is None:
+    if current["canonical"] is None or arguments is None:
         return False
     return [user["workunit"] for user in db.execute(_USERS, (arguments,))] != [row["workunit"]]

@@ -13,7 +13,7 @@ side_by_side := -n 6 --dist loadfile --no-loadscope-reorder
 times = --durations=10 --times=build/$@-times.tsv
 
 .PHONY: help demo quick test test-all soak coverage fault-matrix reach machines figures check docs programs clean
-.PHONY: release-check compare equal-wheels beyond-ci
+.PHONY: endurance release-check compare equal-wheels beyond-ci
 .DEFAULT_GOAL := help
 
 help:
@@ -28,7 +28,8 @@ help:
 	@echo 'make fault-matrix  bring about every fault, and write docs/contributors/fault-matrix.md'
 	@echo 'make reach   run tasks on other systems, and write docs/contributors/reach.md'
 	@echo 'make machines  boot whole computers in QEMU, cut their power, and write docs/contributors/reach.md'
-	@echo 'make release-check  what a release needs beyond CI: make equal-wheels, make compare, make machines and make beyond-ci'
+	@echo 'make endurance  let a project work for years in minutes, and fail if anything piles up'
+	@echo 'make release-check  what a release needs beyond CI: make equal-wheels, make endurance, make compare, make machines and make beyond-ci'
 	@echo 'make compare  fail if an ordinary program costs more than in the last release (ARGS=rounds: only that one)'
 	@echo 'make figures  run the benchmarks, and write docs/contributors/figures.md (ARGS=starts: only that table)'
 	@echo 'make check   lint, formatting, types, and the worker'"'"'s Python 2.5 subset'
@@ -78,11 +79,15 @@ machines:
 	@scripts/setup machines
 	PYMW_MACHINES=1 $(run) pytest $(side_by_side) -n 2 $(times) -o testpaths=tests/machines --reach=docs/contributors/reach.md $(ARGS)
 
-release-check: equal-wheels compare machines beyond-ci
+release-check: equal-wheels endurance compare machines beyond-ci
 
 compare:
 	@scripts/setup test-all
 	$(run) benchmarks.compare $(ARGS)
+
+endurance:
+	@scripts/setup test
+	$(run) benchmarks.endurance $(ARGS)
 
 equal-wheels:
 	@scripts/setup check

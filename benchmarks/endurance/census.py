@@ -2,7 +2,7 @@
 
 import os
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from contextlib import closing, suppress
 from fnmatch import fnmatch
 from pathlib import Path
@@ -36,20 +36,24 @@ def of_folder(party: str, folder: Path, named: Mapping[str, str]) -> Figures:
     return {key(Kind.COUNT, f"{party}: files"): files, key(Kind.BYTES, f"{party}: bytes"): nbytes, **figures}
 
 
-def of_database(party: str, path: Path) -> Figures:
-    """Count the rows of each table."""
+def of_database(party: str, path: Path, named: Collection[str]) -> Figures:
+    """Count the rows of each table. The manual says that those in `named` grow."""
     with closing(sqlite3.connect(f"{sqlite_address(path)}?mode=ro", uri=True)) as db:
         names = [name for (name,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")]
         rows = {name: db.execute(f"SELECT count(*) FROM {name}").fetchone()[0] for name in names}
-    return {key(Kind.COUNT, f"{party}: rows of `{name}`"): count for name, count in rows.items()}
+    kinds = {name: Kind.NAMED if name in named else Kind.COUNT for name in names}
+    return {key(kinds[name], f"{party}: rows of `{name}`"): count for name, count in rows.items()}
 
 
 def of_processes(party: str, pid: int) -> Figures:
     """Count what a process and its descendants hold."""
     root = psutil.Process(pid)
-    processes = memory = descriptors = threads = 0
+    processes = zombies = memory = descriptors = threads = 0
     for process in (root, *root.children(recursive=True)):
         with suppress(psutil.Error):
+            if process.status() == psutil.STATUS_ZOMBIE:  # a worker keeps them until its stay ends
+                zombies += 1
+                continue
             memory += process.memory_info().rss
             threads += process.num_threads()
             processes += 1
@@ -59,4 +63,5 @@ def of_processes(party: str, pid: int) -> Figures:
         key(Kind.COUNT, f"{party}: descriptors"): descriptors,
         key(Kind.COUNT, f"{party}: threads"): threads,
         key(Kind.COUNT, f"{party}: processes"): processes,
+        key(Kind.COUNT, f"{party}: zombies"): zombies,
     }

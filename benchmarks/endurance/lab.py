@@ -31,6 +31,7 @@ NAMED_ON_VOLUNTEER = {
     "job_log_*": "BOINC's job log",
     "client.log": "BOINC's messages",
 }
+NAMED_TABLES = ("hourly", "further_calls")  # the counts of each hour
 
 
 class LastingProject(pools.Volunteers):
@@ -175,7 +176,7 @@ class Lab:
         figures = census.of_folder("volunteer", client.folder, NAMED_ON_VOLUNTEER)
         figures |= census.of_folder("join script", self._node, {})
         figures |= census.of_folder("server", self._project.lab, {})
-        figures |= census.of_database("server", Layout(self._project.lab).database)
+        figures |= census.of_database("server", Layout(self._project.lab).database, NAMED_TABLES)
         output = self._bench.folder / "server.log"
         figures[key(Kind.NAMED, "server: bytes of its output")] = output.stat().st_size
         figures |= census.of_folder("program", self._home, {})

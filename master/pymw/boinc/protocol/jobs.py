@@ -265,7 +265,8 @@ class Workunit:
         return hashlib.sha256(self.text().encode()).digest()
 
 
-@functools.lru_cache(maxsize=10_000)  # a server reads a workunit at each request of a client that has it
+# A server reads a workunit at each request of a client that has it. An entry takes 5 kB, also after its end.
+@functools.lru_cache(maxsize=2000)
 def read(text: str) -> Workunit:
     """Read what `Workunit.text` wrote."""
     fields: dict[str, Any] = json.loads(text)

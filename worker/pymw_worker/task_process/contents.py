@@ -37,7 +37,8 @@ ABSENT = object()  # the value of a name or key that is not there
 _ATOMS = frozenset([type(None), bool, int, float, complex, str, type("".encode("ascii"))])
 _SENT_BY_NAME = (type, types.ModuleType, types.CodeType)
 _SEQUENCES = (list, set, collections.deque)
-_CONTAINERS_WITH_ATTRIBUTES = (collections.Counter, collections.OrderedDict)  # novm
+# Python 2.6 has neither.
+_CONTAINERS_WITH_ATTRIBUTES = [getattr(collections, name, None) for name in ("Counter", "OrderedDict")]
 _LARGE_ARRAY = 1 << 20  # bytes
 _MAX_ROUGHLY = 200000  # elements of containers that a rough comparison copies
 # The last byte of an entry of pagemap has the bits 0x80 (in memory), 0x40 (in swap) and 0x20 (of a file).

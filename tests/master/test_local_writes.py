@@ -108,7 +108,7 @@ def test_no_hidden_write_to_a_global_is_excused(compared):
     for _ in range(12000):
         source, variables = random_function(chance), {}
         exec(program, variables)
-        with suppress(SyntaxError, TypeError, LookupError, AttributeError, NameError, ValueError):
+        with suppress(Exception):  # many are nonsense, but may have changed T before they fail
             exec(source, variables)
             variables["f"](1, variables["T"][1], slice(0, 1))
             harmless += [source] * (variables["T"] == TABLE)

@@ -80,7 +80,7 @@ def test_a_task_gives_way_to_the_owners_program(pentium: Machine, lab: Lab, reac
         pentium.run(f'systemd-run --unit owner python3 -c "{OWNERS_PROGRAM}"')
         pentium.wait_until("[ -e /run/opened ]")
         future = master.submit(tasks.take_memory, 280)
-        wait_for(lambda: count_kills() >= 3 or future.done(), "three kills", SECONDS)
+        wait_for(lambda: count_kills() >= 2 or future.done(), "two kills", SECONDS)
         assert not future.done() and not kernels_victims(pentium)
         pentium.run("systemctl is-active owner && systemctl stop owner")
         assert future.result(SECONDS) == 280

@@ -94,7 +94,8 @@ def _initializes_only_new(cls: type) -> bool:
     names = {name for name, method in methods if method.__code__.co_name == "__init__"}
     if not names or not is_own(str(cls.__module__)):
         return True
-    return names == {"__init__"} and cls.__new__ is object.__new__
+    constructor: object = cls.__new__
+    return names == {"__init__"} and constructor is object.__new__
 
 
 def _known_globals(function: FunctionCode) -> frozenset[tuple[str, str]]:

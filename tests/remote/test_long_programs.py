@@ -90,7 +90,6 @@ def test_a_program_submits_more_calls_at_once_than_the_disk_takes_files(
 ):
     with create(disk) as project:
         project.add_version(packages.get("x86_64-pc-linux-gnu", "none"))
-        project.require_room()
         monkeypatch.setenv(VARIABLE, project.owner_key())
         with quick(), served(project) as port:
             url = f"http://127.0.0.1:{port}/pymw/"
@@ -102,9 +101,20 @@ def test_a_program_submits_more_calls_at_once_than_the_disk_takes_files(
                     assert [future.result(SOON) for future in futures] == [1 / n for n in range(1, 61)]
 
 
+def test_a_program_cancels_the_calls_that_fill_the_disk(disk):
+    with create(disk) as project, quick(), pymw.Master("boinc", project.folder, environment=False) as master:
+        future = master.submit(invert, 1)
+        wait_for(lambda: project.counts().results_unsent, "its job", SOON)
+        for spare in list(Layout(project.folder).spare.iterdir())[:100]:  # results have used their room
+            spare.unlink()
+        (Layout(project.folder).spare / str(spare_files.FILES - 1)).unlink(missing_ok=True)
+        leave_room(disk, 0)
+        future.cancel()
+        wait_for(lambda: os.statvfs(disk).f_ffree, "the project to delete its arguments", SOON)
+
+
 def test_a_project_opens_and_says_what_is_wrong_on_a_disk_that_takes_no_file(disk):
-    with create(disk) as project:
-        project.require_room()
+    create(disk).close()
     leave_room(disk, 0)
     with Project.open(disk / "lab") as project:
         with pytest.raises(pymw.errors.ProjectError, match="takes no more files"):

@@ -135,6 +135,7 @@ class Project:
             if folder.exists() and any(folder.iterdir()):
                 raise ProjectConflict(f"{folder} is not empty: create a project in a new directory")
             layout.make()
+            spare_files.restore(layout)
             signing_key.install(layout, code_signing.generate())
             upload_secrets.make(layout)
             if not chosen.unsigned:
@@ -389,7 +390,6 @@ class Project:
     def require_room(self) -> None:
         """Raise ProjectError if the project's disk is full, except for its reserve."""
         self._layout.require_room(0, self.settings.disk_reserve)
-        spare_files.restore(self._layout)
 
     def submit(self, workunits: Iterable[Workunit]) -> int:
         """Submit workunits; return how many are new. Those that the project has already are ignored.

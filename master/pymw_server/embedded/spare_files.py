@@ -9,6 +9,7 @@ the reserve is whole again.
 from __future__ import annotations
 
 import contextlib
+import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
@@ -25,14 +26,12 @@ _AT_ONCE = 4  # enough for the outputs of a job, or for a connection to the data
 
 def restore(layout: Layout) -> None:
     """Make the spare files that are missing. Raises DiskFull."""
-    # They are made in order, and given up from the end.
-    if _path(layout, FILES - 1).exists():
-        return
     # Any other failure is reported by what the caller writes next.
     with contextlib.suppress(OSError), layout.room_context():
         layout.spare.mkdir(exist_ok=True)
+        present = set(os.listdir(layout.spare))  # noqa: PTH208  each submission asks, and paths are slow
         for number in range(FILES):
-            if not _path(layout, number).exists():
+            if str(number) not in present:
                 _make(_path(layout, number))
 
 

@@ -1,12 +1,14 @@
 """A program that runs for long leaves a bounded trace, and works on a disk that takes few files."""
 
 import os
+import shutil
 import subprocess
 
 import pymw
 import pytest
 from pymw.boinc.remote.account_key import VARIABLE
 from pymw_server.embedded import spare_files
+from pymw_server.embedded.http.uploads import LATER, UploadHead, UploadRefused, Uploads
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import collected
@@ -123,6 +125,17 @@ def test_a_project_opens_and_says_what_is_wrong_on_a_disk_that_takes_no_file(dis
         leave_room(disk, 10)
         project.stage(b"code", "bundle")
     assert len(list(Layout(disk / "lab").spare.iterdir())) == spare_files.FILES
+
+
+def test_a_result_is_put_off_when_even_the_spare_files_are_gone(disk):
+    create(disk).close()
+    layout = Layout(disk / "lab")
+    shutil.rmtree(layout.spare)
+    leave_room(disk, 0)
+    upload = Uploads(layout).begin(UploadHead("job_0_r1_0", 5, "", offset=0))
+    with pytest.raises(UploadRefused, match="disk is full") as refusal:
+        upload.write(b"value")
+    assert refusal.value.status == LATER
 
 
 def test_a_run_on_a_disk_that_takes_no_file_names_that_cause(disk):

@@ -11,13 +11,15 @@ import logging
 import os
 import re
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
 from pymw.boinc.protocol import job_names, markup
+from pymw.boinc.protocol.backend import DiskFull
 from pymw.boinc.protocol.markup import Fields
 from pymw.errors import ProjectError
 from pymw.system import files
@@ -192,13 +194,22 @@ class Uploads:
         try:
             self._layout.require_room(head.nbytes - head.offset + _BLOCK, self._reserve)
         except ProjectError as error:
-            if not self._is_full:  # warn once, not for each file
-                log.warning("volunteers have to keep their results: %s", error)
-            self._is_full = True
-            raise UploadRefused(LATER, "the server's disk is full") from error
-        if self._is_full:
-            log.info("volunteers can upload again")
-        self._is_full = False
+            raise self._put_off(error) from error
+
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        """Raise UploadRefused in place of the block's OSError if the disk lacks room, as under a quota."""
+        try:
+            with self._layout.room_context():
+                yield
+        except DiskFull as error:
+            raise self._put_off(error) from error
+
+    def _put_off(self, cause: ProjectError) -> UploadRefused:
+        if not self._is_full:  # warn once, not for each file
+            log.warning("volunteers have to keep their results: %s", cause)
+        self._is_full = True
+        return UploadRefused(LATER, "the server's disk is full")
 
     def open(self, path: Path, flags: int) -> int:
         """Return the descriptor of a file for an upload. Raises OSError."""
@@ -250,8 +261,12 @@ class Uploads:
     def ended(self, name: str, digest: Digest | None) -> None:
         """Let a file be uploaded again. `digest` is None unless it is complete."""
         self._open.discard(name)
-        if digest is not None:
-            self._remember(name, digest)
+        if digest is None:
+            return
+        self._remember(name, digest)
+        if self._is_full:
+            log.info("volunteers can upload again")
+        self._is_full = False
 
     def _remember(self, name: str, digest: Digest) -> None:
         self._digests[name] = digest
@@ -283,13 +298,13 @@ class Upload:
         return True
 
     def write(self, data: bytes) -> None:
-        """Write the next bytes, but none beyond the announced size. Raises OSError."""
-        self._open()
+        """Write the next bytes, but none beyond the announced size. Raises UploadRefused, OSError."""
         piece = data[: self.missing]
-        if piece:
-            if os.write(self._file, piece) != len(piece):
+        with self._uploads.writing():
+            self._open()
+            if piece and os.write(self._file, piece) != len(piece):
                 raise OSError(errno.ENOSPC, "the disk is full")
-            self.missing -= len(piece)
+        self.missing -= len(piece)
 
     def finish(self, data: bytes) -> None:
         """Write the last bytes, sync the file, and give it its final name.
@@ -304,7 +319,8 @@ class Upload:
             self._close()  # Windows removes no open file
             self._part.unlink()
             raise UploadRefused(LATER, "the MD5 of the uploaded file is wrong")
-        durable.sync_descriptor(self._file)
+        with self._uploads.writing():  # NFS refuses only now
+            durable.sync_descriptor(self._file)
         self._close()  # Windows renames no open file
         self._part.replace(self._path)
         files.sync_folder(self._path.parent)  # the client deletes its copy after our answer

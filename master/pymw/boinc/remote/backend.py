@@ -8,6 +8,7 @@ from __future__ import annotations
 import logging
 import math
 import re
+import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -115,8 +116,10 @@ class RemoteBackend(DescribedBackend):
         self._jobs = JobStates()
         self._submission = Submission(self._rpc, self._executor, self._closing)
         self._blob_uploads = Submission(self._rpc, self._executor, self._closing, is_brief=True)
-        self._collection = Collection(self._quick_rpc, self._jobs, self._folder.path, self._executor)
-        self._news = News(self._quick_rpc, self._jobs, self._folder.path, is_offered=self.is_embedded)
+        with error_context(Path(tempfile.gettempdir()), "written"):
+            downloads = self._folder.path
+        self._collection = Collection(self._quick_rpc, self._jobs, downloads, self._executor)
+        self._news = News(self._quick_rpc, self._jobs, downloads, is_offered=self.is_embedded)
         self._lock = threading.RLock()
         self._last_numbers: dict[str, int] = {}  # by batch: the number of its last BOINC batch
         self._unconfirmed: dict[str, int] = {}  # by batch: the number of one whose submission has failed

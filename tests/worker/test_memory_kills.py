@@ -32,6 +32,11 @@ def one(number):
     return number or os.kill(os.getpid(), 9)
 task = pymw_calls.Calls(one)
 """
+COMMAND = """
+from pymw_worker.wrappers.command import Command
+def task():
+    return Command(["sh", "-c", "kill -9 $$"])()
+"""
 ROOM, SHORTAGE = 900, 100  # available megabytes
 
 
@@ -44,6 +49,12 @@ def run(job: Job, folder: Path, available: int) -> int:
 
 def is_postponed(job: Job) -> bool:
     return (job.slot / "boinc_temporary_exit").exists()
+
+
+def test_a_command_whose_program_is_killed_is_given_back_too(jobs: Jobs, tmp_path: Path) -> None:
+    job = jobs(COMMAND)
+    assert run(job, tmp_path, SHORTAGE) == exit_codes.INIT_FAILURE
+    assert exit_codes.stated_kill(job.stderr()) == "shortage"
 
 
 @pytest.mark.fault("is killed for memory")

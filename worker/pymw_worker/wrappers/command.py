@@ -19,6 +19,7 @@ from pymw_worker import errors, names, text
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
 EXACT = "exact"  # in the place of is_text: output is text if it is UTF-8, and otherwise bytes
+_SIGKILL = 9
 # In arithmetic, bash runs the command in a value such as a[$(ls)], even if it comes from a variable.
 _ARITHMETIC = re.compile(r"\(\(|\[\[|\$\[|\$\{\w+[:\[]|\]=|\b(let|declare|typeset|local|read|unset)\b|\s-v\s")
 _SUBSCRIPT = re.compile(r"\[.*(\$[({]|`)", re.DOTALL)
@@ -101,6 +102,8 @@ class Command(object):
             except EnvironmentError:
                 reason = text.message_of(sys.exc_info()[1])  # the program for the next platform may run here
                 continue
+            if status == -_SIGKILL:
+                _share_kill()
             if self.is_text == EXACT:
                 outputs = [_exact(output) for output in outputs]
             elif self.is_text:
@@ -179,6 +182,18 @@ class Command(object):
         failed = _error_class()("%s %s%s" % (self.__name__, how, last_output and ": " + last_output))
         failed.returncode, failed.stdout, failed.stderr = status, stdout, stderr
         raise failed
+
+
+def _share_kill():
+    """Under a client, end this process as its program has ended, so that the worker handles the kill.
+
+    When memory runs out, Linux kills the large program and not this process. That must not fail the call,
+    because the volunteer's own programs may be the cause.
+    """
+    slot = os.environ.get(names.SLOT_VARIABLE)
+    has_client = slot and os.path.exists(os.path.join(slot, "init_data.xml"))
+    if has_client and os.name == "posix" and getattr(names, "GIVES_KILLS_BACK", False):
+        os.kill(os.getpid(), _SIGKILL)
 
 
 def is_variable(field):

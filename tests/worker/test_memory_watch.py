@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from pymw_worker import names
 from pymw_worker.boinc import exit_codes
-from pymw_worker.posix import memory, memory_watch
+from pymw_worker.posix import census, memory, memory_watch
 
 from tests.support.meminfo import Meminfo, score
 from tests.support.waiting import wait_for
@@ -25,6 +25,15 @@ def task(size):
             if os.path.exists("../size") and os.path.getsize("../size"):
                 size = int(open("../size").read())
     return "done"
+"""
+FORKS = """
+import os, time
+def task():
+    held = b"x" * (40 << 20)
+    if all(os.fork() for _ in range(8)):
+        with open("../holds", "a") as out:
+            out.write("40 %d\\n" % os.getpid())
+    time.sleep(600)
 """
 USUAL = score("self")
 
@@ -61,6 +70,16 @@ def test_a_task_is_the_kernels_first_victim_only_while_it_is_large(jobs: Jobs, m
     assert job.process and score(job.process.pid) == USUAL
     resize(job, 1)
     await_score(task, USUAL)
+
+
+@pytest.mark.slow
+def test_memory_that_forks_share_counts_once(jobs: Jobs, meminfo: Meminfo) -> None:
+    job = jobs(FORKS)
+    task = start(job, meminfo)
+    watch = memory_watch.MemoryWatch(lambda: census.with_descendants([task]))
+    meminfo.set(20)
+    assert sum(map(memory.held_by, census.with_descendants([task]))) > 300e6
+    assert not watch.look() and watch.is_ranked and score(task) == USUAL
 
 
 @pytest.mark.slow

@@ -59,6 +59,14 @@ def held_by(pid):
     return _KIB * (_number(words, "VmRSS:") - _number(words, "RssFile:") + _number(words, "VmSwap:"))
 
 
+def share_of(pid):
+    """Return what `held_by` does, but with shared pages divided among their processes. That is slow."""
+    words = _words("/proc/%d/smaps_rollup" % pid)
+    if "Pss_Anon:" not in words:  # before Linux 5.3
+        return held_by(pid)
+    return _KIB * sum([_number(words, name) for name in ("Pss_Anon:", "Pss_Shmem:", "SwapPss:")])
+
+
 def _words(path):
     return control_groups.read(path).split()
 

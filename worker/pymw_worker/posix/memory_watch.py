@@ -97,8 +97,13 @@ class MemoryWatch(object):
             self._limits = memory.limits()
         own = self._own()
         sizes = _sizes(own)
-        others = [_sizes(pids) for pids in self._neighbours()] if any(sizes) else []
-        least = least_cause(sum(others, sizes), min([total] + self._limits))
+        neighbours = self._neighbours() if any(sizes) else []
+        others = [_sizes(pids) for pids in neighbours]
+        total = min([total] + self._limits)
+        all_sizes = sum(others, sizes)
+        least = least_cause(all_sizes, total)
+        if least is not None and not _hold_enough(sum(neighbours, own), all_sizes, total):
+            least = None
         causes = [pid for pid, size in zip(own, sizes) if least is not None and size >= least]
         self._set_scores(own, causes)
         # Only one task ends at a time, because that may be enough.
@@ -130,6 +135,14 @@ def least_cause(sizes, total):
     if sum(sizes) < _CAUSE * total:
         return None
     return sum(sizes) / len(sizes) / 2
+
+
+def _hold_enough(pids, sizes, total):
+    """Return whether these processes are a cause even if the pages that forks share count only once."""
+    if max(sizes) >= _CAUSE * total:
+        return True
+    shares = [memory.share_of(pid) for pid, size in zip(pids, sizes) if size]
+    return sum(shares) >= _CAUSE * total
 
 
 def _sizes(pids):

@@ -55,6 +55,13 @@ def test_a_large_solver_runs_and_other_large_files_explain_themselves(lab: Lab, 
     assert "send it with" not in caplog.text
 
 
+def test_a_large_solver_may_also_be_in_a_listed_directory() -> None:
+    Path("bin").mkdir()
+    Path("solver").rename("bin/solver")
+    code = pymw.command("bin/solver").bundle({"bin": "bin"})
+    assert [file.name for file in code.large] == ["bin/solver"]
+
+
 def test_a_command_copies_its_program_if_an_older_worker_has_linked_it(tmp_path, monkeypatch) -> None:
     download = Path("solver").rename(tmp_path / "download")
     download.chmod(0o644)

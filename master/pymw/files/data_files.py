@@ -155,7 +155,7 @@ class DataFiles:
 def read(files: Files) -> DataFiles:
     """Read data files, and all files in given folders. Raises FunctionError."""
     contents = {}
-    large = []
+    large = {}  # by name, like the others: a file may be given by itself, and again within its folder
     executables = {}
     times = []
     links = []
@@ -169,7 +169,7 @@ def read(files: Files) -> DataFiles:
             status = path.stat()
             is_executable = bool(status.st_mode & stat.S_IXUSR) and os.name != "nt"
             if status.st_size >= LARGE or is_cached:
-                large.append(LargeFile(name, path.absolute(), status.st_size, sha256(path)))
+                large[name] = LargeFile(name, path.absolute(), status.st_size, sha256(path))
                 is_executable = _is_program(path)
                 if not is_executable:
                     continue
@@ -177,7 +177,7 @@ def read(files: Files) -> DataFiles:
                 contents[name] = path.read_bytes()
             else:
                 copy = _copy(path, spool)
-                large.append(LargeFile(name, path.absolute(), copy.nbytes, copy.sha256, copy))
+                large[name] = LargeFile(name, path.absolute(), copy.nbytes, copy.sha256, copy)
         except OSError as error:
             if listed_patterns.is_pattern(str(path)):
                 raise FunctionError(f"files holds the pattern {path}, which matches no file") from None
@@ -191,10 +191,10 @@ def read(files: Files) -> DataFiles:
         bundle.EXECUTABLE: list(executables),
         bundle.FIRST_IN_PATH: [name for name, path in executables.items() if _is_first_in_path(name, path)],
         bundle.TIMES: times,
-        bundle.LARGE: [file.line for file in large],
+        bundle.LARGE: [file.line for file in large.values()],
     }
     facts = {fact: "\n".join(lines) for fact, lines in lines_by_fact.items() if lines}
-    return DataFiles(contents, tuple(large), facts)
+    return DataFiles(contents, tuple(large.values()), facts)
 
 
 def _is_program(path: Path) -> bool:

@@ -106,6 +106,7 @@ def test_only_programs_are_copied_whatever_their_permissions(name, start, is_pro
         (OSError(30, "Read-only file system", f"../large_{'0' * 32}"), "", "The task may have changed mesh."),
         (PermissionError(1, "Operation not permitted", "./mesh"), "", "mesh is"),
         (subprocess.CalledProcessError(1, "chmod"), "chmod: 'mesh': Read-only file system\n", "mesh is"),
+        (subprocess.CalledProcessError(1, "touch", b"", b"touch: mesh: Permission denied"), "", "mesh is"),
         (OSError(30, "Read-only file system", "/data/mesh.out"), "", ""),
         (ValueError("mesh"), "solver: /data/out: Permission denied\n", ""),
     ],

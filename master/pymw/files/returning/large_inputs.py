@@ -27,7 +27,7 @@ def explain(error: BaseException | None, stderr: str, code: CodeBundle | None) -
         return ""
     hint = ""
     with suppress(Exception, SystemExit):  # an exception's own methods may raise anything
-        output = f"{text.message_of(error)[-_EXAMINED:]}\n{stderr[-_EXAMINED:]}"
+        output = "\n".join(each[-_EXAMINED:] for each in (text.message_of(error), stderr, *_captured(error)))
         refusals = "\n".join(filter(_REFUSAL.search, output.split("\n")))
         if subject := refusals and _subject(refusals, _shared(code)):
             hint = (
@@ -36,6 +36,13 @@ def explain(error: BaseException | None, stderr: str, code: CodeBundle | None) -
             )
             file_hints.add_note(error, hint)
     return hint
+
+
+def _captured(error: BaseException | None) -> list[str]:
+    """Return what a program has printed, if subprocess has put that into its exception."""
+    streams = [getattr(error, name, None) for name in ("stderr", "output")]
+    texts = [each.decode(errors="replace") if isinstance(each, bytes) else each for each in streams]
+    return [each for each in texts if isinstance(each, str)]
 
 
 def _shared(code: CodeBundle) -> list[str]:

@@ -43,7 +43,7 @@ from pymw.system import files, full_disks
 from pymw.terminal import typed
 from pymw_packager.project_paths import APPS, DATABASE, DOWNLOAD, KEYS, SETTINGS, TASK_KEY
 
-_PRIVATE_FOLDER = 0o700
+PRIVATE_FOLDER = 0o700
 _OTHERS = 0o077
 _LOCK_SECONDS = 0.5
 
@@ -155,14 +155,14 @@ class Layout:
 
     def make(self) -> None:
         """Make the folders. Raises OSError, ProjectError."""
-        self.folder.mkdir(mode=_PRIVATE_FOLDER, parents=True, exist_ok=True)
+        self.folder.mkdir(mode=PRIVATE_FOLDER, parents=True, exist_ok=True)
         self.require_locks()
         self.close_to_others()
         for name in (APPS, KEYS, DOWNLOAD, "upload"):
-            (self.folder / name).mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
+            (self.folder / name).mkdir(mode=PRIVATE_FOLDER, exist_ok=True)
         for kind in (DOWNLOAD, "upload"):
             for number in range(256):
-                (self.folder / kind / f"{number:02x}").mkdir(mode=_PRIVATE_FOLDER, exist_ok=True)
+                (self.folder / kind / f"{number:02x}").mkdir(mode=PRIVATE_FOLDER, exist_ok=True)
 
     def is_served(self) -> bool:
         """Return whether a server holds the lock."""

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import TypeVar
 
 from pymw.errors import ProjectError
-from pymw.system import full_disks
+from pymw.system import files, full_disks
 
-from pymw_server.embedded.layout import Layout
+from pymw_server.embedded.layout import PRIVATE_FOLDER, Layout
 
 T = TypeVar("T")
 FILES = 128
@@ -28,7 +28,7 @@ def restore(layout: Layout) -> None:
     """Make the spare files that are missing. Raises DiskFull."""
     # Any other failure is reported by what the caller writes next.
     with contextlib.suppress(OSError), layout.room_context():
-        layout.spare.mkdir(exist_ok=True)
+        layout.spare.mkdir(mode=PRIVATE_FOLDER, exist_ok=True)
         present = set(os.listdir(layout.spare))  # noqa: PTH208  each submission asks, and paths are slow
         for number in range(FILES):
             if str(number) not in present:
@@ -47,6 +47,7 @@ def drawing_on(layout: Layout, create: Callable[[], T]) -> T:
 
 def _make(path: Path) -> None:
     try:
+        path.touch(mode=files.PRIVATE)
         path.write_bytes(b"\n")  # with a block, which a quota of bytes counts too
     except OSError:
         path.unlink(missing_ok=True)

@@ -1,17 +1,22 @@
 """Functions of this Python in the runtime's: as they are, whatever the program has defined."""
 
+import collections
+import gc
+import io
 import subprocess
 import sys
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
 
+import cloudpickle
 import numpy
 import pymw
 import pytest
 from pymw.programs import code_bundle
 from pymw.programs.bundles import runtime_limits
 from pymw.programs.own_modules.shipped_modules import needs_compiled
+from pymw.programs.pickles import cloudpickle_layout, for_other_python
 from pymw_packager.wasi.facts import PYTHON
 from pymw_worker import names
 from pymw_worker.task_api import progress_file
@@ -109,3 +114,16 @@ def test_each_call_of_a_map_moves_the_progress(tmp_path: Path, monkeypatch: pyte
     for number in range(4):
         progress_file.begin_part(number, 4)
         assert progress_file.read_progress(tmp_path / names.PROGRESS) == number / 4
+
+
+def test_a_named_tuple_loses_its_generated_methods_whenever_garbage_is_collected(monkeypatch) -> None:
+    class_attributes = cloudpickle_layout.class_attributes
+
+    def after_collection(reduction):
+        gc.collect()
+        return class_attributes(reduction)
+
+    monkeypatch.setattr(cloudpickle_layout, "class_attributes", after_collection)
+    corner = collections.namedtuple("Corner", "x y")
+    by_value = cloudpickle.Pickler(io.BytesIO()).reducer_override(corner)
+    assert "__new__" not in class_attributes(for_other_python.reduce_class(corner, by_value))

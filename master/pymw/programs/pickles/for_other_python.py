@@ -108,9 +108,10 @@ def reduce_class(cls: type, reduction: Any) -> Any:
 def _reduce_named_tuple(cls: Any, reduction: Any) -> Any:
     """Let the worker create a plain named tuple, and give it what the program has added."""
     arguments = (cls.__name__, cls._fields, tuple(cls._field_defaults.values()), cls.__module__)
-    generated = vars(other_python.named_tuple(*arguments))
+    # Not only its dictionary, which the garbage collector empties when the class goes.
+    plain_class = other_python.named_tuple(*arguments)
     attributes = cloudpickle_layout.class_attributes(reduction)
-    added = {name: value for name, value in attributes.items() if name not in generated}
+    added = {name: value for name, value in attributes.items() if name not in vars(plain_class)}
     for name in ("__doc__", "__qualname__"):
         if value := getattr(cls, name, None):
             added[name] = value

@@ -64,6 +64,7 @@ def test_the_jobs_of_a_killed_program_are_found_as_they_are(
     backend.submit([job(backend, number) for number in range(4)], BATCH)
     backend.cancel([names[1]])
     ok = FinishedJob(names[2], result=project.task_dir / BATCH / f"{names[2]}.result", by={"host": "3"})
+    (project.task_dir / BATCH / f"{names[2]}.result").write_bytes(b"value")
     TaskFolder(project.task_dir).batch(BATCH).record([line_of(ok)])
     project.database.change("DELETE FROM workunit WHERE name = %s", (names[2],))  # BOINC's db_purge
     # Its line went elsewhere, so its outcome is lost.

@@ -90,7 +90,8 @@ def test_a_program_is_advised_once(tmp_path: Path, packages: Packages, monkeypat
             for number in (1, 2, 3):
                 master.submit(timed, 0)
                 wait_for(lambda: caplog.messages and site.project.account().count("waiting") == number)  # noqa: B023
-            assert asked == [site.project.account().functions[0].program]
+            wait_for(lambda: len(asked) > 2, "further questions, whose answers may name a limit")
+            assert set(asked) == {site.project.account().functions[0].program}
             master.cancel()
     assert caplog.messages.count("use <map> & wait") == 1
 

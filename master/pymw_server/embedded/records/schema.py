@@ -503,6 +503,7 @@ CREATE TABLE batch_tally (
     removed_done INTEGER NOT NULL DEFAULT 0,
     removed_failed INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
+CREATE INDEX batch_tally_removed ON batch_tally (removed_done + removed_failed);
 
 -- How far a batch's program says it is, in calls, of which a workunit may have many.
 CREATE TABLE batch_calls (

@@ -14,6 +14,8 @@ from pymw_server.embedded.records.schema import HOUR, KEPT_MINUTES
 _NOTE_FURTHER = """
 INSERT INTO further_calls VALUES (?, ?, ?)
 ON CONFLICT (unit, period) DO UPDATE SET calls = calls + excluded.calls"""
+_REMOVED = """
+SELECT total(removed_done), total(removed_failed) FROM batch_tally WHERE removed_done + removed_failed > 0"""
 _FURTHER = "SELECT period / ?, sum(calls) FROM further_calls WHERE unit = ? AND period >= ? GROUP BY 1"
 
 
@@ -44,8 +46,7 @@ def tally(db: sqlite3.Connection) -> Tally:
 
 def removed(db: sqlite3.Connection) -> tuple[int, int]:
     """Return how many collected workunits of the present batches are gone: with a value, and without."""
-    query = "SELECT total(removed_done), total(removed_failed) FROM batch_tally"
-    done, failed = db.execute(query).fetchone()
+    done, failed = db.execute(_REMOVED).fetchone()
     return int(done), int(failed)
 
 

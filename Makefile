@@ -64,6 +64,7 @@ quick:
 
 soak:
 	@scripts/setup soak
+	@scripts/libraries models
 	PYMW_SOAK=1 $(run) pytest $(side_by_side) -m soak --timeout=3600 $(times) --reach=docs/contributors/reach.md $(ARGS)
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)
@@ -103,6 +104,7 @@ equal-wheels:
 # The tests of a real server share its one project, so they run one after the other.
 beyond-ci:
 	@scripts/setup soak
+	@scripts/libraries models
 	$(run) pytest $(side_by_side) --beyond-ci -m "not boinc_server" --timeout=3600 $(times) $(ARGS)
 ifdef PYMW_BOINC_PROJECT
 	$(run) pytest -n 0 -m boinc_server --timeout=3600 $(ARGS)

@@ -75,3 +75,15 @@ def test_tasks_that_use_several_cores_run_fewer_at_a_time(monkeypatch):
     assert isinstance(refused, pymw.InterfaceError) and "cores=4" in str(refused)
     with pymw.Master(cores=8) as master:  # more than exist: one task at a time, with all cores
         assert master.submit(threads).result(60) == "4"
+
+
+def test_onnxruntime_and_rayon_share_the_cores_unless_the_user_has_set_their_threads(monkeypatch):
+    monkeypatch.delenv("ORT_INTRA_OP_NUM_THREADS", raising=False)
+    monkeypatch.delenv("RAYON_NUM_THREADS", raising=False)
+    names = ["ORT_INTRA_OP_NUM_THREADS", "RAYON_NUM_THREADS"]
+    share = str(cores.usable())
+    with pymw.Master(max_workers=1) as master:
+        assert list(master.map(os.getenv, names)) == [share, share]
+    monkeypatch.setenv("RAYON_NUM_THREADS", "999")
+    with pymw.Master(max_workers=1) as master:
+        assert list(master.map(os.getenv, names)) == [share, "999"]

@@ -124,6 +124,8 @@ def test_a_task_has_as_many_threads_as_the_client_gives_it_processors(
             "VECLIB_MAXIMUM_THREADS",
             "BLIS_NUM_THREADS",
             "NUMBA_NUM_THREADS",
+            "ORT_INTRA_OP_NUM_THREADS",
+            "RAYON_NUM_THREADS",
         ],
         threads,
     )

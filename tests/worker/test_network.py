@@ -140,6 +140,15 @@ def test_with_network_true_it_has_the_network(
     assert ask(jobs, neighbours[kind], archive=generous).outcome().status == "exception"
 
 
+def test_the_model_hubs_library_is_told_when_there_is_no_network(jobs: Jobs, generous: Path) -> None:
+    source = "import os\nAT_IMPORT = os.getenv('HF_HUB_OFFLINE')\ndef task():\n    return AT_IMPORT\n"
+    confined, online, unconfined = jobs(source), jobs(source, network=True), jobs(source, client=False)
+    online.worker = generous
+    for job in (confined, online, unconfined):
+        assert job.run() == 0, job.stderr()
+    assert (confined.value(), online.value(), unconfined.value()) == ("1", None, None)
+
+
 def test_an_app_version_without_network_refuses_such_a_task(
     jobs: Jobs, neighbours: dict[str, Neighbour]
 ) -> None:

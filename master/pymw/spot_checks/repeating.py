@@ -21,6 +21,7 @@ from pymw_worker import names
 from pymw_worker.formats import arguments
 from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.supervisor import environment
+from pymw_worker.task_process import confinement
 
 from pymw.errors import ArgumentError
 from pymw.files import parcels
@@ -192,6 +193,7 @@ def _read_reply(slot: Path, status: int, inputs: Inputs) -> Reply:
 
 def _variables(sample: Sample, slot: Path) -> dict[str, str]:
     variables = dict.fromkeys(environment.THREAD_VARIABLES, str(sample.options.cores or 1))
+    variables |= confinement.OFFLINE_VARIABLES
     variables |= sample.surroundings.variables
     variables |= dict.fromkeys(["TMPDIR", "TEMP", "TMP", "NUMBA_CACHE_DIR"], str(slot / names.SCRATCH))
     variables["PYTHONHASHSEED"] = "0"  # sets have the same order as on a worker

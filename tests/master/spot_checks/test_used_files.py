@@ -127,6 +127,16 @@ def test_a_call_that_locks_or_connects_is_unchecked_even_if_it_catches_the_error
     }
 
 
+def test_a_check_tells_the_model_hubs_library_that_there_is_no_network(run):
+    output = run("""
+        def load():
+            if is_check() and os.getenv("HF_HUB_OFFLINE") != "1": socket.socket()
+            return "model"
+        with checked() as master: master.submit(load)
+    """)
+    assert AGREED in output
+
+
 @pytest.mark.parametrize(("machine", "folder"), [("x86_64", "x86"), ("aarch64", "aarch64")])
 def test_the_numbers_of_system_calls_are_those_of_linux(machine, folder):
     header = Path(ziglang.__file__).parent / f"lib/libc/include/{folder}-linux-any/asm/unistd_64.h"

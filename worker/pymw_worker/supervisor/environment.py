@@ -60,6 +60,8 @@ THREAD_VARIABLES = (
     "VECLIB_MAXIMUM_THREADS",
     "BLIS_NUM_THREADS",
     "NUMBA_NUM_THREADS",
+    "ORT_INTRA_OP_NUM_THREADS",  # onnxruntime's
+    "RAYON_NUM_THREADS",  # for libraries in Rust, such as tokenizers
     "LOKY_MAX_CPU_COUNT",  # joblib's
     names.PROCESSORS_VARIABLE,
 )

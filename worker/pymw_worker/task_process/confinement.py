@@ -22,6 +22,9 @@ _UMASK_OF_MACOS = 7
 
 HINT = "tasks have no network on volunteers' computers, unless they are submitted with network=True"
 
+# These tell libraries that there is no network. Hugging Face's would retry optional files for minutes.
+OFFLINE_VARIABLES = {"HF_HUB_OFFLINE": "1"}
+
 _MOST_EXCEPTIONS = 50  # most exceptions to examine
 
 # The errors of refused sockets: by the filter of system calls, by Landlock, and by macOS.
@@ -127,8 +130,10 @@ def _limit(name, value):
 
 
 def note_offline():
-    """Record that this process has no network."""
+    """Record that this process has no network. Call it before the task's author can set variables."""
     _offline.append(True)
+    for name, value in OFFLINE_VARIABLES.items():
+        os.environ.setdefault(name, value)
 
 
 def network_hint(error):

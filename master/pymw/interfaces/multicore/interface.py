@@ -357,12 +357,20 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_let_go_all)
 
 
+# Each process starting a thread a core would be slower than one thread each.
+_THREAD_VARIABLES = (
+    "OMP_NUM_THREADS",
+    "OPENBLAS_NUM_THREADS",
+    "MKL_NUM_THREADS",
+    "ORT_INTRA_OP_NUM_THREADS",
+    "RAYON_NUM_THREADS",
+)
+
+
 def _environment(workers: int, seed: str | None) -> dict[str, str]:
     """Return what worker processes find in their environment."""
     threads = str(max(1, cores.usable() // workers))
-    # Each process starting a thread a core would be slower than one thread each.
-    pools = ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS")
-    variables = {**dict.fromkeys(pools, threads), **process_environment.copy()}
+    variables = {**dict.fromkeys(_THREAD_VARIABLES, threads), **process_environment.copy()}
     if sys.flags.ignore_environment:
         variables = {name: value for name, value in variables.items() if not name.startswith("PYTHON")}
     return {**variables, "PYTHONHASHSEED": seed or hash_seed.of_program()}

@@ -108,6 +108,7 @@ WORKER_MAY_IMPORT = {
     "thread",
     "cloudpickle",
 }
+RENAMES = {"os.rename", "os.renames", "os.replace", "shutil.move", "Path.rename", "Path.replace"}
 
 MODULES = {
     ".".join(path.relative_to(ROOT / folder).with_suffix("").parts).removesuffix(".__init__"): path
@@ -265,6 +266,40 @@ def test_syntax_trees_are_built_undisturbed() -> None:
     """Another thread may parse meanwhile: see pymw_packager/parsing.py."""
     direct_call = re.compile(r"\bast\.(parse|literal_eval)\(")
     assert modules_with(direct_call) == ["pymw_packager.interpreters.compact"]  # a script with one thread
+
+
+def is_rename(node: ast.AST) -> bool:
+    """Whether it names a function that renames files, or calls such a method of a Path."""
+    if isinstance(node, ast.ImportFrom):
+        return any(f"{node.module}.{alias.name}" in RENAMES for alias in node.names)
+    if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name):
+        return f"{node.value.id}.{node.attr}" in RENAMES
+    if not (isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute)):
+        return False
+    # The methods of strings, dates and dataclasses take two arguments, or keywords.
+    keywords = [keyword.arg for keyword in node.keywords]
+    has_only_target = (len(node.args), keywords) in ((1, []), (0, ["target"]))
+    is_unpacked = any(isinstance(argument, ast.Starred) for argument in node.args)
+    return node.func.attr in ("rename", "replace") and has_only_target and not is_unpacked
+
+
+@pytest.mark.slow
+def test_files_are_renamed_with_durable_rename() -> None:
+    """Windows refuses a rename while a virus scanner has the file open: see pymw_worker/system/durable.py."""
+    texts = {module: path.read_text(encoding="utf-8") for module, path in MODULES.items()}
+    renaming = [
+        module
+        for module, text in texts.items()
+        if re.search(r"\b(renames?|replace|move)\b", text)  # parsing all files takes seconds
+        if any(map(is_rename, ast.walk(ast.parse(text))))
+    ]
+    assert sorted(renaming) == [
+        "pymw_packager.client_process",  # probes whether a file is open
+        "pymw_packager.locks",  # the same
+        "pymw_worker.files.parcels",  # only on workers that lack durable.rename
+        "pymw_worker.system.durable",
+        "pymw_worker.windows.sandbox",  # probes the sandbox's rights
+    ]
 
 
 @pytest.mark.slow

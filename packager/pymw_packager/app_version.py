@@ -271,7 +271,7 @@ def _compressed(
     pack, suffix = (wasi_runtime.pack_for_browsers, ".tar.gz") if is_browser else (payload.pack, ".tar.zst")
 
     def make(result: Path) -> None:
-        pack(tree, stem, result.parent, platform, progress).path.replace(result)
+        durable.rename(pack(tree, stem, result.parent, platform, progress).path, result)
 
     kept = cache.made(stem + suffix, cache.digest([stem, *payload.inputs(tree)]), make)
     cache.forget_older(stem + suffix, kept)

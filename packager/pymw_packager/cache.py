@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from pymw_worker.system import durable
+
 from pymw_packager import hashing
 from pymw_packager.errors import FetchError
 from pymw_packager.files import cache_root, error_context, sha256_of
@@ -58,7 +60,7 @@ def clear(kind: str) -> None:
     """Remove all files of one kind. Raises StorageError."""
     # Renamed first: a half-removed tool would be taken for a whole one.
     with error_context(root() / kind, "removed"), work_folder(root()) as work:
-        (root() / kind).rename(work / kind)
+        durable.rename(root() / kind, work / kind)
 
 
 @contextmanager
@@ -103,7 +105,7 @@ def keep(file: Path, kind: str, sha256: str) -> Path:
     path.parent.mkdir(parents=True, exist_ok=True)
     with new_file(folder(kind)) as copy:
         shutil.copyfile(file, copy)
-        copy.replace(path)
+        durable.rename(copy, path)
     return path
 
 
@@ -145,7 +147,7 @@ def made(name: str, key: str, make: Callable[[Path], None]) -> Path:
 def settle(new: Path, place: Path) -> None:
     """Rename a complete folder to its place in the cache, unless another build has been faster."""
     try:
-        new.rename(place)
+        durable.rename(new, place)
     except OSError:
         if not place.is_dir():
             raise

@@ -94,7 +94,7 @@ def pack(
         durable.sync_descriptor(file.fileno())
     path = folder / content_name(stem, output.sha256.hexdigest(), ".tar.zst")
     with error_context(path, "written"):
-        unnamed.rename(path)
+        durable.rename(unnamed, path)
         path.chmod(0o644)
     return Payload(path, output.sha256.hexdigest(), size)
 

@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pymw_platforms import BROWSER, this_host
+from pymw_worker.system import durable
 
 from pymw_packager.client_process import dies_with_us
 from pymw_packager.errors import PackagerError
@@ -239,7 +240,7 @@ class Builder:
             path, new = self._output / _RENEWED, self._output / f"{_RENEWED}.tmp"
             write_bytes(new, "".join(f"{each}\n" for each in [*renewed, line]).encode("ascii", "replace"))
             with error_context(path, "written"):
-                new.replace(path)
+                durable.rename(new, path)
 
     def build(self, name: str) -> str:
         """Build one app version, and log its steps and errors; return why it has failed, or ""."""

@@ -22,6 +22,7 @@ from pymw_packager.files import write_bytes
 from pymw_packager.native_programs import BUILT, PROGRAMS, file_name
 from pymw_packager.zig import SYSTEM_FLAGS, zig_cache, zig_version
 from pymw_platforms import Platform, all_platforms
+from pymw_worker.system import durable
 
 SOURCES = Path(__file__).resolve().parent
 # Zig's command for a program that we link ourselves.
@@ -134,7 +135,7 @@ def main() -> None:
 def _write(file: Path, content: bytes, mode: int) -> None:
     new = file.with_name(f".{file.name}.new")
     write_bytes(new, content, mode)
-    new.replace(file)
+    durable.rename(new, file)
 
 
 if __name__ == "__main__":

@@ -296,7 +296,7 @@ def test_a_replacement_removes_the_secrets_that_a_killed_one_has_left(
         before = set(keys.iterdir())
         for command in (project.new_signing_key, project.change_task_key):
             with monkeypatch.context() as patch, pytest.raises(Killed):
-                patch.setattr(Path, "replace", kill)
+                patch.setattr(os, "replace", kill)
                 # A killed process cleans nothing up.
                 patch.setattr(files.NewFile, "discard", lambda new: new.file.close())
                 patch.setattr(tempfile.TemporaryDirectory, "_rmtree", lambda *arguments, **options: None)

@@ -17,6 +17,7 @@ from typing import Any
 
 from pymw_packager import locks
 from pymw_packager.user_path import user_path
+from pymw_worker.system import durable
 
 from pymw.errors import RunError
 from pymw.files.file_names import RUN_DATABASE, RUNS_FOLDER
@@ -192,7 +193,7 @@ def _write_owner(folder: Path) -> None:
     facts = {"pid": os.getpid(), "host": socket.gethostname(), "since": time.time(), "program": sys.argv[0]}
     temporary = folder / f"{OWNER}.new"
     temporary.write_text(json.dumps(facts), encoding="utf-8")
-    temporary.replace(folder / OWNER)
+    durable.rename(temporary, folder / OWNER)
 
 
 def owner(folder: Path) -> dict[str, Any]:

@@ -104,7 +104,7 @@ class NewFile:
         if sync:
             durable.sync_descriptor(self.file.fileno())
         self.file.close()  # Windows can't rename an open file
-        self._temporary.replace(self._path)
+        durable.rename(self._temporary, self._path)
 
     def discard(self) -> None:
         """Remove the file, unless it has its final name already."""

@@ -153,7 +153,7 @@ def restore(
         with files.error_context(folder, "written"):
             if sys.platform == "linux":
                 files.sync(folder)
-            new_settings.replace(layout.settings)
+            durable.rename(new_settings, layout.settings)
             files.sync_folder(folder)
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)

@@ -8,6 +8,7 @@ from pathlib import Path
 from pymw.errors import ProjectError
 from pymw.system import files
 from pymw.tasks import task_keys
+from pymw_worker.system import durable
 
 from pymw_server.embedded.layout import Layout
 
@@ -44,9 +45,9 @@ def change(layout: Layout, public: Path | None) -> Path | None:
         staged = _by_id(key, task_keys.read_public(new).id)
         _copy(new, staged)
         key.unlink(missing_ok=True)
-        staged.with_suffix(".pub").replace(key.with_suffix(".pub"))
+        durable.rename(staged.with_suffix(".pub"), key.with_suffix(".pub"))
         if staged.exists():
-            staged.replace(key)
+            durable.rename(staged, key)
         files.sync_folder(key.parent)
     return earlier
 

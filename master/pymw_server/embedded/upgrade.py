@@ -90,7 +90,7 @@ def _keep_copy(db: sqlite3.Connection, path: Path) -> None:
             db.backup(copy)
         with temporary.open("r+b") as file:
             durable.sync_descriptor(file.fileno())
-        temporary.replace(path)
+        durable.rename(temporary, path)
         files.sync_folder(path.parent)
     finally:
         temporary.unlink(missing_ok=True)

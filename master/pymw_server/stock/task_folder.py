@@ -225,7 +225,7 @@ class TaskFolder:
         """
         # It is renamed first, so that no process sees part of it, or writes into it.
         with contextlib.suppress(FileNotFoundError):
-            (self.path / name).rename(self.path / f".removed-{name}")
+            durable.rename(self.path / name, self.path / f".removed-{name}")
         needed = {path.name for path in self.path.glob(f"[!.]*/{BUNDLES}/*")}
         # Include those that a killed program has renamed, but not removed.
         for folder in self.path.glob(".removed-*"):

@@ -11,6 +11,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 
+from pymw_worker.system import durable
+
 from pymw_packager import cache, downloads
 from pymw_packager.debian import release_file
 from pymw_packager.debian.release_file import InRelease, ListedFile
@@ -113,8 +115,8 @@ class Index:
             self._save_index(in_release, work / "Packages.xz")
             with lzma.open(work / "Packages.xz") as packed, (work / "Packages").open("wb") as index:
                 shutil.copyfileobj(packed, index)
-            (work / "Packages").replace(self._state / "Packages")
-        (work / "InRelease").replace(self._state / "InRelease")
+            durable.rename(work / "Packages", self._state / "Packages")
+        durable.rename(work / "InRelease", self._state / "InRelease")
         return in_release
 
     def _verified(self, file: Path) -> InRelease:

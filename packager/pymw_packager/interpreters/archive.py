@@ -18,6 +18,7 @@ from pathlib import Path
 
 import zstandard
 from pymw_platforms import Platform
+from pymw_worker.system import durable
 
 from pymw_packager import native_programs, subprocesses
 from pymw_packager.errors import FormatError, InterpreterError, UsageError
@@ -272,7 +273,7 @@ def _install_program(program: Path, tree: Path, platform: Platform, source: Path
         return
     if platform.system == "macos":
         for dylib in tree.glob("lib/libpython3.*.dylib"):
-            dylib.rename(tree / dylib.name)
+            durable.rename(dylib, tree / dylib.name)
         runtime.install_host(native_programs.interpreter_host(platform.name), root)
         program.unlink()
         return
@@ -283,7 +284,7 @@ def _install_program(program: Path, tree: Path, platform: Platform, source: Path
                 f"{program.name} of {source} is linked to a libpython that a runtime cannot load; "
                 f"name a Python that is one program, such as python-build-standalone's."
             )
-    program.rename(root)
+    durable.rename(program, root)
 
 
 def _try(python: Path, source: Path) -> None:

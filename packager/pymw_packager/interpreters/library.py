@@ -23,6 +23,7 @@ else:
     from importlib.abc import Traversable
 
 import pymw_platforms
+from pymw_worker.system import durable
 
 from pymw_packager import cache, process_environment, subprocesses
 from pymw_packager.errors import InterpreterError
@@ -192,7 +193,7 @@ def _made_small(modules: Mapping[str, bytes], minor: str, prefix: str, kept_sour
         list_of_sources.write_text(names, encoding="utf-8")
         _run(python, *([compact.__file__, str(share), prefix, str(list_of_sources)] for share in shares))
         for share in shares:
-            shutil.copytree(share, tree, copy_function=os.rename, dirs_exist_ok=True)
+            shutil.copytree(share, tree, copy_function=durable.rename, dirs_exist_ok=True)
         pack(tree, result)
 
     version = subprocesses.run([python, "-VV"], InterpreterError, f"Python {minor} does not start")

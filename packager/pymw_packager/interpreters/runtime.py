@@ -21,6 +21,7 @@ from pathlib import Path
 
 from pymw_platforms import Platform
 from pymw_platforms.platform import System
+from pymw_worker.system import durable
 
 from pymw_packager.errors import InterpreterError, StorageError
 from pymw_packager.files import error_context
@@ -117,7 +118,7 @@ def staged(destination: Path) -> Iterator[Path]:
             tree = Path(work, "runtime")
             tree.mkdir()
             yield tree
-            tree.rename(destination)
+            durable.rename(tree, destination)
 
 
 def write(file: Path, content: bytes, executable: bool = False) -> None:

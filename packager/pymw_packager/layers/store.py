@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from pymw_worker.layers import listing
+from pymw_worker.system import durable
 
 from pymw_packager import cache
 from pymw_packager.files import error_context, sha256_of
@@ -60,7 +61,7 @@ def new_file() -> Iterator[Path]:
 def keep(file: Path, unpacked: int) -> Layer:
     """Rename an archive from `new_file` after its hash, and return it as a layer."""
     layer = Layer(sha256_of(file), file.stat().st_size, unpacked)
-    file.replace(layer.path)
+    durable.rename(file, layer.path)
     return layer
 
 
@@ -68,7 +69,7 @@ def remember(key: str, value: Any) -> None:
     """Cache a JSON value under a hash of all that it depends on. Raises StorageError."""
     with new_file() as file:
         file.write_text(json.dumps(value), encoding="utf-8")
-        file.replace(folder() / f"{key}.json")
+        durable.rename(file, folder() / f"{key}.json")
 
 
 def recall(key: str) -> Any:

@@ -6,6 +6,8 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from pymw_worker.system import durable
+
 from pymw_packager import cache
 from pymw_packager.files import error_context, sha256_of
 from pymw_packager.layers import store
@@ -65,7 +67,8 @@ def keep_wheel(wheel: Path) -> Path:
     kept.parent.mkdir(exist_ok=True)
     if cache.use(kept, kept.parent.name):  # on Windows, another program may have it open
         return kept
-    return wheel.replace(kept)
+    durable.rename(wheel, kept)
+    return kept
 
 
 def note_of(wheel: Path) -> str:

@@ -16,6 +16,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pymw_platforms import Platform, load
+from pymw_worker.system import durable
 
 from pymw_packager import cache, payload
 from pymw_packager.errors import FormatError, UsageError
@@ -64,9 +65,9 @@ def folder(platform: Platform, packages: Sequence[str], progress: Progress) -> P
             shutil.copyfile(file, new / file.name)
         (new / files[0].name).chmod(0o755)
         with suppress(OSError):  # a damaged one; or another build was quicker
-            place.rename(Path(work, "old"))
+            durable.rename(place, Path(work, "old"))
         with suppress(OSError):
-            new.rename(place)
+            durable.rename(new, place)
     return place
 
 
@@ -95,7 +96,7 @@ def write(platforms: Sequence[Platform], packages: Sequence[str], archive: Path,
         lines = [f"{sums[name]}  {name}\n" for name in sorted(sums)]
         (tree / SUMS).write_text("".join(lines), encoding="utf-8", newline="\n")
         packed = payload.pack(tree, "wasi_runtimes", Path(work), load("x86_64-pc-linux-gnu"), progress)
-        packed.path.replace(archive)
+        durable.rename(packed.path, archive)
 
 
 def read(archive: Path, platform: Platform, packages: Sequence[str], destination: Path) -> None:

@@ -11,7 +11,7 @@ import os
 import stat
 import sys
 
-from pymw_worker import container, errors, names, text
+from pymw_worker import container, durable, errors, names, text
 
 KIND = "bundle"  # older workers allow a long list of members only for this kind of container
 LIST = "list"  # the member that names the files; the others have their numbers as names
@@ -115,7 +115,7 @@ def _write(parcel, member, path, is_executable, seconds):
     if is_executable:
         os.chmod(temporary, os.stat(temporary).st_mode | stat.S_IXUSR)
     os.utime(temporary, (seconds, seconds))
-    os.rename(temporary, path)
+    getattr(durable, "rename", os.rename)(temporary, path)  # older workers lack it
 
 
 def _read_beside(folder, name, digest):

@@ -8,6 +8,8 @@ import errno
 import os
 import sys
 
+from pymw_worker.system import durable
+
 # Errors of file systems without links: FAT, exFAT, some network file systems.
 _NO_LINKS = ("EPERM", "ENOSYS", "EOPNOTSUPP", "ENOTSUP", "EINVAL")
 
@@ -40,7 +42,7 @@ def write(path, text):
     if os.path.lexists(temporary):
         os.remove(temporary)
     os.symlink(text, temporary)
-    os.rename(temporary, path)
+    durable.rename(temporary, path)
 
 
 def read(path):

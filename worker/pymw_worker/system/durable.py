@@ -175,23 +175,31 @@ def write_reserved(reserved, path, data):
 
 
 def replace(src, dst):
-    """Rename `src` to `dst` atomically and durably; an existing `dst` is replaced.
+    """Do what `rename` does, and return when the new name is on the disk. Raises OSError."""
+    rename(src, dst)
+    _sync_folder(os.path.dirname(dst) or os.curdir)
 
-    On Windows it retries for some seconds while another program has the file open. Raises OSError.
+
+def rename(src, dst):
+    """Rename a file or a folder atomically, without syncing; an existing file `dst` is replaced.
+
+    On Windows it retries for some seconds while another program, such as a virus scanner, has a file open.
+    Raises OSError.
     """
     deadline = Deadline(TIMEOUT)
     pause = 0.01
     while True:
         try:
             _rename(src, dst)
-            break
+            return
         except OSError:
             error = sys.exc_info()[1]
             if getattr(error, "winerror", None) not in _BUSY or deadline.has_passed():
                 raise
+            if os.path.isdir(dst):  # Windows never replaces a folder, and calls that "access denied", too
+                raise
         time.sleep(pause)
         pause = min(pause * 2, 0.5)
-    _sync_folder(os.path.dirname(dst) or os.curdir)
 
 
 def sweep(folder, prefix=""):

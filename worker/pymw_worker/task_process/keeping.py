@@ -47,7 +47,7 @@ class NextJob(object):
         path = os.path.join(slot, names.NEXT_JOB)
         fields = self.bundle, self.arguments, self.checkpoint
         durable.write_in_place(path + durable.TEMPORARY, pickle.dumps(fields, 2))
-        os.rename(path + durable.TEMPORARY, path)
+        durable.rename(path + durable.TEMPORARY, path)
 
 
 def end_mark(token):

@@ -61,7 +61,7 @@ def _make_runnable(code, name, path, is_volunteer):
             raise Unloadable(
                 "the program %s is larger than a task's disk space: raise the option disk" % name
             )
-        os.rename(path + durable.TEMPORARY, path)
+        durable.rename(path + durable.TEMPORARY, path)
     if not os.access(path, os.X_OK):
         code.set_facts({name: path})
 

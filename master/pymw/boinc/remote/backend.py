@@ -23,6 +23,7 @@ from pymw_packager.layers.targets import Target
 from pymw_packager.names import APP
 from pymw_packager.temporary_folder import TemporaryFolder
 from pymw_packager.warn_once import WarnOnce
+from pymw_worker.system import durable
 
 from pymw.boinc.protocol import job_names, project_facts, project_status
 from pymw.boinc.protocol.abilities import Comparison, FailedCalls, Overview, StoredPiece
@@ -154,7 +155,8 @@ class RemoteBackend(DescribedBackend):
     def stage_temporary(self, path: Path, batch: str, is_shared: bool) -> str:
         name = self._upload_bundle(path)
         if is_shared:  # it is uploaded again if the project removes it
-            self._bundles[name] = path.replace(self._folder.path / name)
+            durable.rename(path, self._folder.path / name)
+            self._bundles[name] = self._folder.path / name
         return name
 
     def stage_blobs(self, data: bytes, batch: str) -> str:

@@ -19,6 +19,7 @@ from typing import Any
 from weakref import WeakKeyDictionary
 
 from pymw_packager.temporary_folder import TemporaryFolder
+from pymw_worker.system import durable
 from pymw_worker.system.syncing import Syncer
 
 from pymw.errors import InterfaceError
@@ -189,12 +190,14 @@ class OutputFiles:
         if self._number is not None:
             folder = self.folder / f"{name}-{self._number(task)}"
             shutil.rmtree(folder, ignore_errors=True)
-            return left.rename(folder)
+            durable.rename(left, folder)
+            return folder
         number = self._counted[task]
         for more in itertools.count(1):
             folder = self.folder / (f"{name}-{number}" if more == 1 else f"{name}-{number}-{more}")
             try:
-                return left.rename(folder)
+                durable.rename(left, folder)
+                return folder
             except OSError:
                 if not folder.exists():
                     raise

@@ -25,6 +25,7 @@ from pymw_worker import names, text
 from pymw_worker.errors import FormatError, Unloadable
 from pymw_worker.formats import bundle, container
 from pymw_worker.supervisor import workspace
+from pymw_worker.system import durable
 from pymw_worker.task_process import function, large_files, library_settings, program_state
 from pymw_worker.task_process.loading import Loader
 
@@ -181,7 +182,8 @@ class Code:
         if not self._is_written:
             new = self._main_folder / "arguments.new"
             new.write_bytes(self._call)
-            new.replace(self._main_folder / "arguments")  # a process of the last call may be reading it
+            # A process of the last call may be reading it.
+            durable.rename(new, self._main_folder / "arguments")
             self._is_written = True
         return str(self._main_folder / names.MAIN)
 

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from pymw_worker import outputs, text
 from pymw_worker.errors import Unloadable
+from pymw_worker.system import durable
 from pymw_worker.task_api import watched_functions
 from pymw_worker.task_process import program_end
 
@@ -105,7 +106,7 @@ def keep(wanted: OutputRequest, inputs: Mapping[str, Any]) -> bool:
     kept.mkdir()
     for name, path in files.items():
         (kept / name).parent.mkdir(parents=True, exist_ok=True)
-        Path(path).rename(kept / name)
+        durable.rename(path, kept / name)
     return bool(files)
 
 

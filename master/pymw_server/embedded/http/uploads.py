@@ -241,7 +241,7 @@ class Uploads:
         path = self._layout.upload(new_name)
         if path.is_file():
             return
-        self._layout.upload(name).replace(path)
+        durable.rename(self._layout.upload(name), path)
         files.sync_folder(path.parent)
         _part_of(path).unlink(missing_ok=True)
         if digest := self._digests.pop(name, None):
@@ -322,7 +322,7 @@ class Upload:
         with self._uploads.writing():  # NFS refuses only now
             durable.sync_descriptor(self._file)
         self._close()  # Windows renames no open file
-        self._part.replace(self._path)
+        durable.rename(self._part, self._path)
         files.sync_folder(self._path.parent)  # the client deletes its copy after our answer
         self._digest = digest
 

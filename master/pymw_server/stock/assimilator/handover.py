@@ -231,7 +231,8 @@ class Handover:
         try:
             source = self._home.in_upload(output.name)
             outputs.copy(output, source, temporary, sync, self._stop.requested)
-            return temporary.rename(target)
+            durable.rename(temporary, target)
+            return target
         except BaseException as error:
             temporary.unlink(missing_ok=True)
             if isinstance(error, LostOutput) and not files.has_something(self._home.upload_dir):

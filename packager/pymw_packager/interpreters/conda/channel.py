@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pymw_worker.system import durable
+
 from pymw_packager import cache, downloads, tools
 from pymw_packager.errors import FetchError, FormatError
 from pymw_packager.files import error_context, read_text
@@ -120,7 +122,7 @@ class Mirror:
             self.save(pin.path, file, pin.sha256)
             place = cache.folder(KIND) / pin.sha256
             place.mkdir(exist_ok=True)
-            file.replace(place / pin.file)
+            durable.rename(file, place / pin.file)
 
 
 def addresses(settings: dict[str, Any], say: Say) -> list[str]:

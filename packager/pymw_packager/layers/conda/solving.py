@@ -12,6 +12,7 @@ from typing import Any
 
 import zstandard
 from pymw_platforms import Platform
+from pymw_worker.system import durable
 
 from pymw_packager import cache, tools
 from pymw_packager.errors import FormatError, NotOfferedError, NoWheelError, UsageError
@@ -132,7 +133,7 @@ def _package_list(mirror: channel.Mirror, subdir: str, work: Path) -> Path:
         except NotOfferedError:  # simple mirrors have only the plain file
             mirror.save(f"{subdir}/repodata.json", file)
             return file
-        file.replace(cached)
+        durable.rename(file, cached)
     try:
         with zstandard.open(cached, "rb") as source, file.open("wb") as target:
             shutil.copyfileobj(source, target)

@@ -19,6 +19,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import unquote
 
+from pymw_worker.system import durable
+
 from pymw_packager import cache
 from pymw_packager.errors import FormatError, UsageError
 from pymw_packager.files import error_context, read_text
@@ -272,4 +274,6 @@ def _written(lines: Iterable[str], original: Path) -> Path:
     text = "".join(f"{line}\n" for line in dict.fromkeys(lines))
     with store.new_file() as new:
         new.write_text(text, encoding="utf-8")
-        return new.replace(store.folder() / f"{original.name}.{cache.digest([text])[:16]}.txt")
+        kept = store.folder() / f"{original.name}.{cache.digest([text])[:16]}.txt"
+        durable.rename(new, kept)
+        return kept

@@ -108,6 +108,30 @@ def test_batches_of_programs_that_were_killed_end(stock_project: StockProject) -
     ]
 
 
+def test_retired_batches_are_deleted_after_their_last_workunit(stock_project: StockProject, monkeypatch):
+    monkeypatch.setattr(expired_files, "_EMPTY_BATCHES", expired_files._EMPTY_BATCHES.replace("1000", "2"))
+    insert, ours = stock_project.insert, stock_project.app
+
+    def names():
+        return {name for (name,) in stock_project.database.rows("SELECT name FROM batch")}
+
+    in_use = insert("batch", name="in use", app_id=ours, state=4)
+    insert("workunit", name="pymw_1_1", appid=ours, batch=in_use, assimilate_state=2)
+    for app in ("pymw_gpu", "pymw_layers", "pymw_on_windows_x86_64"):
+        insert("batch", name=app, app_id=insert("app", name=app), state=4)
+    for app in ("example_app", "pymwx"):
+        insert("batch", name=app, app_id=insert("app", name=app), state=4)
+    for state in range(5):
+        insert("batch", name=f"state {state}", app_id=ours, state=state)
+    insert("batch", name="killed after aborting", app_id=ours, state=3, expire_time=1.0)
+    kept = {"example_app", "pymwx", "state 0", "state 1", "state 2", "state 3"}
+    one_round(stock_project)
+    assert names() == kept | {"in use"}
+    stock_project.database.change("DELETE FROM workunit")  # BOINC's db_purge
+    one_round(stock_project)
+    assert names() == kept
+
+
 def test_all_workunits_are_looked_at(
     stock_project: StockProject, files: JobFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -1,7 +1,10 @@
-"""Retires expired batches, and removes expired input files, that programs sent through BOINC's web RPCs.
+"""Removes the old batches and the expired input files that programs sent through BOINC's web RPCs.
 
-A program retires its batches itself, unless it is killed. Nothing else in a stock project does it then. Each
-file has a row in the table job_file with its expiry time, which the other programs of a stock project ignore.
+A program retires its batches itself, unless it is killed. Nothing else in a stock project does it then, and
+nothing deletes the row of a retired batch. db_purge finds workunits only through these rows, but crashes if
+there are too many. So a row is deleted once its last workunit is gone.
+
+Each file has a row in the table job_file with its expiry time, which a stock project's programs ignore.
 A file is removed while its row is locked, together with the row: a program that asks for the file at that
 moment (query_files) first sets a new time, waits for the lock, and then learns that the file is absent. If
 the daemon is killed in between, the row stays: programs learn that the file is absent, and the next round
@@ -31,15 +34,20 @@ _LOCK_SECONDS = 2  # to wait for rows that other programs have locked
 _FILES = 20_000  # in a round
 _WORKUNITS = 1000  # in a query
 _REMOVED = 100  # files in a transaction
+_DELETED = 1000  # batches in a statement
 _WORK = "Removing expired input files"
 
-# A time of 0 means forever. States of a batch: 3 aborted, 4 retired. A program that runs for longer than the
+# A time of 0 means forever. A retired batch has the state 4. A program that runs for longer than the
 # lifetime of its batch still changes some of the batch's workunits.
 _BATCHES = """
     SELECT b.id FROM batch b JOIN app a ON a.id = b.app_id WHERE a.name = %s
-    AND b.expire_time > 0 AND b.expire_time < UNIX_TIMESTAMP() AND b.state NOT IN (3, 4)
+    AND b.expire_time > 0 AND b.expire_time < UNIX_TIMESTAMP() AND b.state <> 4
     AND NOT EXISTS (SELECT 1 FROM workunit w WHERE w.batch = b.id AND w.mod_time > NOW() - INTERVAL 30 DAY)"""
 _RETIRE = "UPDATE batch SET state = 4 WHERE id IN ({marks})"
+_EMPTY_BATCHES = f"""
+    SELECT b.id FROM batch b WHERE b.id > %s AND b.app_id IN %s AND b.state = 4
+    AND NOT EXISTS (SELECT 1 FROM workunit w WHERE w.batch = b.id) ORDER BY b.id LIMIT {_DELETED}"""
+_DELETE_BATCHES = "DELETE FROM batch WHERE id IN %s"
 _EXPIRED = "delete_time > 0 AND delete_time < UNIX_TIMESTAMP()"
 _PATTERN = job_names.REMOTE_PREFIX.replace("_", r"\_") + "%"
 _FIND = f"""
@@ -119,6 +127,7 @@ class ExpiredFiles:
         database.change(f"SET SESSION innodb_lock_wait_timeout = {_LOCK_SECONDS}")
         self._end_batches(database)
         yield
+        yield from self._delete_batches(database)
         rows = database.rows(_FIND, (self._last_row, _PATTERN))
         if len(rows) == _FILES:
             self._last_row, self._next_round = rows[-1][0], 0.0
@@ -144,6 +153,16 @@ class ExpiredFiles:
             self._log.write(
                 Level.NORMAL, f"Retired {counted(len(batches), 'expired batch', 'expired batches')}."
             )
+
+    def _delete_batches(self, database: Database) -> Iterator[None]:
+        """Delete PyMW's retired batches that have no workunits. BOINC adds none to a retired batch."""
+        apps = [id_ for name, id_ in applications.ids(database).items() if applications.is_ours(name)]
+        last_id = 0
+        while apps and (batches := [id_ for (id_,) in database.rows(_EMPTY_BATCHES, (last_id, apps))]):
+            database.change(_DELETE_BATCHES, (batches,))
+            self._log.write(Level.DEBUG, f"Deleted {counted(len(batches), 'empty batch', 'empty batches')}.")
+            last_id = batches[-1]
+            yield
 
     def _keep_used(self, database: Database, expired: dict[str, int]) -> Iterator[None]:
         """Remove the files of unfinished workunits from `expired`.

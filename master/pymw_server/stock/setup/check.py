@@ -85,6 +85,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
             facts = state.facts or project_facts.Facts(APP, (), 1)
             of_layers = list(platform_apps.check(database, config, facts.layer_apps, bool(facts.targets)))
             lacks_defaults = bool(batch_table.missing_defaults(home, database))
+            of_batches = list(batch_table.check_retired(home, database))
             of_feeder = list(_errors_as_faults(_feeder(home, database)))
     except ProjectError as error:
         yield fault(str(error), "start it, and see db_host, db_user and db_passwd in config.xml")
@@ -99,6 +100,7 @@ def check(home: ServerHome, task_dir: Path | None) -> Iterator[Finding]:
         _cards(home, cards),
         _facts(home, state),
         iter(of_layers),
+        iter(of_batches),
         iter(of_feeder),
         scheduling.check(config, quorum),
         scheduling.check_kinds(config, kinds),

@@ -54,6 +54,9 @@ class Web:
                     self.end_headers()
                 elif self.path.endswith("/cgi"):
                     self.do_GET()
+                elif len(body.partition(b"<get_file_size>")[2]) > 1 << 16:
+                    # BOINC's handler stops reading there. Apache's mod_cgid then drops the connection.
+                    self.close_connection = True
                 elif b"<get_file_size>" in body:
                     self._send(413 if len(body) > web.largest_result else 200, web.result_answer)
                 elif b"query_batches" in body:

@@ -38,7 +38,10 @@ _FOR_PROGRAMS = "see what the project needs in docs/owners/remote.md, and the we
 
 def check_results(upload_url: str) -> Iterator[Finding]:
     """Begin to upload a result as a client does, with the size of a large one. Raises ProjectError."""
-    answer = post_as_client(upload_url, _TIMEOUT, _SIZE_QUERY.ljust(limits.LARGEST_UPLOAD))
+    # The padding comes first. The handler stops reading at the query, and Apache's mod_cgid then breaks the
+    # connection if much of the request is left.
+    padded = (b"\n" + _SIZE_QUERY).rjust(limits.LARGEST_UPLOAD)
+    answer = post_as_client(upload_url, _TIMEOUT, padded)
     if setting := limits.exceeded_setting(answer.status, ""):
         yield fault(
             f"{upload_url} refuses results of {size(limits.LARGEST_UPLOAD)}, so their tasks never end",

@@ -111,6 +111,49 @@ def test_the_earlier_state_stays_if_a_file_cannot_be_synced(disk, monkeypatch):
     assert checkpoint.load() == 1
 
 
+@pytest.mark.parametrize(("windows", "code"), [(True, 0), (True, 112), (True, 1), (True, 50), (False, 0)])
+def test_on_windows_a_bad_descriptor_means_that_the_flush_has_failed(disk, monkeypatch, windows, code):
+    def fsync(descriptor):
+        if os.path.samestat(os.fstat(descriptor), Path("table").stat()):
+            raise OSError(errno.EBADF, "Bad file descriptor")
+
+    checkpoint.save(1)
+    Path("table").write_text("1")
+    monkeypatch.setattr(os, "fsync", fsync)
+    monkeypatch.setattr(syncing, "_WINDOWS", windows)
+    monkeypatch.setattr(syncing, "_error_of_flush", lambda descriptor: code)
+    if windows and code not in (1, 50):  # a file system that cannot flush at all is no failure
+        with pytest.raises(OSError, match=r"The disk is full.*table"):
+            checkpoint.save(2)
+        assert checkpoint.load() == 1
+    else:
+        checkpoint.save(2)
+        assert checkpoint.load() == 2
+
+
+@pytest.mark.parametrize("how", ["folder", "files", "the first one vanishes"])
+def test_a_mac_empties_its_drive_s_cache_once_after_all_files(disk, monkeypatch, how):
+    files = [Path(f"part{number}").absolute() for number in range(20)]
+    for file in files:
+        file.write_text(file.name)
+    unsynced_at_flushes, fsync = [], os.fsync
+
+    def fsync_and_remove(descriptor):
+        fsync(descriptor)
+        files[9].unlink(missing_ok=True)
+
+    monkeypatch.setattr(sys, "platform", "darwin")
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+    monkeypatch.setattr(fcntl, "fcntl", lambda *arguments: unsynced_at_flushes.append(lost(disk)))
+    if how == "the first one vanishes":
+        monkeypatch.setattr(os, "fsync", fsync_and_remove)
+    if how == "files":
+        syncing.Syncer().sync_files(list(map(str, files)))
+    else:
+        syncing.Syncer().sync_trees("..", bool)
+    assert unsynced_at_flushes == [[]]
+
+
 def test_the_task_keeps_its_locks(tmp_path):
     rival = "import fcntl; fcntl.lockf(open('locked', 'a'), fcntl.LOCK_EX | fcntl.LOCK_NB)"
     with (tmp_path / "locked").open("w") as file:

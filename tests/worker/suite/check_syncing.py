@@ -5,6 +5,7 @@ import shutil
 import tempfile
 import unittest
 
+import running
 from pymw_worker.system import durable, syncing
 
 
@@ -18,3 +19,12 @@ class Syncing(unittest.TestCase):
             self.assertEqual(durable.read_bytes(path), data)
         finally:
             shutil.rmtree(folder)
+
+    @running.only_if(os.name == "nt")
+    def test_windows_says_why_a_flush_has_failed(self):
+        descriptor, path = tempfile.mkstemp()
+        try:
+            self.assertEqual(syncing._error_of_flush(descriptor), 0)
+        finally:
+            os.close(descriptor)
+            os.remove(path)

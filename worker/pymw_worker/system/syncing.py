@@ -19,6 +19,7 @@ _FLAGS = os.O_RDWR | os.O_BINARY if _WINDOWS else os.O_RDONLY | os.O_NONBLOCK
 # The file is gone or closed to us, or its file system cannot sync. No later try would do better.
 _HARMLESS_NAMES = "ENOENT ENOTDIR ELOOP ESTALE ENAMETOOLONG EACCES EPERM EBADF EINVAL ENOSYS ENOTSUP EROFS"
 _HARMLESS = [getattr(errno, name) for name in _HARMLESS_NAMES.split() if hasattr(errno, name)]
+_CANNOT_FLUSH = (1, 50)  # the same on Windows: invalid function, not supported
 # Two changes within this many seconds may leave the same times. The second is for FAT, ext3 and the like.
 _TICK, _COARSE_TICK = 0.05, 2.0
 _DESCRIPTORS = "/proc/self/fd" if sys.platform.startswith("linux") else "/dev/fd"
@@ -65,7 +66,7 @@ class Syncer(object):
                 if stat.S_ISDIR(status.st_mode):
                     prefix = os.path.join(path, "")
                     waiting += [prefix + name for name in _tried(_listdir, path) or ()]
-        self._sync_changed(statuses, _own_descriptors())
+        self._sync_changed(statuses, _own_descriptors(), {})
         self._stamps.update(unchanged)
 
     def sync_files(self, files):
@@ -80,11 +81,15 @@ class Syncer(object):
         behind_links = [os.path.realpath(path) for path in statuses if _is_link(path)]
         folders = set(map(os.path.dirname, list(statuses) + behind_links))
         statuses.update(_statuses(folders))
-        self._sync_changed(statuses, descriptors)
-        self._sync_names(folders)
+        parents, named = self._new_names(folders)
+        self._sync_changed(statuses, descriptors, parents)
+        if len(self._named) >= _MOST_FOLDERS:
+            self._named.clear()
+        self._named.update(named)
         return still_open
 
-    def _sync_changed(self, statuses, descriptors):
+    def _sync_changed(self, statuses, descriptors, parents):
+        """Sync what has changed among `statuses`, and then the folders in `parents`."""
         stamps, changed = {}, []
         for path in sorted(statuses, reverse=True):  # a folder comes after its files
             status, stamp = statuses[path]
@@ -94,12 +99,15 @@ class Syncer(object):
         if len(changed) >= _SEVERAL:
             for each in changed:
                 _begin_writing(*each)
-        for each in changed:
-            _sync(*each)
+        _sync_all(changed + [(path, status, None) for path, status in parents.items()])
         self._stamps = stamps
 
-    def _sync_names(self, folders):
-        """Sync each folder above some others once, as far as it is on their disk: any of them may be new."""
+    def _new_names(self, folders):
+        """Find the folders above some others, as far as they are on their disk: any of them may be new.
+
+        Returns:
+            The status of each folder to sync, by its path; and what `_named` gains by that.
+        """
         named, parents = set(), {}
         waiting = list(folders)
         while waiting:
@@ -118,11 +126,7 @@ class Syncer(object):
             if above is not None and above.st_dev == status.st_dev:
                 parents[parent] = above
                 waiting.append(parent)
-        for parent, status in parents.items():
-            _sync(parent, status, None)
-        if len(self._named) >= _MOST_FOLDERS:
-            self._named.clear()
-        self._named.update(named)
+        return parents, named
 
 
 def open_among(files):
@@ -134,7 +138,7 @@ def open_among(files):
 def sync_contents(path):
     """Sync one file, but not its name. Raises EnvironmentError."""
     status = _stat(path)
-    _sync(path, status, _own_descriptors().get(_identity(status)))
+    _sync(path, status, _own_descriptors().get(_identity(status)), durable.sync_descriptor)
 
 
 def _statuses(files):
@@ -201,19 +205,65 @@ def _begin_writing(path, status, own_descriptor):
             os.close(descriptor)
 
 
-def _sync(path, status, own_descriptor):
-    """Sync one file or folder. Windows cannot open a folder, but NTFS has a journal of names."""
+def _sync_all(entries):
+    """Sync files and folders, each of which is given as its path, its status and our descriptor or None."""
+    for path, status, own_descriptor in entries:
+        _sync(path, status, own_descriptor, os.fsync)
+    if sys.platform != "darwin":
+        return
+    # On a Mac they are now in the drive's cache. Emptying it takes long, and does so for all files at once.
+    emptied = set()
+    for path, status, own_descriptor in entries:
+        if status.st_dev not in emptied and _sync(path, status, own_descriptor, durable.sync_descriptor):
+            emptied.add(status.st_dev)
+
+
+def _sync(path, status, own_descriptor, flush):
+    """Sync one file or folder by flush(descriptor); return False after a harmless error.
+
+    Windows cannot open a folder, but NTFS has a journal of names.
+    """
     if own_descriptor is not None:
         # Closing another descriptor would release this process's locks on the file, such as SQLite's.
-        _tried(durable.sync_descriptor, own_descriptor)
+        is_synced = _flush(flush, own_descriptor, path)
         if _identity(_status_of(own_descriptor)) == _identity(status):  # no thread has closed it meanwhile
-            return
+            return is_synced
     descriptor = _tried(_open, path, _FLAGS)
-    if descriptor is not None:
-        try:
-            _tried(durable.sync_descriptor, descriptor)
-        finally:
-            os.close(descriptor)
+    if descriptor is None:
+        return False
+    try:
+        return _flush(flush, descriptor, path)
+    finally:
+        os.close(descriptor)
+
+
+def _flush(flush, descriptor, path):
+    """Call flush(descriptor); return False after a harmless error."""
+    try:
+        flush(descriptor)
+    except EnvironmentError:
+        number = sys.exc_info()[1].errno
+        # Windows' C library reports every failed flush as EBADF, also that of a full or failing disk.
+        if _WINDOWS and number == errno.EBADF and _error_of_flush(descriptor) not in _CANNOT_FLUSH:
+            raise OSError(errno.EIO, "The disk is full, has failed, or is not connected", path)
+        if number not in _HARMLESS:
+            raise
+        return False
+    return True
+
+
+def _error_of_flush(descriptor):
+    """Flush a file on Windows once more, and return the system's own error code; 0 if there is none."""
+    try:
+        import ctypes
+        import msvcrt
+    except ImportError:
+        return 0
+    kernel = ctypes.windll.kernel32
+    flush, last_error = kernel.FlushFileBuffers, kernel.GetLastError  # looking one up would clear the code
+    if flush(ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))):
+        return 0
+    return last_error()
 
 
 def _tried(function, *arguments):

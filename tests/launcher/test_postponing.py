@@ -52,10 +52,14 @@ def test_on_windows_too(windows: WindowsApplication, runtime: Path) -> None:
         (windows.root / name).write_text(source.replace("tests.support.", ""))
     code = f"""
 sys.path.insert(0, os.path.dirname(__file__))
+import mmap
 from fake_client import FakeClient
 client = FakeClient(os.getcwd())
+# A client that runs as a service has given the same name to another task.
+other = mmap.mmap(-1, 8192, "Global\\\\shm_" + client.fields["comm_obj_name"])
 result["status"] = subprocess.call(command + ["--python", "{VERSION}"])
 result["message"] = client.receive("trickle_up")
+assert not any(other.read()), "the launcher has written to another task's memory"
 """
     assert windows.drive(runtime, code) == {"status": 0, "message": "<have_new_trickle_up/>\n"}
     assert "MB free" in told(windows)

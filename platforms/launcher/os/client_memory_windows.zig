@@ -12,8 +12,9 @@ const file_map_write = 0x2;
 /// Writes bytes at an offset.
 pub fn write(arena: Allocator, offset: usize, bytes: []const u8) files.Error!void {
     const name = try mappingName(arena);
-    // The first if the client runs as a service.
-    for ([_][]const u8{ "Global\\shm_", "shm_" }) |prefix| {
+    // A client that runs as a service uses the global name. It comes last, because each client counts its
+    // names from 0: beside such a service, the global name belongs to another client's task.
+    for ([_][]const u8{ "shm_", "Global\\shm_" }) |prefix| {
         const whole = try std.mem.concat(arena, u8, &.{ prefix, name });
         const wide = std.unicode.wtf8ToWtf16LeAllocZ(arena, whole) catch return error.Failed;
         const mapping = w.OpenFileMappingW(file_map_write, 0, wide) orelse continue;

@@ -283,6 +283,18 @@ class Slot(FolderCase):
         found = init_data.InitData("<comm_obj_name>pymw_no_such</comm_obj_name>")
         self.raised(shared_memory.NoSharedMemory, shared_memory.attach, self.folder, found)
 
+    @running.only_if(os.name == "nt")
+    def test_the_memory_of_a_service_is_taken_only_if_the_session_has_none(self):
+        import mmap
+
+        name = "pymw_%d" % os.getpid()
+        found = init_data.InitData("<comm_obj_name>%s</comm_obj_name>" % name)
+        kept = []
+        for prefix, mark in (("Global\\shm_", "service"), ("shm_", "private")):
+            kept.append(mmap.mmap(-1, channels.TOTAL, prefix + name))
+            kept[-1].write(text.to_bytes(mark))
+            self.assertEqual(shared_memory.attach(self.folder, found)[0:7], text.to_bytes(mark))
+
 
 class Clock(running.unittest.TestCase):
     def test_time_in_which_the_computer_slept_does_not_count(self):

@@ -36,7 +36,9 @@ def attach(folder, init_data):
     name = init_data.text("comm_obj_name")
     if not name:
         raise ValueError("the client has not named it")
-    for prefix in ("Global\\shm_", "shm_"):  # the first if the client runs as a service
+    # A client that runs as a service uses the global name. It comes last, because each client counts its
+    # names from 0: beside such a service, the global name belongs to another client's task.
+    for prefix in ("shm_", "Global\\shm_"):
         handle = _open_file_mapping(_FILE_MAP_ALL_ACCESS, 0, wide(prefix + name))
         if handle:
             address = _map_view_of_file(handle, _FILE_MAP_ALL_ACCESS, 0, 0, TOTAL)

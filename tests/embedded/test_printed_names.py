@@ -1,4 +1,4 @@
-"""The owner's commands take names as they are shown, and refuse those that fit nothing or several things."""
+"""The owner's commands take names as they are shown, and refuse those that fit several things."""
 
 import re
 import time
@@ -71,22 +71,36 @@ def test_a_job_is_cancelled_by_any_of_its_names(project, command, program, name)
     assert cancelled(project) == {f"{FIRST}_2"}
 
 
-def test_nothing_is_cancelled_if_a_name_fits_nothing_or_several(project, command, program):
+def test_nothing_is_cancelled_if_a_name_fits_several_things(project, command, program):
     for batch in (FIRST, SECOND, "pymw_twin_aaaa00000000", "pymw_twin_aaaa11111111"):
         program(batch)
     for arguments, words in (
         (["--batch", "sweep"], "2 programs are named sweep: give one of 'sweep #3f2a', 'sweep #77b1'"),
         (["--batch", "twin #aaaa"], "give one of pymw_twin_aaaa00000000, pymw_twin_aaaa11111111"),
+        (["fit 2"], f"4 jobs are named 'fit 2': give one of {FIRST}_2, "),
+        ([f"{FIRST}_1", "gone", "--batch", "sweep"], "2 programs are named sweep"),
+    ):
+        assert words in command("cancel", *arguments, status=2)
+    assert not cancelled(project)
+
+
+@pytest.mark.parametrize(
+    ("gone", "words"),
+    [
+        ([f"{FIRST}_3"], f"the job {FIRST}_3 does not exist"),
+        (["sweep"], "--batch takes a program's name"),
         (["--batch", "swep"], "the program swep does not exist: `pymw project status"),
         (["--batch", "sweep #0000"], "does not exist"),
         (["--batch", ""], "does not exist"),
         (["--batch", "\udcff"], "does not exist"),
-        (["fit 2"], f"4 jobs are named 'fit 2': give one of {FIRST}_2, "),
-        (["sweep"], "--batch takes a program's name"),
-        ([f"{FIRST}_1", f"{FIRST}_3", "--batch", SECOND], f"the job {FIRST}_3 does not exist"),
-    ):
-        assert words in command("cancel", *arguments, status=2)
-    assert not cancelled(project)
+    ],
+)
+def test_a_name_that_fits_nothing_does_not_stop_a_script(project, program, capsys, gone, words):
+    program(FIRST)
+    assert main(["project", "cancel", str(project.folder), f"{FIRST}_1", *gone]) == 0
+    printed = capsys.readouterr()
+    assert printed.out == "cancelled 1 workunit\n" and words in printed.err
+    assert cancelled(project) == {f"{FIRST}_1"}
 
 
 def test_a_computer_is_named_by_its_number_or_its_name(project, command, new_client):

@@ -59,7 +59,9 @@ while the server is running. Attached computers and their tasks continue.""",
     "task-key": """\
 Changes the key with which programs sign tasks, and prints how to build app versions that trust it.""",
     "add-version": "Adds app versions from outside DIR/apps. The server finds those in DIR/apps by itself.",
-    "cancel": "Cancels jobs, which BOINC calls workunits. Clients stop them at their next request.",
+    "cancel": """\
+Cancels jobs, which BOINC calls workunits. Clients stop them at their next request. A name that matches
+nothing is reported on stderr, and is not an error. If one matches several things, nothing is cancelled.""",
     "accounts": "Lists the project's accounts, with their numbers, computers and credit.",
     "ban": """\
 Stops sending tasks to an account or a computer. Its unfinished tasks go to others, and its results stay.""",

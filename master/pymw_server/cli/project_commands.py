@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pymw.errors import ProjectError
 from pymw.terminal import typed
-from pymw_packager.command import OK
+from pymw_packager.command import OK, complain
 from pymw_packager.plurals import counted
 
 from pymw_server.cli import attaching
@@ -146,8 +146,10 @@ def cancel(options: argparse.Namespace) -> int:
     if not options.names and options.batch is None:
         raise ProjectError("name the workunits to cancel, or a --batch")
     with Administration.open(options.folder) as project:
-        cancelled = project.cancel_named(options.names, options.batch)
-        print(f"cancelled {counted(cancelled, 'workunit')}")
+        cancellation = project.cancel_named(options.names, options.batch)
+    for sentence in cancellation.unknown:
+        complain("pymw", sentence)
+    print(f"cancelled {counted(cancellation.workunits, 'workunit')}")
     return OK
 
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import NamedTuple
 
 from pymw.errors import ProjectError
 from pymw.tasks import task_keys
@@ -15,6 +16,13 @@ from pymw_server.embedded.project import Project, app_versions_in
 from pymw_server.embedded.records import accounts, app_versions, bans, owners_builds, packaging, printed_names
 from pymw_server.embedded.records.app_versions import AppVersion
 from pymw_server.embedded.records.bans import AccountSummary
+
+
+class Cancellation(NamedTuple):
+    """The number of workunits that were not over, and a sentence for each name that has matched nothing."""
+
+    workunits: int
+    unknown: list[str]
 
 
 class Administration(Project):
@@ -99,15 +107,26 @@ class Administration(Project):
         with self._reading() as db:
             return bans.every_account(db)
 
-    def cancel_named(self, jobs: Sequence[str], program: str | None) -> int:
-        """Cancel jobs and a program, as they are shown; return the number of workunits that were not over.
+    def cancel_named(self, jobs: Sequence[str], program: str | None) -> Cancellation:
+        """Cancel jobs and a program, as they are shown.
 
-        Raises ProjectError, and cancels nothing, if a name does not match exactly one.
+        A name that matches nothing is only reported, because a job may go at any moment. Raises ProjectError,
+        and cancels nothing, if a name matches several things.
         """
+        names, batches, unknown = list[str](), set[str](), list[str]()
         with self._reading() as db:
-            names = [printed_names.job(db, name) for name in jobs]
-            batches = set() if program is None else printed_names.batches(db, program)
-        return self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
+            for name in jobs:
+                try:
+                    names.append(printed_names.job(db, name))
+                except printed_names.UnknownName as error:
+                    unknown.append(str(error))
+            if program is not None:
+                try:
+                    batches = printed_names.batches(db, program)
+                except printed_names.UnknownName as error:
+                    unknown.append(str(error))
+        cancelled = self.cancel(names) + sum(self.cancel(batch=batch) for batch in sorted(batches))
+        return Cancellation(cancelled, unknown)
 
     def ban(self, *, account: str = "", computer: int | str = 0, lift: bool = False) -> None:
         """Stop sending work to a computer or an account, named as they are shown; `lift` undoes that.

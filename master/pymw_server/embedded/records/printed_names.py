@@ -1,6 +1,6 @@
 """Finds what the owner means by a name that `pymw project status` or the owner's pages have shown.
 
-A name that matches nothing, or several things, is an error: the commands that take names cannot be undone.
+A name that matches several things is an error: the commands that take names cannot be undone.
 An identifier, such as a computer's number, goes before every name that a volunteer or a program has chosen.
 """
 
@@ -36,6 +36,10 @@ WHERE function_tally.function = :function AND workunit.function = :function"""
 _CONTINUED = """
 SELECT batch, coalesce(successor, program) AS shown_as, function
 FROM function_tally LEFT JOIN function_time USING (program, function) ORDER BY created DESC"""
+
+
+class UnknownName(ProjectError):
+    """A name matches nothing. It may be misspelt, or what it has named is gone."""
 
 
 def job(db: sqlite3.Connection, name: str) -> str:
@@ -112,7 +116,7 @@ def _only(matches: Mapping[str, T], kind: str, name: str, remedy: str) -> T:
     """Return the one match; each has a name that fits no other. Raises ProjectError."""
     shown = typed(in_a_line(name))
     if not matches:
-        raise ProjectError(f"the {kind} {shown} does not exist: {remedy}")
+        raise UnknownName(f"the {kind} {shown} does not exist: {remedy}")
     if len(matches) > 1:
         choices = [typed(in_a_line(each)) for each in sorted(matches)[:_MOST_CHOICES]]
         if len(matches) > len(choices):

@@ -90,6 +90,31 @@ def test_ambiguous_tables_are_refused(text: str, message: str, tmp_path: Path) -
         read(tmp_path / "t", text.encode("utf-8", "surrogateescape"), "x", "y")
 
 
+@pytest.mark.parametrize(
+    ("text", "decimal", "first", "is_reported"),
+    [
+        ("x;y\n1;1.250\n2;12.500\n", "", "1.250", True),
+        ("x\ty\n1\t1.250\n2\t900\n", "", "1.250", True),
+        ("y\n1.250\n", "", "1.250", True),
+        ("x;y\n1;1.250\n", ".", "1.250", False),
+        ("x;y\n1;1.250\n", ",", "1250", False),
+        ("x;y\n0,5;1.250\n", "", "1250", False),
+        ("x;y\n0.5;1.250\n", "", "1.250", False),
+        ("x;y\n1;1.250\n2;0.125\n", "", "1.250", False),
+        ("x,y\n1,1.250\n", "", "1.250", False),
+        ("x;y\n1;1,250\n", "", "1.250", False),
+        ("x;y\n1;1250\n", "", "1250", False),
+    ],
+)
+def test_points_that_may_mark_thousands_are_reported(
+    text: str, decimal: str, first: str, is_reported: bool, tmp_path: Path
+) -> None:
+    (tmp_path / "t").write_text(text)
+    table = table_file.read(tmp_path / "t", ["y"], decimal=decimal)
+    assert table.rows[0] == {"y": first}
+    assert ("say --decimal , if it means 1250" in table.note) if is_reported else not table.note
+
+
 def test_the_user_can_say_what_a_comma_means(tmp_path: Path) -> None:
     content = b'x,y\n1,"1,234"\n'
     assert read(tmp_path / "t", content, "y", decimal=",") == [{"y": "1.234"}]

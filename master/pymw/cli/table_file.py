@@ -66,13 +66,27 @@ def read(path: Path, wanted: Collection[str], encoding: str = "", decimal: str =
                 f"{header.number} has {len(header.cells)}"
             )
     sure = _decimals_in(lines) if not decimal else {decimal}
-    columns = {
-        name: _plain(path, name, _column(path, name, key, header, lines), sure, delimiter)
-        for name, key in keys.items()
-    }
-    return Table(
-        _rows(path, columns, lines), note + _notes_on_text(path, columns) + _note_on_sums(path, lines)
-    )
+    cells = {name: _column(path, name, key, header, lines) for name, key in keys.items()}
+    columns = {name: _plain(path, name, column, sure, delimiter) for name, column in cells.items()}
+    # Where commas separate the cells, they are not the decimal separator.
+    has_commas = delimiter == "," and len(header.cells) > 1
+    if len(sure) != 1 and not has_commas:
+        note += _notes_on_points(path, cells)
+    note += _notes_on_text(path, columns) + _note_on_sums(path, lines)
+    return Table(_rows(path, columns, lines), note)
+
+
+def _notes_on_points(path: Path, columns: dict[str, list[str]]) -> str:
+    """Return a line for each column whose points are taken as decimal, although they may mark thousands."""
+    note = ""
+    for name, column in columns.items():
+        number = next((cell for cell in column if "." in cell), "")
+        if number and len(_marks(column)) == 2:
+            note += (
+                f"\nthe column {name} of {path} has {number}, which is read with a decimal point: say "
+                f"--decimal , if it means {number.replace('.', '')}, or --decimal . to confirm"
+            )
+    return note
 
 
 def _notes_on_text(path: Path, columns: dict[str, list[str]]) -> str:

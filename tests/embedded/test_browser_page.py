@@ -1,15 +1,19 @@
 """The page by which browsers compute is there where the project has an application for them."""
 
 import math
+import re
 
 import pymw
 import pytest
 import segno
 from pymw.boinc.remote import account_key
+from pymw.cli import main as commands
 from pymw_platforms import BROWSER
+from pymw_server.cli import project_serve
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.project import Project
 from pymw_server.embedded.records import database
+from pymw_server.embedded.settings import Settings
 from pymw_server.embedded.web import display
 
 from tests.embedded.command import run
@@ -90,6 +94,49 @@ def test_the_owner_s_page_has_a_qr_code_of_its_address(invited: Project) -> None
         site.sign_in()
         assert (code.partition(' d="')[2] in site.get("/pymw/owner/overview").text) == browsers
         site.close()
+
+
+def test_no_page_invites_browsers_that_the_project_would_refuse(invited: Project) -> None:
+    site = Site(invited, create_accounts=False)
+    site.sign_in()
+    assert "QR code" not in site.get("/pymw/owner/overview").text
+    assert "takes no new browsers" in site.get("/pymw/").text
+    site.close()
+
+
+@pytest.mark.parametrize("has_accounts", [True, False])
+def test_serve_names_the_setting_that_keeps_browsers_out(tmp_path, capsys, has_accounts: bool) -> None:
+    options = commands._parser("project").parse_args(["project", "serve", "lab", "--browser"])
+    settings = Settings(name="lab", url="http://127.0.0.1:8080/pymw/", create_accounts=has_accounts)
+    with project_serve._ready(Layout(tmp_path), settings, options):
+        printed = capsys.readouterr().out
+    assert ("\N{FULL BLOCK}" in printed, "volunteers open" in printed) == (has_accounts, has_accounts)
+    assert (f"create_accounts = true in {tmp_path / 'pymw_project.toml'}" in printed) != has_accounts
+
+
+def test_the_public_page_says_what_tasks_can_do_on_each_system(invited: Project, site: Site) -> None:
+    page = site.get("/pymw/").text
+    can = dict(re.findall(r"<dt>([^<]+)</dt><dd>(.+)</dd>", page))
+    assert "can read your files and use your network" in can["Windows"]
+    assert {"macOS", "Linux", "A web browser"} < set(can) and "Nobody else" not in page
+    assert "IP address" in page.partition("What the project stores about you")[2]
+    assert "IP address" in site.get("/pymw/browser/").text
+
+
+@pytest.mark.parametrize(
+    ("settings", "words"),
+    [
+        ({"unsigned": False}, "only tasks that the project's scientists have signed"),
+        ({"unsigned": True}, "anyone who controls its server chooses what your computer runs"),
+        ({"keep_computers": 30}, "forgets a computer 30 days after its last contact"),
+        ({"keep_computers": 0}, "until the owner removes them"),
+        ({"show_account_names": True}, "with the names of their accounts"),
+    ],
+)
+def test_what_the_public_page_promises_follows_the_settings(project: Project, settings, words: str) -> None:
+    site = Site(project, **settings)
+    assert words in site.get("/pymw/").text
+    site.close()
 
 
 @pytest.mark.slow

@@ -38,7 +38,7 @@ from pymw_server.embedded.http.serve import Listening
 from pymw_server.embedded.layout import Layout
 from pymw_server.embedded.on_demand import Awaited, Platforms
 from pymw_server.embedded.project import Project, app_versions_in, existing_project
-from pymw_server.embedded.settings import is_loopback, normal_url
+from pymw_server.embedded.settings import Settings, is_loopback, normal_url
 from pymw_server.embedded.upgrade import upgrade
 
 _LOG_DAYS = 30
@@ -100,6 +100,8 @@ def _serve(options: argparse.Namespace) -> int:
         listening = _listening(settings.url, options)
         key = None if settings.unsigned else layout.task_key.with_suffix(".pub")
         if options.browser and options.build:
+            if not settings.create_accounts:  # the owner should not learn it only after the build
+                log.warning("%s", _closed_to_browsers(layout))
             with _advice_on_port(layout, listening, options):
                 server.check_start(layout, listening)  # the build takes minutes
             if not usual.build_for_browsers(layout.apps, key):
@@ -107,7 +109,7 @@ def _serve(options: argparse.Namespace) -> int:
         _add_versions(project, layout)
         _warn_at_start(project, options)
     with _building(layout, key, options) as awaited, _advice_on_port(layout, listening, options):
-        server.serve(layout, listening, options.browsers, awaited, _ready(layout, settings.url, options))
+        server.serve(layout, listening, options.browsers, awaited, _ready(layout, settings, options))
     return OK
 
 
@@ -175,11 +177,14 @@ def _building(
 
 
 @contextmanager
-def _ready(layout: Layout, url: str, options: argparse.Namespace) -> Iterator[None]:
+def _ready(layout: Layout, settings: Settings, options: argparse.Namespace) -> Iterator[None]:
     """Say how to use a server that has begun to listen; with --compute, run its client during the block."""
+    url = settings.url
     print(f"ready: {url} is served until you press Ctrl-C", flush=True)
     _check_url(url, layout, options)
-    if options.browser:
+    if options.browser and not settings.create_accounts:
+        print(_closed_to_browsers(layout), flush=True)
+    elif options.browser:
         _invite(url)
     else:
         folder = json.dumps(str(options.folder), ensure_ascii=False)
@@ -224,6 +229,13 @@ def _add_versions(project: Administration, layout: Layout) -> None:
                 print(f"added {folder}", flush=True)
         except ProjectError as error:  # the server tries new ones again, but not those that it has
             log.warning("%s", error)
+
+
+def _closed_to_browsers(layout: Layout) -> str:
+    return (
+        "no new browser can join, because each creates an account, and this project allows none: set "
+        f"create_accounts = true in {layout.settings}, and restart the server"
+    )
 
 
 def _invite(url: str) -> None:

@@ -218,7 +218,8 @@ class OwnerPages:
 
     def _read_overview(self, db: sqlite3.Connection) -> dict[str, Any]:
         now, settings = time.time(), self._settings
-        invitation = settings.url + BROWSER_PAGE if self._browsers and browser.download(db) else ""
+        takes_browsers = self._browsers and settings.create_accounts and browser.download(db)
+        invitation = settings.url + BROWSER_PAGE if takes_browsers else ""
         account = waiting.account(db, settings, now)
         # The timeline begins with the running work, or else with the latest.
         current = [each for each in account.functions if each.waiting or each.running] or account.functions[

@@ -112,7 +112,7 @@ def test_the_readme_s_program_succeeds_whenever_it_is_started(
             printed, complaints = program.communicate(timeout=rounds(1, 3) * SOON)
             assert program.returncode == 0, complaints
             assert float(printed) == pytest.approx(expected)
-            assert "pymw-package" not in complaints
+            assert "pymw-package" not in complaints and "keeps trying" not in complaints
             (summary,) = [line for line in complaints.splitlines() if line.startswith("Spot checks:")]
             assert f"`{summary}`" in (ROOT / "README.md").read_text(encoding="utf-8")
 

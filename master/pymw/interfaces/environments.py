@@ -48,6 +48,10 @@ class NotReadyError(InterfaceError):
     """A task's packages cannot be prepared now. The task must wait, and the message says why."""
 
 
+class BuildingError(NotReadyError):
+    """The server is still building the app version, as at each project's first start."""
+
+
 class _UnattendedError(NotReadyError):
     """The project has no computer yet that may run a task, so it is unknown which layers the task needs."""
 
@@ -226,7 +230,9 @@ class Environments:
         targets = self._look()
         if isinstance(targets, Reason):
             # A task without packages waits for a build too: it may need another Python than the server's.
-            if request.has_packages or targets.kind == BUILDING:
+            if targets.kind == BUILDING:
+                raise BuildingError(targets.text)
+            if request.has_packages:
                 raise NotReadyError(targets.text)
             targets = ()
         if plans is None or targets:

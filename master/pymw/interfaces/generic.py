@@ -258,7 +258,7 @@ class GenericInterface(Interface):
             if task.bundle is not None and _has_layers(task.options):
                 self.plan(task.bundle, task.options)
         except environments.NotReadyError as error:
-            self._held.hold(task, str(error))
+            self._held.hold(task, error)
             return False
         except InterfaceError as error:
             self._held.release(task)

@@ -6,14 +6,17 @@ Meanwhile other tasks start, and results arrive: neither the dispatcher nor the 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterable
 
 from pymw_packager.warn_once import WarnOnce
 
 from pymw.boinc.protocol.waiting_reasons import Reason
 from pymw.interfaces.base import Task
+from pymw.interfaces.environments import BuildingError, NotReadyError
 
 _PAUSE = 1.0  # seconds between two offers; `Environments` decides how often it really tries
+_USUAL_BUILD = 60.0  # seconds, during which only the progress bar and `why` mention a build
 
 
 class HeldTasks:
@@ -30,20 +33,27 @@ class HeldTasks:
         self._thread: threading.Thread | None = None
         self._closing = threading.Event()
         self._warnings = WarnOnce()
+        self._build_noticed: float | None = None
 
     def __len__(self) -> int:
         return len(self._reasons)
 
-    def hold(self, task: Task, why: str) -> None:
-        """Keep a task. `why` continues the word "waiting: "."""
+    def hold(self, task: Task, why: NotReadyError) -> None:
+        """Keep a task, and warn unless its wait is part of a normal start."""
+        now = time.monotonic()
         with self._lock:
             if task.cancelled() or self._closing.is_set():
                 return
-            self._reasons[task] = Reason("packages", why, is_fixable=True)
+            self._reasons[task] = Reason("packages", str(why), is_fixable=True)
             if self._thread is None:
                 self._thread = threading.Thread(target=self._offer, name="pymw held tasks", daemon=True)
                 self._thread.start()
-        self._warnings.warn(f"tasks wait, and PyMW keeps trying: {why}")
+        if not isinstance(why, BuildingError):
+            self._warnings.warn(f"tasks wait, and PyMW keeps trying: {why}")
+        elif self._build_noticed is None:
+            self._build_noticed = now
+        elif now - self._build_noticed >= _USUAL_BUILD:  # a program that seems to hang must say why
+            self._warnings.warn(f"tasks are waiting: {why}")
 
     def release(self, task: Task) -> None:
         """Forget a task, if it is held."""

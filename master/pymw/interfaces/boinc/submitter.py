@@ -182,7 +182,7 @@ class Submitter:
             try:
                 submission = self._make(task, self._new_name())
             except NotReadyError as error:
-                self._held.hold(task, str(error))
+                self._held.hold(task, error)
                 return None
             except Refused as refusal:
                 self.refuse([job], refusal.error)

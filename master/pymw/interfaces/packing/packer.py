@@ -59,7 +59,6 @@ _TASKS = 100_000  # the maximum number here: with more known tasks, they can be 
 _KILLED = "killed by signal 9 "  # in the message of a call (pymw_worker/supervisor/process.py)
 _PIECES = 10  # jobs that replace a failed one
 _FILES_AT_ONCE = 64 << 20  # bytes of the files of jobs that are made together, and so are in memory
-_UNPACKED = Reason("unpacked", "it goes into a later job, behind those that the project has")
 _CANCELLED_EFFECTS = (
     "cancelled calls of {} with shared_disk=True or network=True still run, because they travel with other "
     "calls: if a later map has repeated them, they may overwrite its files, so map them once more afterwards"
@@ -214,14 +213,17 @@ class Packer(Interface):
         return 0.0 if job is None else self._interface.progress(job.task)
 
     def reasons(self, tasks: Sequence[Task]) -> dict[Task, Reason]:
-        """Return the reasons of the tasks' jobs. A call without a job waits as its group's last job does."""
+        """Return the reasons of the tasks' jobs.
+
+        A call without a job waits as its group's last job does, and otherwise like any task that is in line.
+        """
         with self._lock:
             places = {task: self._table.place_of(task) for task in tasks}
             jobs = {task: place.task for task, place in places.items() if isinstance(place, Job)}
             lanes = {place for place in places.values() if isinstance(place, Lane)} - {self._own_jobs}
             ahead = {lane: next(reversed(lane.untaken)).task for lane in lanes if lane.untaken}
         of_jobs = self._interface.reasons(list(dict.fromkeys([*jobs.values(), *ahead.values()])))
-        in_line = dict.fromkeys(lanes, _UNPACKED)
+        in_line: dict[Lane, Reason] = {}
         for lane, job in ahead.items():
             if job in of_jobs and not of_jobs[job].is_running:
                 in_line[lane] = of_jobs[job]

@@ -17,10 +17,11 @@ from pymw_packager import process_environment
 from pymw_packager.client_process import dies_with_us
 
 from scripts.try_system.processes import TEMPORARY_VARIABLES, Family, kill_with_descendants, name_of
-from scripts.try_system.report import StepFailed
+from scripts.try_system.report import StepFailed, say
 
 SECONDS = 900.0  # for each wait; the longest is for a build with downloads on a busy computer
 _POLL_SECONDS = 0.25
+_SILENT_SECONDS = 10.0  # after which a wait shows that the trial does not hang
 _PROGRAMS = Path(__file__).with_name("programs")
 # Windows sends Ctrl-C only to all processes of the sender's console, so a helper joins the command's.
 _PRESS_CTRL_C = """
@@ -161,12 +162,16 @@ class Commands:
         seconds: float = SECONDS,
     ) -> None:
         """Wait until a condition holds. Raises StepFailed after `seconds`, or if a needed command ends."""
-        deadline = time.monotonic() + seconds
+        began = last_spoken = time.monotonic()
         while not condition():
             for command in filter(Command.has_ended, needed):
                 raise command.failure()
-            if time.monotonic() > deadline:
+            now = time.monotonic()
+            if now - began > seconds:
                 raise StepFailed(f"waited {seconds:g} s in vain for {what}")
+            if now - last_spoken >= _SILENT_SECONDS:
+                say(f"    waiting for {what}, {now - began:.0f} s so far")
+                last_spoken = now
             time.sleep(_POLL_SECONDS)
 
     def press_ctrl_c(self, command: Command) -> None:

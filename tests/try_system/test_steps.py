@@ -3,10 +3,11 @@
 import json
 import platform
 import sys
+from types import SimpleNamespace
 
 import pytest
 
-from scripts.try_system import computer, promises
+from scripts.try_system import commands, computer, promises
 from scripts.try_system.report import Report, Row, StepFailed, StepSkipped
 from tests.reach import page
 
@@ -31,6 +32,15 @@ def test_only_a_trial_in_which_every_step_has_run_and_works_succeeds(steps, stat
     report.run_all({step.__name__: step for step in steps})
     assert report.exit_status() == status
     assert report.rows[-1].result == "works"
+
+
+def test_a_long_wait_shows_that_the_trial_is_alive(tmp_path, monkeypatch, capsys):
+    now = [0.0]
+    clock = SimpleNamespace(monotonic=lambda: now[0], sleep=lambda seconds: now.insert(0, now[0] + seconds))
+    monkeypatch.setattr(commands, "time", clock)
+    commands.Commands(tmp_path).wait_for(lambda: now[0] > 25, "the end of build")
+    lines = [f"    waiting for the end of build, {seconds} s so far" for seconds in (10, 20)]
+    assert capsys.readouterr().out.splitlines() == lines
 
 
 @pytest.mark.parametrize(

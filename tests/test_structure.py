@@ -26,7 +26,7 @@ PACKAGES = {
 }
 # The layers of a package, from the top: its folders and modules import only from lower lines.
 MASTER_LAYERS = """
-project
+__main__ project
 cli
 pymw pymw_app
 original

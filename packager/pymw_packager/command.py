@@ -7,10 +7,10 @@ import io
 import json
 import os
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from pymw_packager import interruptions
+from pymw_packager import interruptions, suggestions
 from pymw_packager.version import __version__
 
 if TYPE_CHECKING:
@@ -28,6 +28,17 @@ class Parser(argparse.ArgumentParser):
         settings.setdefault("formatter_class", argparse.RawDescriptionHelpFormatter)
         settings.setdefault("allow_abbrev", False)
         super().__init__(*arguments, **settings)
+
+    def parse_args(self, args: Iterable[str] | None = None, namespace: Any = None) -> Any:
+        words = sys.argv[1:] if args is None else list(args)
+        options, unknown = self.parse_known_args(words, namespace)
+        if unknown:
+            # argparse would send the user to the help of the whole program, which lists no option.
+            command, _ = suggestions.innermost(self, words)
+            meant = suggestions.for_option(command, unknown[0])
+            question = f" (did you mean {meant}?)" if meant else ""
+            command.error(f"unrecognized arguments: {' '.join(unknown)}{question}")
+        return options
 
     def error(self, message: str) -> NoReturn:
         self.exit(FAILED, f"{self.prog}: {message}; see {self.prog} --help.\n")

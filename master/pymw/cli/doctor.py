@@ -137,7 +137,7 @@ def _app_versions(folder: Path) -> Iterator[Finding]:
     try:
         versions = package.app_versions(folder)
     except StorageError as error:  # far more people check projects than app versions
-        raise ProjectError(missing_project.message(folder)) from error
+        raise ProjectError(missing_project.message(folder, takes_url=True)) from error
     for version in versions:
         yield from check_app_version(version)
 

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Sequence
 from importlib import import_module
 
-from pymw_packager import command
+from pymw_packager import command, suggestions
 from pymw_packager.debian import named_mirror
 from pymw_packager.errors import PackagerError
 
@@ -64,9 +64,21 @@ values; 2 an error; 130 interrupted"""
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run the command and return its exit status."""
     words = sys.argv[1:] if arguments is None else arguments
-    options = _parser(words[0] if words else "").parse_args(words)
+    parser = _parser(words[0] if words else "")
+    _check_command(parser, words)
+    options = parser.parse_args(words)
     with named_mirror.exported(options):
         return command.run("pymw", lambda: int(options.command(options)), (PyMWError, PackagerError))
+
+
+def _check_command(parser: argparse.ArgumentParser, words: Sequence[str]) -> None:
+    """Exit with a suggestion if a command is unknown, and resembles one anywhere in `pymw`."""
+    group, rest = suggestions.innermost(parser, words)
+    if not suggestions.commands_of(group) or not rest or rest[0].startswith("-"):
+        return
+    if meant := suggestions.for_command(_parser(""), words):
+        choices = " or ".join(f"`{each}`" for each in meant)
+        group.error(f"unknown command {rest[0]!r} (did you mean {choices}?)")
 
 
 def _parser(first_word: str) -> argparse.ArgumentParser:

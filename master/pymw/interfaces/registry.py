@@ -8,6 +8,7 @@ from os import PathLike, fspath
 from pathlib import Path
 from typing import Any
 
+from pymw.boinc import missing_project
 from pymw.errors import InterfaceError
 from pymw.interfaces.base import Interface
 from pymw.interfaces.cores import usable
@@ -38,9 +39,10 @@ def _known(name: str) -> str:
     known = name.lower().replace("-", "_")
     if known in NAMES:
         return known
-    if "://" in name or Path(name).is_dir():
+    project = name if "://" in name or Path(name).is_dir() else missing_project.as_url(name)
+    if project:
         raise InterfaceError(
-            f'{name} is not an interface: for a project write pymw.Master("boinc", "{name}")'
+            f'{name} is not an interface: for a project write pymw.Master("boinc", "{project}")'
         )
     raise InterfaceError(f"unknown interface {name}; known interfaces: {', '.join(NAMES)}")
 

@@ -246,6 +246,8 @@ def _is_loopback(host: str) -> bool:
 
 
 def _check_url(url: str) -> SplitResult:
+    if not url.lower().lstrip().startswith(("http://", "https://")):
+        raise ProjectError("the URL of a project must begin with http:// or https://")
     parts = urlsplit(url)
     try:
         host, _ = parts.hostname or "", parts.port

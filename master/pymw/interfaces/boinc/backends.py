@@ -36,7 +36,7 @@ def open_backend(home: str | Path, app_dir: str | Path | None, account: str | Pa
         return RemoteBackend(str(home), user_path(account).absolute() if account else None)
     folder = user_path(home)
     if not folder.is_dir():
-        raise InterfaceError(missing_project.message(folder))
+        raise InterfaceError(missing_project.message(folder, takes_url=True))
     backend: Backend = servers.find("directories:open_backend")(folder.absolute(), app_dir)
     return backend
 

@@ -386,7 +386,7 @@ def test_ctrl_c_while_the_morning_s_values_download_loses_none(night):
 
 def test_later_calls_may_return_larger_values(night):
     night.maps.append([*range(20), *range(9 * LARGE, 9 * LARGE + 20)])
-    night.start(max_result=20_000)
+    night.start(max_result="20kB")
     night.promise()
     night.leave("SIGINT")
     night.finish_all()

@@ -34,11 +34,19 @@ def ask(project: Project, client: FakeVolunteer) -> Reply:
     return client.ask()
 
 
+def test_a_small_default_size_gets_a_warning(project: Project) -> None:
+    interface = BOINCInterface(project.folder)
+    with pymw.Master(interface):
+        interface.set_boinc_args(max_nbytes=65536)  # the original PyMW's name has its unit
+        with pytest.warns(UserWarning, match='memory="4000MB"'):
+            interface.set_boinc_args(memory=4000)
+
+
 def test_a_task_s_stated_sizes_reach_the_client(project: Project, new_client: NewClient) -> None:
     interface = BOINCInterface(project.folder)
-    interface.set_boinc_args(seconds=60, memory=2e9, max_result=1000)
+    interface.set_boinc_args(seconds=60, memory=2e9, max_result="1kB")
     with pymw.Master(interface, disk=5e9, deadline=20000, cores=1) as master:
-        master.options(seconds=3600, max_result=5000).submit(abs, 1)
+        master.options(seconds=3600, max_result="5kB").submit(abs, 1)
         reply = ask(project, new_client())
         master.cancel()
     assert float(reply.value("rsc_fpops_est")) == 3600 * TYPICAL_FPOPS

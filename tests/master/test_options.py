@@ -82,7 +82,7 @@ def test_an_endless_time_limit_is_none_and_tasks_run_and_end(timeout):
         ("seconds", "5", TypeError),
         ("seconds", 0, ValueError),
         ("seconds", math.inf, ValueError),
-        ("memory", "2 GB", TypeError),
+        ("memory", "2 heaps", TypeError),
         ("memory", 0, ValueError),
         ("disk", -1, ValueError),
         ("deadline", math.nan, ValueError),

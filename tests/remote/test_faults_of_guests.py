@@ -237,6 +237,6 @@ def test_an_unruly_guest_returns_and_leaves_nothing(as_guest, task):
     ],
 )
 def test_a_guest_that_fails_says_why(as_guest, call, kind, words):
-    error = as_guest.options(max_result=100_000).submit(*call).exception(SOON)
+    error = as_guest.options(max_result="100kB").submit(*call).exception(SOON)
     assert isinstance(error, kind) and words in str(error)
     check_next_guest(as_guest)

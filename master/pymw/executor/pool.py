@@ -80,6 +80,8 @@ class Pool(multiprocessing.pool.Pool):
             TypeError, ValueError: An argument has a wrong value.
         """
         self._state = TERMINATE  # for __del__, if an argument is refused
+        if "max_workers" in options:
+            raise TypeError("pymw.Pool has no argument max_workers; did you mean processes?")
         if processes is not None and checks.whole("processes", processes, None) < 1:
             raise ValueError("Number of processes must be at least 1")
         if maxtasksperchild is not None and not (isinstance(maxtasksperchild, int) and maxtasksperchild > 0):

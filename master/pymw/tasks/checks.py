@@ -3,12 +3,24 @@
 from __future__ import annotations
 
 import operator
+import re
+from collections.abc import Mapping
 from numbers import Real
 from typing import Any
+
+from pymw.system import thread_warnings
 
 _FOREVER = 3e9  # seconds, a century: the system's clocks and waits accept little more
 _LONGEST = 1e9  # seconds: the longest run time or deadline of a task
 _LARGEST = 1e15  # bytes
+_SIZE = re.compile(r"\s*(?P<number>[0-9]+(\.[0-9]+)?)\s*(?P<unit>[a-z]+)\s*", re.IGNORECASE)
+# A single letter is a power of 1024, as for Slurm and HTCondor.
+_UNITS = {"b": 1} | {
+    letter + ending: base**power
+    for power, letter in enumerate("kmgt", 1)
+    for ending, base in (("b", 1000), ("ib", 1024), ("", 1024))
+}
+MEGABYTE = 10**6
 
 
 def whole(name: str, value: Any, least: int | None = 1) -> int:
@@ -65,11 +77,28 @@ def seconds(name: str, value: Any) -> float:
 
 
 def nbytes(name: str, value: Any) -> int:
-    """Return a size in bytes; floats such as 2e9 are accepted. Raises TypeError, ValueError."""
-    expected = f"a number of bytes from 1 to {_LARGEST:g}"
-    if not 1 <= number(name, value, expected) <= _LARGEST:
+    """Return the bytes of a size such as 2e9 or "2GB". Raises TypeError, ValueError."""
+    expected = f'a number of bytes from 1 to {_LARGEST:g}, or a size with a unit, such as "4GB"'
+    size = value
+    typed = _SIZE.fullmatch(value) if isinstance(value, str) else None
+    if typed and typed["unit"].lower() in _UNITS:
+        size = float(typed["number"]) * _UNITS[typed["unit"].lower()]
+    if not 1 <= number(name, size, expected) <= _LARGEST:
         raise ValueError(f"{name} is {value!r}: it must be {expected}")
-    return int(value)
+    return round(size) if typed else int(size)
+
+
+def warn_of_small_sizes(given: Mapping[str, Any]) -> None:
+    """Warn of the sizes among valid options that are probably meant as MB or GB, as for Slurm or HTCondor."""
+    for name in ("memory", "disk", "max_result"):
+        value = given.get(name)
+        if value is None or isinstance(value, str) or value >= MEGABYTE:
+            continue
+        digits = f"{float(value):.12g}"
+        larger = f'{name}="{digits}MB"' + (f' or {name}="{digits}GB"' if value < 1000 else "")
+        thread_warnings.warn(
+            f'{name}={digits} means {digits} bytes: write the unit, as in {larger}, or "{digits}B" to confirm'
+        )
 
 
 def waiting_time(name: str, value: Any) -> float | None:

@@ -7,7 +7,6 @@ They travel as one record, `Options`. Each field declares what the run, maps and
 from __future__ import annotations
 
 import dataclasses
-import difflib
 import json
 import re
 import sys
@@ -28,7 +27,7 @@ from pymw_worker.formats.shared_disk import Wish
 from pymw_worker.gpu.cards import TITLES
 
 from pymw.files import file_names, listed_patterns
-from pymw.tasks import agreement, checks, shared_disk
+from pymw.tasks import agreement, checks, shared_disk, unknown_options
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Changes, Declaration, Interfaces, Sharing, Support
 from pymw.tasks.shared_disk import Place
@@ -169,9 +168,12 @@ def _platforms(name: str, value: Any) -> tuple[str, ...]:
 
 def _card_memory(name: str, value: Any) -> int:
     """Return the least memory of a graphics card. Raises TypeError, ValueError."""
-    if checks.nbytes(name, value) < 10**6:  # meant as GB or MB, it would admit every card
-        raise ValueError(f"{name} is {value!r}: it must be in bytes, such as 4e9 for 4 GB")
-    return int(value)
+    size = checks.nbytes(name, value)
+    if size < checks.MEGABYTE:  # meant as GB or MB, it would admit every card
+        raise ValueError(
+            f'{name} is {value!r}: it must be in bytes, such as 4e9, or have a unit, as in "4GB"'
+        )
+    return size
 
 
 def _check_for_wasi(network: bool, cores: int | None, memory: int | None) -> None:
@@ -248,8 +250,8 @@ class Options:
             set_boinc_args, or else "bitwise" (docs/scientists/agreement.md).
         seconds: For boinc, your estimate of the task's run time on a typical computer. This option and the
             next five take their defaults from set_boinc_args.
-        memory: For boinc, the bytes of memory that the task needs. Computers with less do not get it, nor
-            do those that cannot address it.
+        memory: For boinc, the memory that the task needs. Computers with less do not get it, nor do those
+            that cannot address it. Every size is a number of bytes, or a string with a unit, such as "4GB".
         disk: For boinc, the bytes that the task may write besides its result. A task that writes more fails
             only if the computer's disk runs out.
         deadline: For boinc, the seconds that a computer may keep the task before another computer gets it.
@@ -520,10 +522,7 @@ class Options:
         """Return a copy with some options changed. Raises TypeError (also for unknown names), ValueError."""
         unknown = sorted(changes.keys() - DECLARATIONS.keys())
         if unknown:
-            similar = difflib.get_close_matches(unknown[0], [*DECLARATIONS, *_OF_MASTER], 1)
-            meant = f"; did you mean {similar[0]}?" if similar else ""
-            known_options = ", ".join(sorted(DECLARATIONS))
-            raise TypeError(f"unknown option {unknown[0]}{meant}; known options: {known_options}")
+            raise TypeError(unknown_options.message(unknown[0], DECLARATIONS))
         if not changes.get("gpu", True):
             changes.setdefault("gpu_memory", None)
         return dataclasses.replace(self, **changes)
@@ -546,10 +545,10 @@ class TaskOptions(TypedDict, total=False):
     network: bool
     agreement: Agreement | None
     seconds: float | None
-    memory: float | None
-    disk: float | None
+    memory: float | str | None
+    disk: float | str | None
     deadline: float | None
-    max_result: float | None
+    max_result: float | str | None
     max_error_results: int | None
     cores: int | None
     runtime: str
@@ -557,7 +556,7 @@ class TaskOptions(TypedDict, total=False):
     environment: str | PathLike[str] | bool | None
     in_place: bool
     gpu: str | None
-    gpu_memory: float | None
+    gpu_memory: float | str | None
     keep_process: bool | None
     platforms: str | Iterable[str] | None
     shared_disk: bool
@@ -566,13 +565,4 @@ class TaskOptions(TypedDict, total=False):
 DECLARATIONS: dict[str, Declaration] = {
     field.name: field.metadata["declaration"] for field in dataclasses.fields(Options)
 }
-_OF_MASTER = (
-    "allow",
-    "files_to",
-    "max_workers",
-    "progress",
-    "project",
-    "run",
-    "spot_check",
-)  # arguments, not options
 _DEFAULTS: dict[str, Any] = {field.name: field.default for field in dataclasses.fields(Options)}

@@ -351,7 +351,7 @@ class OnProject(Transport):
         monkeypatch.setattr(backend, "submit", refuse)
         monkeypatch.setattr(backend, "offers_cores", lambda cores: True)
         sizes = {"seconds": 77, "memory": 3e8, "disk": 2e9, "max_error_results": 5, "cores": 2}
-        others = {"deadline": 9000, "max_result": 12345, "network": True, "agreement": pymw.Close(0.5)}
+        others = {"deadline": 9000, "max_result": "12345B", "network": True, "agreement": pymw.Close(0.5)}
         assert master.options(**sizes, **others).submit(same, 1).exception(SOON)
         (job,) = jobs
         assert {name: getattr(job.demand, name) for name in sizes} == sizes

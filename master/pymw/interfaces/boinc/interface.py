@@ -37,7 +37,7 @@ from pymw.interfaces.packing.job import PackedJob
 from pymw.programs.code_bundle import CodeBundle
 from pymw.system import doubts, full_disks, patience
 from pymw.tasks import agreement as agreements
-from pymw.tasks import dependence, ending
+from pymw.tasks import checks, dependence, ending
 from pymw.tasks.agreement import Agreement
 from pymw.tasks.declarations import Interfaces
 from pymw.tasks.dependence import Dependence
@@ -136,10 +136,10 @@ class BOINCInterface(Interface):
         max_total_results: int | None = None,
         *,
         seconds: float | None = None,
-        memory: int | None = None,
-        disk: int | None = None,
+        memory: float | str | None = None,
+        disk: float | str | None = None,
         deadline: float | None = None,
-        max_result: int | None = None,
+        max_result: float | str | None = None,
         max_error_results: int | None = None,
         cores: int | None = None,
     ) -> None:
@@ -176,6 +176,7 @@ class BOINCInterface(Interface):
             max_error_results=max_error_results,
             cores=cores,
         )
+        checks.warn_of_small_sizes({"memory": memory, "disk": disk, "max_result": max_result})
         self._jobs.agreement = agreements.checked("agreement", agreement) or self._jobs.agreement
         self._jobs.demand = demand
         # `pymw retry` must not accept a single computer's result where the program would not.

@@ -10,8 +10,8 @@ import linecache
 import sys
 import tempfile
 import weakref
-from collections.abc import Mapping, Sequence
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from collections.abc import Iterable, Mapping, Sequence
+from importlib.machinery import EXTENSION_SUFFIXES, ModuleSpec, PathFinder, SourceFileLoader
 from importlib.util import spec_from_file_location
 from pathlib import Path
 from types import ModuleType
@@ -21,6 +21,7 @@ from pymw_worker.formats.bundle import MODULES, Bundle
 
 _sets: list[weakref.ref[UserModules]] = []
 _current: list[UserModules] = []  # the one whose modules are in sys.modules
+_SUFFIXES = [*EXTENSION_SUFFIXES, ".py"]  # in the order in which `import` tries them
 
 
 class UserModules:
@@ -29,7 +30,8 @@ class UserModules:
     def __init__(self) -> None:
         self._digests: dict[str, str] = {}  # by path in the bundles
         self._sources: dict[str, bytes] = {}  # by module
-        self._files: dict[str, Path] = {}  # where a module's source is, or was when it was sent
+        self._paths: dict[str, str] = {}  # in the bundles, by module
+        self._files: dict[str, Path] = {}  # where a module's file is, or was when it was sent
         self._folders: dict[str, list[str]] = {}  # of packages, by module
         self._loaded: dict[str, ModuleType] = {}  # while others are in sys.modules
         self._covered: dict[str, ModuleType] = {}  # other modules of the same names, while ours are there
@@ -42,6 +44,9 @@ class UserModules:
             was_namespace = package.replace("/", ".") in self._folders and path not in self._digests
             if name == "__init__.py" and was_namespace:
                 return False
+        # The program may have compiled a module since, or gone back to its source.
+        if any(self._paths.get(name, path) != path for name, path in _paths_by_module(members).items()):
+            return False
         return all(
             self._digests.get(path, member.digest) == member.digest for path, member in members.items()
         )
@@ -52,9 +57,10 @@ class UserModules:
         if not new:
             return
         unpacked: Path | None = None
+        modules = {path: name for name, path in _paths_by_module(members).items()}
         for top in sorted({_top(path) for path in new}):
             members_of_top = {path: member for path, member in members.items() if _top(path) == top}
-            root = _root(top, members_of_top)
+            root = _root(top, members_of_top, bundle)
             if root is None:
                 if unpacked is None:
                     unpacked = Path(tempfile.mkdtemp(prefix="modules-", dir=scratch))
@@ -62,22 +68,26 @@ class UserModules:
                 root = unpacked
             for path, member in members_of_top.items():
                 self._digests[path] = member.digest
-                self._add_file(path, root, bundle)
+                self._add_folders(path, root)
+                if path in modules:
+                    self._add_module(modules[path], path, root, bundle)
             # The others stay in sys.modules, because a task may be using them in another thread.
             if _current == [self] and top not in self._tops:
                 self._covered.update(_take({top}))
             self._tops.add(top)
 
-    def _add_file(self, path: str, root: Path, bundle: Bundle) -> None:
+    def _add_folders(self, path: str, root: Path) -> None:
         parts = path.split("/")
         for depth in range(1, len(parts)):
             folder = str(root.joinpath(*parts[:depth]))
             folders = self._folders.setdefault(".".join(parts[:depth]), [])
             if folder not in folders:
                 folders.append(folder)
+
+    def _add_module(self, name: str, path: str, root: Path, bundle: Bundle) -> None:
+        self._paths[name] = path
+        self._files[name] = root / path
         if path.endswith(".py"):
-            name = ".".join(parts)[: -len(".py")].removesuffix(".__init__")
-            self._files[name] = root / path
             self._sources[name] = bundle.module(path)
 
     def put_in(self) -> None:
@@ -99,12 +109,12 @@ class UserModules:
         folders = self._folders.get(name)
         file = self._files.get(name)
         if file is not None:
-            source = self._sources[name]
-            loader = None if _reads(file, source) else _AsSent(name, str(file), source)
-            locations = folders if file.name == "__init__.py" else None
+            source = self._sources.get(name)  # a compiled module has none
+            loader = None if source is None or _reads(file, source) else _AsSent(name, str(file), source)
+            locations = folders if file.name.startswith("__init__.") else None
             return spec_from_file_location(name, file, loader=loader, submodule_search_locations=locations)
         if folders is None:
-            return None  # the package's folder contains the file of a compiled module
+            return None
         spec = PathFinder.find_spec(name, path)  # other parts of a namespace package
         locations = list(spec.submodule_search_locations or ()) if spec is not None else []
         spec = ModuleSpec(name, None, is_package=True)
@@ -166,29 +176,49 @@ def _take(tops: set[str]) -> dict[str, ModuleType]:
     return {name: sys.modules.pop(name) for name in names}
 
 
+def _paths_by_module(paths: Iterable[str]) -> dict[str, str]:
+    """Return the file that `import` takes for each module: a package first, and then a compiled file."""
+    candidates = []
+    for path in paths:
+        folder, _, file = path.rpartition("/")
+        stem, dot, suffix = file.partition(".")
+        if dot + suffix in _SUFFIXES:
+            is_package = stem == "__init__" and bool(folder)
+            name = folder if is_package else path.removesuffix(dot + suffix)
+            candidates.append((not is_package, _SUFFIXES.index(dot + suffix), name.replace("/", "."), path))
+    return {name: path for _, _, name, path in sorted(candidates, reverse=True)}
+
+
 def _top(path: str) -> str:
+    """Return the package or module of a file, to take it out of sys.modules.
+
+    A compiled module outside of packages keeps its suffix, and so stays: many cannot be imported twice.
+    """
     return path.partition("/")[0].removesuffix(".py")
 
 
-def _root(top: str, members: Mapping[str, Any]) -> Path | None:
+def _root(top: str, members: Mapping[str, Any], bundle: Bundle) -> Path | None:
     """Return the folder of these files in the program, if it is on this computer, otherwise None.
 
     Modules may look for their data beside their file.
     """
-    spec = PathFinder.find_spec(top)
+    spec = PathFinder.find_spec(top.partition(".")[0])
     if spec is None:
         return None
     locations = list(spec.submodule_search_locations or ())
     if not locations and spec.origin is not None:
         locations = [spec.origin]
     for root in {Path(location).parent for location in locations}:
-        if all(_is_there(root / path, member.size) for path, member in members.items()):
+        if all(_is_there(root, path, member.size, bundle) for path, member in members.items()):
             return root
     return None
 
 
-def _is_there(file: Path, size: int) -> bool:
+def _is_there(root: Path, path: str, size: int, bundle: Bundle) -> bool:
     """Return whether the file exists: a source that may have been edited, or another one of this size."""
+    file = root / path
+    if path.endswith(tuple(EXTENSION_SUFFIXES)):  # compiling it again often gives the same size
+        return _reads(file, bundle.module(path))
     try:
         return file.is_file() and (file.suffix == ".py" or file.stat().st_size == size)
     except OSError:
@@ -196,7 +226,7 @@ def _is_there(file: Path, size: int) -> bool:
 
 
 def _reads(file: Path, source: bytes) -> bool:
-    """Return whether a file contains this source."""
+    """Return whether a file contains these bytes."""
     try:
         return file.read_bytes() == source
     except OSError:

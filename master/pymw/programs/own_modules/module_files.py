@@ -11,11 +11,12 @@ A package may read data files and import modules by computed names, so its whole
 from __future__ import annotations
 
 import os
+import sys
 import zipfile
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import lru_cache
-from importlib.machinery import SOURCE_SUFFIXES, ModuleSpec, all_suffixes
+from importlib.machinery import EXTENSION_SUFFIXES, SOURCE_SUFFIXES, ModuleSpec, all_suffixes
 from pathlib import Path
 from typing import NamedTuple
 from zipimport import zipimporter
@@ -97,8 +98,18 @@ def _files_in_package(
         files = [(folder, path) for folder, path in files if path.suffix not in (".so", ".pyd")]
     with_data = not _has_too_much_data(path for _, path in files)
     for folder, path in files:
-        if with_data or _is_module_file(path.name):
-            yield _File(f"{stem}/{path.relative_to(folder).as_posix()}", path)
+        name = f"{stem}/{path.relative_to(folder).as_posix()}"
+        if (with_data or _is_module_file(path.name)) and not _hides_imported_source(name):
+            yield _File(name, path)
+
+
+def _hides_imported_source(path: str) -> bool:
+    """Return whether a file was compiled after the program had imported that module from its source."""
+    if not path.endswith(tuple(EXTENSION_SUFFIXES)):
+        return False
+    name = path.removesuffix(_suffix(path)).removesuffix("/__init__").replace("/", ".")
+    origin = getattr(getattr(sys.modules.get(name), "__spec__", None), "origin", None)
+    return str(origin).endswith(f"{Path(path).name.partition('.')[0]}.py")
 
 
 def _walk(top: Path, sources: Sources) -> Iterator[Path]:

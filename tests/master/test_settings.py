@@ -381,7 +381,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
     colours = ("painter", "colours", "contents"), {"keyboard": "red", "apiKey": "mine", "key": 3}
     made = colours, (("painter", "api_key", "attribute"), "mine")
     with pytest.warns(UserWarning, match="looks like a secret") as said:
-        ((_, data),) = PackedSettings(made, Workers(), take_snapshot(len)).pickles
+        ((_, data),) = PackedSettings(made, Workers(), take_snapshot(len)).pickles.all
     assert [str(one.message).split()[0] for one in said] == ["painter.colours['apiKey']", "painter.api_key"]
     ((_, sent, _),) = pickle.loads(data)
     assert (sent["keyboard"], sent["key"]) == ("red", 3) and b"mine" not in data
@@ -389,7 +389,7 @@ def test_secrets_in_settings_stay_here_and_are_named() -> None:
 
 def with_settings(function: Any, *made: tuple[tuple[str, ...], Any]) -> Any:
     """Return a function that is called as a worker does it."""
-    settings = in_tasks.Settings(PackedSettings(made, Workers(), take_snapshot(len)).pickles)
+    settings = in_tasks.Settings(*PackedSettings(made, Workers(), take_snapshot(len)).pickles)
     return lambda *args: settings.put_all() or function(*args)
 
 

@@ -68,6 +68,8 @@ class Loader(object):
             namespace.pop(name, None)
         self._argument_names = []
         program_state.use(self.state)
+        if self.state is not None:
+            self.state.settings.put_early()
         try:
             return self._load(data)
         finally:

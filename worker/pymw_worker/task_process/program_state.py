@@ -37,7 +37,7 @@ try:
 except ImportError:
     from thread import _local  # novm
 
-VERSION = 7
+VERSION = 8
 CALLED = ("", (), "")  # stands for the function among the variables
 _IMMUTABLE_TYPE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, since Python 3.10
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE
@@ -84,20 +84,32 @@ class State(object):
         imports: The names of more modules to import, and of those in `homes` that tasks import.
         groups: The arguments of each _Group.
         has_state: Whether a call can change the function, whose group is then loaded for each call.
-        settings: The argument of library_settings.Settings.
+        settings: The first argument of library_settings.Settings.
         folder: The program's current folder, for workers on its computer.
         late: The names of the program's modules that only tasks import, and that may copy its values then.
+        early_settings: The second argument of library_settings.Settings.
     """
 
     def __init__(
-        self, names, homes, named, modules, imports, groups, has_state, settings, folder=None, late=()
+        self,
+        names,
+        homes,
+        named,
+        modules,
+        imports,
+        groups,
+        has_state,
+        settings,
+        folder=None,
+        late=(),
+        early_settings=(),
     ):
         self.folder = folder
         self.__name__, self.__module__ = names
         self.homes = dict([(name, function.__globals__) for name, function in homes.items()])
         self.named = named
         self.context = {}  # the program's values of context variables
-        self.settings = library_settings.Settings(settings)
+        self.settings = library_settings.Settings(settings, early_settings)
         self.checks = call_checks.FunctionChecks()  # call_checks.with_checks may replace them
         self.changes = None  # task_changes.with_plan sets it, if calls can change any variable
         self.pool = None  # pool_state.with_pool sets it, if this process stands for one of a pool
@@ -227,6 +239,7 @@ class State(object):
 
     def load(self, group):
         """Give a group's variables the program's values."""
+        self.settings.put_early()
         try:
             self.assign(group.variables, _Unpickler(text.BytesIO(group.data)).load_all())
         except (MemoryError, errors.FormatError):  # another computer, or another download, may do better

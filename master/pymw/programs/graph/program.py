@@ -39,6 +39,7 @@ from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles.pickled_call import PickledCall
 from pymw.programs.pickles.references import References
 from pymw.programs.settings import left_by_calls
+from pymw.programs.settings.early import SettingPickles
 
 _MAX_CARRIED = 1 << 17  # bytes of variables that each call may carry, besides its arguments
 
@@ -150,7 +151,7 @@ class Program:
     def pickle_function(
         self,
         function: Any,
-        settings: list[tuple[str, bytes]],
+        settings: SettingPickles,
         pickle_of: Callable[[Group], bytes] = attrgetter("data"),
     ) -> tuple[bytes, tuple[Any, ...]]:
         """Return the pickle of the function with its state, and the large data that it refers to.
@@ -170,9 +171,10 @@ class Program:
             (modules.submodules, sorted(modules.importable_by_value)),
             [self._group_for_worker(group, pickle_of(group)) for group in self._groups],
             snapshot.function_has_state,
-            settings,
+            settings.all,
             self._workers.folder(),
             self._modules_to_import_anew(),
+            settings.early,
         )
         state = changed_by_tasks.with_watch(state, self._groups, snapshot, self._workers)
         state = self._task_checks.added_to(state, left_by_calls.checks(snapshot, self._workers))

@@ -23,6 +23,7 @@ from pymw.programs.large_data import blobs
 from pymw.programs.large_data.blobs import Blob, Named
 from pymw.programs.large_data.stored_data import Stored
 from pymw.programs.notices import Workers
+from pymw.programs.settings.early import SettingPickles
 
 
 class LeanFunction(NamedTuple):
@@ -43,7 +44,7 @@ class LeanFunction(NamedTuple):
     stored: tuple[Stored, ...] = ()
 
 
-def of(program: Program, function: Any, settings: list[tuple[str, bytes]], workers: Workers) -> LeanFunction:
+def of(program: Program, function: Any, settings: SettingPickles, workers: Workers) -> LeanFunction:
     """Pickle a function as Program.pickle_function does, and leave out what these workers get elsewhere."""
     if not workers.gets_blobs:
         whole, stored = program.pickle_function(function, settings)
@@ -56,7 +57,7 @@ def of(program: Program, function: Any, settings: list[tuple[str, bytes]], worke
     return lean
 
 
-def _lean(program: Program, function: Any, settings: list[tuple[str, bytes]]) -> LeanFunction:
+def _lean(program: Program, function: Any, settings: SettingPickles) -> LeanFunction:
     outer = partials.outer_partial(function)
     of_variables: list[Blob] = []
     bound = None

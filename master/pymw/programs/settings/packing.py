@@ -27,12 +27,13 @@ from pymw.programs.notices import Workers
 from pymw.programs.own_modules.module_origin import top_of
 from pymw.programs.own_modules.source_imports import Import
 from pymw.programs.pickles import pickling
-from pymw.programs.settings import forked, in_libraries, statements, values, whole_process
+from pymw.programs.settings import early, forked, in_libraries, statements, values, whole_process
 from pymw.programs.settings.statements import Repeated
 from pymw.programs.settings.values import Settings
 
 _READERS_OF_ARGV = ("argv", "parse_args", "parse_known_args")
 _SET_BY_WORKER = re.compile(r"_|HOME|PATH|LANG|TMP|TEMP|TMPDIR|(PYMW|PYTHON|XDG_|LC_|CUDA_)\w*|\w*_THREADS")
+_Entry = tuple[tuple[str, ...], Any, bool]  # a place, its value, and whether tasks leave it alone
 
 
 class PackedSettings:
@@ -40,7 +41,7 @@ class PackedSettings:
 
     Attributes:
         settings: Those that concern the function.
-        pickles: The argument of library_settings.Settings.
+        pickles: The arguments of library_settings.Settings.
         imports: The imports that loading them causes, by package.
         failure_note: Names the program's registrations that tasks lack; "" if there are none.
     """
@@ -66,15 +67,16 @@ class PackedSettings:
         self._libraries = libraries_to_reset(snapshot, workers)
         self._may_set = _may_make_settings(snapshot)
         self._imported = _imported_by_task(settings, snapshot)
-        self.pickles = self._pickle_by_module()
+        entries = self._entries()
+        self.pickles = early.SettingPickles(self._pickle_by_module(entries), self._pickle_early(entries))
         unrepeated = _check_unrepeated(workers, snapshot)
         self.failure_note = _note_on(unrepeated) if unrepeated and not workers.is_program else ""
         _warn_of_whole_process(workers, snapshot, self._imported)
         if not workers.is_local:
             _warn_of_environment(workers, snapshot)
 
-    def _pickle_by_module(self) -> list[tuple[str, bytes]]:
-        entries_by_module: dict[str, list[tuple[tuple[str, ...], Any, bool]]] = {}
+    def _entries(self) -> list[_Entry]:
+        entries = []
         of_loaded = [pair for pair in self.settings if pair[0] not in self._as_if_unloaded]
         for path, value in (*of_loaded, *self._defaults_of_unloaded()):
             place = Place(path)
@@ -82,9 +84,23 @@ class PackedSettings:
             if sent_value is not MISSING:
                 sent_value = self._checked(place, sent_value)
             if sent_value is not MISSING:
-                entry = tuple(path), sent_value, self._is_left_alone(place, value)
-                entries_by_module.setdefault(place.module, []).append(entry)
-        return [(module, self._dumps(module, entries)) for module, entries in entries_by_module.items()]
+                entries.append((tuple(path), sent_value, self._is_left_alone(place, value)))
+        return entries
+
+    def _pickle_by_module(self, entries: list[_Entry]) -> list[tuple[str, bytes]]:
+        by_module: dict[str, list[_Entry]] = {}
+        for entry in entries:
+            by_module.setdefault(Place(entry[0]).module, []).append(entry)
+        return [(module, self._dumps(module, of_module)) for module, of_module in by_module.items()]
+
+    def _pickle_early(self, entries: list[_Entry]) -> list[tuple[str, bytes]]:
+        early_entries = []
+        for path, value, is_left_alone in entries:
+            # A process has such a value already, unless it is one that a fork would have inherited.
+            early_value = MISSING if is_left_alone else early.part_of(Place(path), value)
+            if early_value is not MISSING:
+                early_entries.append((path, early_value, is_left_alone))
+        return self._pickle_by_module(early_entries)
 
     def _defaults_of_unloaded(self) -> Settings:
         """Return the settings of the libraries that only the task imports. Files may set those of plots."""

@@ -15,7 +15,7 @@ threads, so a kind reads a library's table from a copy.
     loggers.py           the way for logging
     scientific.py        the ways for numpy, pandas, matplotlib and others
     watch.py             tells quickly whether a setting has changed
-    in_force.py          writes the settings before a call, and restores the old ones for another function
+    in_force.py          writes the settings for loading and for a call, and later restores the old ones
 
 The master sends these files to workers that have another VERSION of them, or none. So they may use only what
 all workers have. Stored bundles of earlier releases call `Settings(packed).put_all()` and `leave()`.
@@ -23,7 +23,7 @@ all workers have. Stored bundles of earlier releases call `Settings(packed).put_
 
 from pymw_worker.task_process.library_settings import in_force
 
-VERSION = 3
+VERSION = 4
 # The modules of this package for the master to send, each after those that it imports.
 PARTS = ("place", "kinds", "standard_library", "loggers", "scientific", "table", "watch", "in_force")
 

@@ -6,6 +6,9 @@
 
 So the settings are checked before each call. A task that does not use a library needs neither that library
 nor its settings, so these are written only when the library is imported.
+
+Unpickling computes, too: without `jax_enable_x64`, jax cuts an array to 32 bits. So the *early* settings are
+written before any variable or argument is loaded. The master chooses them.
 """
 
 import pickle
@@ -23,7 +26,8 @@ from pymw_worker.task_process.library_settings.watch import SettingWatch
 class _Setting(object):
     """One of the program's settings: its place, its value, and whether tasks are taken to leave it alone."""
 
-    def __init__(self, place, value, is_left_alone):
+    def __init__(self, is_early, place, value, is_left_alone):
+        self.is_early = is_early
         self.place = Place(place)
         self.kind = table.KINDS[self.place.kind]
         self.value = self.kind.adapt(value)
@@ -34,27 +38,40 @@ class LibrarySettings(object):
     """The program's settings, as a function has them.
 
     Attributes:
-        packed: By the name of a module, a pickled list with the arguments of _Setting for each setting in it.
+        packed: By the name of a module, a pickled list of (place, value, is_left_alone) for its settings.
+
+    Args:
+        early: The same for the early ones among them.
     """
 
-    def __init__(self, packed):
+    def __init__(self, packed, early=()):
         self.packed = dict(packed)
-        self._unpickled = {}  # lists of _Setting, by module
+        self._early = dict(early)
+        self._unpickled = {}  # lists of _Setting, by module and whether they are early
+
+    def put_early(self):
+        """Put the early settings in force, to load a variable or the arguments of a call."""
+        process.prepare_loading(self)
 
     def put_all(self):
         """Put these settings in force for a call."""
         process.enter(self)
 
-    def of_module(self, module):
-        """Return the settings of a module that is loaded."""
-        if module not in self._unpickled:
-            self._unpickled[module] = []  # unpickling may import the module again
+    def of_module(self, module, are_early):
+        """Return the early settings of a module that is loaded, or else all of them."""
+        packed = self._early if are_early else self.packed
+        if module not in packed:
+            return []
+        key = module, are_early
+        if key not in self._unpickled:
+            self._unpickled[key] = []  # unpickling may import the module again
             try:
-                entries = pickle.loads(self.packed[module])
-                self._unpickled[module] = [_Setting(*entry) for entry in entries]
+                entries = pickle.loads(packed[module])
+                self._unpickled[key] = [_Setting(are_early, *entry) for entry in entries]
             except Exception:  # they refer to something that this computer lacks
-                _complain(module)
-        return self._unpickled[module]
+                if not are_early:  # the call tries again
+                    _complain(module)
+        return self._unpickled[key]
 
     def places(self):
         """Return the places of the settings that have been needed so far."""
@@ -65,41 +82,65 @@ class _Process(object):
     """The state of this process's libraries.
 
     Attributes:
-        settings: The LibrarySettings that are in force; None for none.
+        settings: The LibrarySettings that are in force, at least the early ones; None for none.
     """
 
     def __init__(self):
         self.settings = None
+        self._has_all = False  # whether a call has begun with them
         self._watches = []  # pairs of a SettingWatch and a _Setting, for those that tasks may change
+        self._early_watches = []
         self._replaced = {}  # by place: the value that the process had before
         self._kept = set()  # places where the process keeps the value that its initializer has set
         self._finder = _Finder(self)
 
+    def prepare_loading(self, settings):
+        """Write the early settings: all at first, later those that a task has changed."""
+        self._change_to(settings)
+        self._undo_changes(self._early_watches)
+
     def enter(self, settings):
         """Write settings for a call: all for the first one, later those that a task has changed."""
+        self._change_to(settings)
+        if self._has_all:
+            self._undo_changes(self._watches)
+            return
+        self._has_all = True
+        self._write_loaded(settings, False)
+
+    def _change_to(self, settings):
+        """Replace another function's settings by the early ones of these."""
         present = self.settings  # another thread of a Dask worker may leave them at any time
         if present is not None and (present is settings or present.packed == settings.packed):
-            self._undo_changes()
             return
         self.leave()
         self.settings = settings
         if [module for module in settings.packed if module not in sys.modules]:
             sys.meta_path.insert(0, self._finder)
+        self._write_loaded(settings, True)
+
+    def _write_loaded(self, settings, are_early):
         for module in settings.packed:
             if module in sys.modules:
-                self.write_module(settings, module)
+                self._write_module(settings, module, are_early)
 
-    def write_module(self, settings, module):
-        """Write the settings of a module that is loaded."""
-        for setting in settings.of_module(module):
+    def write_imported(self, settings, module):
+        """Write the settings of a module that has just been imported."""
+        self._write_module(settings, module, True)
+        if self._has_all:
+            self._write_module(settings, module, False)
+
+    def _write_module(self, settings, module, are_early):
+        watches = self._early_watches if are_early else self._watches
+        for setting in settings.of_module(module, are_early):
             if setting.place in self._kept:
                 continue
             has_written = self._write(setting)
             if has_written and setting.kind.is_watched and not setting.is_left_alone:
-                self._watches.append((SettingWatch(setting.place), setting))
+                watches.append((SettingWatch(setting.place), setting))
 
-    def _undo_changes(self):
-        for watch, setting in self._watches:
+    def _undo_changes(self, watches):
+        for watch, setting in watches:
             if not watch.is_unchanged():
                 self._write(setting)
                 watch.take_snapshot()
@@ -113,7 +154,8 @@ class _Process(object):
                 table.write(setting.place, setting.value)
                 _report_foreign_locale(setting)
         except Exception:
-            _complain(setting.kind.describe(setting.place))
+            if not setting.is_early:  # the call tries again, when more of the library may be loaded
+                _complain(setting.kind.describe(setting.place))
             return False
         return True
 
@@ -122,7 +164,9 @@ class _Process(object):
         if self._finder in sys.meta_path:
             sys.meta_path.remove(self._finder)
         self.settings = None
+        self._has_all = False
         self._watches = []
+        self._early_watches = []
         while self._replaced:
             place, value = self._replaced.popitem()
             try:
@@ -149,7 +193,7 @@ class _Process(object):
 
     def holds_filters(self):
         """Return whether each call gets the program's filters of warnings, whatever the last one has left."""
-        return self.settings is not None and table.WARNING_FILTERS not in self._kept
+        return self._has_all and table.WARNING_FILTERS not in self._kept
 
 
 def _was_set(watch):
@@ -203,7 +247,7 @@ class _Loader(object):
         module.__loader__ = module.__spec__.loader = self._loader
         self._loader.exec_module(module)
         if self._process.settings is self._settings:
-            self._process.write_module(self._settings, name)
+            self._process.write_imported(self._settings, name)
 
 
 def _report_foreign_locale(setting):

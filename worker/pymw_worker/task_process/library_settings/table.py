@@ -8,7 +8,7 @@ manager, a file of options or another library makes it. To add one:
 2. Otherwise write a kind in scientific.py (usually a subclass of Options), and name it in KINDS. Older
    workers lack it, so raise VERSION in this folder's __init__.py and in ../program_state.py.
 3. A changed setting makes a run compute its tasks again. If this one cannot change a value, name it in
-   pymw/programs/settings/values.py, _WITHOUT_EFFECT.
+   pymw/programs/settings/values.py, _WITHOUT_EFFECT. If it traps errors, name it in early.py, _OF_ERRORS.
 
 Once a library has an entry, the master no longer looks for calls of its setters in the program's text. So
 list all of its settings.
@@ -49,13 +49,13 @@ ENVIRONMENT = Place(("os", "environ", "variables"))  # not in the table: the mas
 ARGV = Place(("sys", "argv", "contents"))  # sent only to functions that read it
 WARNING_FILTERS = Place(("warnings", "filters", "warnings"))
 
-_DECIMAL_TRAPS = ["DivisionByZero", "InvalidOperation", "Overflow"]
+DECIMAL_TRAPS = ["DivisionByZero", "InvalidOperation", "Overflow"]  # those of a new process
 # Pairs of a place and its value in a new process. The keys of runs depend on their order.
 DEFAULTS = [
     (("calendar", "setfirstweekday", "weekday"), 0),
     (("csv", "field_size_limit", "limit"), 131072),
     (("csv", "", "dialects"), {}),
-    (("decimal", "getcontext", "context"), (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0, _DECIMAL_TRAPS)),
+    (("decimal", "getcontext", "context"), (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0, DECIMAL_TRAPS)),
     (("locale", "setlocale", "locale"), ("C", "C", "C", "C")),
     (("logging", "Logger", "logging"), [0, {}]),
     (("mimetypes", "", "types"), {}),

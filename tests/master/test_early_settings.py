@@ -1,0 +1,71 @@
+"""Settings that shape values hold while variables and arguments are unpickled; traps do not."""
+
+import pytest
+
+from tests.master.programs import run_program, write
+
+pytestmark = pytest.mark.slow
+
+PROBES = """
+import decimal, warnings
+import numpy
+
+assert decimal.getcontext().prec == 28  # as at the program's own import
+
+class Probe:
+    digits = None
+    def __reduce__(self):
+        return load, ()
+
+def load():
+    probe = Probe()
+    probe.digits = len(str(decimal.Decimal(1) / 3)) - 2
+    return probe
+
+class Noisy:
+    def __reduce__(self):
+        return load_noisily, ()
+
+def load_noisily():
+    warnings.warn("an old pickle", DeprecationWarning)
+    numpy.ones(1) / 0, decimal.Decimal(1) / 3
+    return Noisy()
+"""
+PROGRAM = """
+import decimal, pickle, sys, warnings
+import numpy, pymw
+from probes import Noisy, Probe
+
+PROBE, NOISY, SEEN = Probe(), Noisy(), []
+SEEN.append(PROBE)  # so both are loaded again after a call has changed the list
+
+def digits(probe):
+    found = PROBE.digits, probe.digits
+    SEEN.append(1)
+    decimal.getcontext().prec = 5
+    return found
+
+def is_trapped():
+    assert NOISY
+    return decimal.getcontext().traps[decimal.Inexact], numpy.geterr()["divide"], warnings.filters[0][0]
+
+options = {"keep_process": True, "trusted": True} if sys.argv[1] == "generic" else {}
+found = []
+with pymw.Master(sys.argv[1], max_workers=1, **options) as master:
+    for precision in (50, 40):
+        decimal.getcontext().prec = precision
+        found += [master.submit(digits, Probe()).result() for _ in range(2)]
+    decimal.getcontext().traps[decimal.Inexact] = True
+    numpy.seterr(divide="raise")
+    warnings.simplefilter("error", DeprecationWarning)
+    found.append(master.submit(is_trapped).result())
+with open("result", "wb") as file:
+    pickle.dump(found, file)
+"""
+
+
+@pytest.mark.parametrize("interface", ["multicore", "generic"])
+def test_unpickling_has_the_program_s_precision_but_not_its_traps(tmp_path, interface):
+    write(tmp_path, {"probes.py": PROBES})
+    found = run_program(tmp_path, PROGRAM, "program.py", interface)
+    assert found == [(50, 50), (50, 50), (40, 40), (40, 40), (True, "raise", "error")]

@@ -22,6 +22,15 @@ DOWN = (
 RPC_ERROR = "<error>\n<error_num>-1</error_num>\n<error_msg>{}</error_msg>\n</error>"
 
 
+def _usual_pages(port: int) -> dict[str, str]:
+    return {
+        "": PAGE.format(port=port),
+        "/sandbox_cgi/cgi": "<scheduler_reply></scheduler_reply>",
+        "get_project_config.php": "<project_config></project_config>",
+        "get_output.php": "ERROR: no job instance pymw_check",
+    }
+
+
 class Web:
     """A web server that shows a project's files, and what a test puts into `pages`."""
 
@@ -81,10 +90,7 @@ class Web:
 
         self._server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         self.port = self._server.server_address[1]
-        self.pages[""] = PAGE.format(port=self.port)
-        self.pages["/sandbox_cgi/cgi"] = "<scheduler_reply></scheduler_reply>"
-        self.pages["get_project_config.php"] = "<project_config></project_config>"
-        self.pages["get_output.php"] = "ERROR: no job instance pymw_check"
+        self.pages |= _usual_pages(self.port)
         self._thread = threading.Thread(target=self._server.serve_forever)
         self._thread.start()
 

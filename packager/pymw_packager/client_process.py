@@ -18,7 +18,7 @@ from functools import cache
 from pathlib import Path
 from typing import BinaryIO
 
-from pymw_packager import process_environment, subprocesses
+from pymw_packager import client_programs, process_environment, subprocesses
 from pymw_packager.client_folder import PASSWORD_FILE
 from pymw_packager.errors import MissingToolError, PackagerError
 
@@ -301,12 +301,12 @@ def _is_locked(path: Path) -> bool:
 
 def _find(program: str, environment: Mapping[str, str] | None) -> str:
     """Return the path of one of BOINC's programs. Raises MissingToolError."""
-    path = shutil.which(program, path=environment.get("PATH") if environment else None)
+    path = client_programs.find(program, environment)
     if path is None:
         raise MissingToolError(
             f"{program} is not installed: install the BOINC client (Debian and Ubuntu: boinc-client)."
         )
-    return str(Path(path).absolute())
+    return str(path)
 
 
 @cache

@@ -4,7 +4,7 @@ import os
 import re
 import shutil
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from pymw_packager import cache, process_environment, subprocesses
@@ -30,6 +30,20 @@ WHERE_TO_GET = (
 )
 
 Environment = dict[str, str]
+
+
+def find(program: str, environment: Mapping[str, str] | None = None) -> Path | None:
+    """Return the path of the installed `boinc` or `boinccmd`; None if it is missing.
+
+    Args:
+        environment: the variables whose PATH is searched first; None: ours.
+    """
+    folders = os.get_exec_path(environment)
+    if sys.platform == "win32":  # its installer leaves PATH as it is
+        parents = filter(None, map(os.environ.get, ("ProgramW6432", "ProgramFiles")))
+        folders += [f"{parent}/BOINC" for parent in parents]
+    path = shutil.which(program, path=os.pathsep.join(folders))
+    return Path(path).absolute() if path else None
 
 
 def is_installed() -> bool:
@@ -74,13 +88,10 @@ def environment(say: Callable[[str], None]) -> Environment:
 
 def _installed() -> Environment | None:
     """Return the environment variables that find the installed client; None if there is none."""
-    folders = os.get_exec_path()
-    if sys.platform == "win32":  # its installer leaves PATH as it is
-        folders += [f"{os.environ.get(name)}/BOINC" for name in ("ProgramW6432", "ProgramFiles")]
-    programs = [shutil.which(program, path=os.pathsep.join(folders)) for program in _PROGRAMS]
+    programs = [find(program) for program in _PROGRAMS]
     if not all(programs):
         return None
-    return _variables([Path(program).absolute().parent for program in programs if program], [])
+    return _variables([program.parent for program in programs if program], [])
 
 
 def _fetch(architecture: str) -> Path:

@@ -63,7 +63,9 @@ class AppVersion:
             raise StepFailed(f"the task has failed with status {task['exit_status']}: {last_line}")
         if task["embedded"] != (kind == EMBEDDED):
             raise StepFailed(f"the launcher has taken {task['executable']} instead")
-        row.finding = f"Python {task['python']}"
+        if task["client"]:  # without one there is no sandbox
+            promises.check_sandbox(self_check.from_words(task["sandbox_stops"]), row)
+        row.finding = "; ".join(filter(None, [f"Python {task['python']}", row.finding]))
 
     def _try(self) -> dict[str, Any]:
         """Return the facts of each task that `--try` runs, by the kind of its Python."""

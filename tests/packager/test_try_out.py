@@ -7,10 +7,11 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from pymw.tasks import task_keys
-from pymw_packager import app_version, cli, native_programs, payload, worker_archive
+from pymw_packager import app_version, cli, client_programs, native_programs, payload, worker_archive
 from pymw_packager.debian import choice
 from pymw_packager.try_out import contents
 from pymw_platforms import BROWSER
@@ -74,6 +75,20 @@ def test_the_client_of_this_machine_runs_a_task(boinc_client, package, tmp_path,
     assert (facts["succeeded"], facts["exit_status"], facts["embedded"]) == (True, 0, False)
     assert facts["client"].startswith("BOINC client") and facts["elapsed_seconds"] > 0
     assert not Path("container").exists()
+
+
+def test_the_client_is_found_in_program_files(boinc_client, package, programs, tmp_path, monkeypatch):
+    package(bare(LINUX))
+    installed = tmp_path / "Program Files" / "BOINC"
+    installed.mkdir(parents=True)
+    for name in ("boinc", "boinccmd"):
+        (installed / name).symlink_to(shutil.which(name))
+    programs("python3")
+    monkeypatch.setenv("ProgramFiles", str(installed.parent))
+    monkeypatch.setattr(client_programs, "sys", SimpleNamespace(platform="win32"))
+    (facts,) = json.loads(package("--try apps --json").out)
+    assert facts["succeeded"] and facts["client"].startswith("BOINC client")
+    assert "writing" in facts["sandbox_stops"]
 
 
 @pytest.mark.parametrize("prefer", ["system", *more("embedded")])

@@ -90,5 +90,6 @@ def _run_facts(run: TaskRun) -> dict[str, Any]:
         "executable": run.executable,
         "embedded": run.is_embedded,
         "not_imported": run.not_imported,
+        "sandbox_stops": run.stopped,
         "stderr": run.ended.stderr,
     }

@@ -9,8 +9,9 @@ from pathlib import Path
 
 from pymw_worker import names
 from pymw_worker.formats import arguments, bundle, log, outcome
+from pymw_worker.task_process import self_check
 
-from pymw_packager import private_keys
+from pymw_packager import client_programs, private_keys
 from pymw_packager.client_folder import Job
 from pymw_packager.interpreters.trying import IMPORTING, BuiltIn
 from pymw_packager.private_keys import TaskKey
@@ -52,6 +53,7 @@ class TaskRun:
         python: the version of the Python in which it has returned, such as ``3.11.9``; None if it has not.
         executable: the path of that Python.
         not_imported: why it has done without some built-in packages, by their names.
+        stopped: what its sandbox has stopped, in the log's words. Only a task under a client has a sandbox.
     """
 
     ended: Ended
@@ -59,6 +61,7 @@ class TaskRun:
     python: str | None = None
     executable: str = ""
     not_imported: dict[str, str] = field(default_factory=dict)
+    stopped: str = self_check.NOTHING
 
     @property
     def succeeded(self) -> bool:
@@ -132,7 +135,8 @@ def _has_client(folder: Path) -> bool:
     """Return whether this computer has a BOINC client that starts."""
     if sys.platform == "darwin":  # its client insists on its own accounts
         return False
-    return all(Runner().run([name, "--version"], folder).status == 0 for name in ("boinc", "boinccmd"))
+    programs = map(client_programs.find, ("boinc", "boinccmd"))
+    return all(program and Runner().run([program, "--version"], folder).status == 0 for program in programs)
 
 
 def _without_client(launcher: Path, runner: Runner, task: Job, folder: Path) -> Ended:
@@ -168,4 +172,5 @@ def _with_outputs(task_run: TaskRun) -> TaskRun:
         python=str(task_log.facts["python"]),
         executable=printed.rpartition("\nexecutable: ")[2].strip(),
         not_imported=dict(re.findall(r"^not imported: (\S+): (.*\S)", printed, re.MULTILINE)),
+        stopped=str(task_log.facts.get(self_check.FACT) or self_check.NOTHING),
     )

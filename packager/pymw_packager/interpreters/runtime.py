@@ -13,7 +13,6 @@ regular files and folders, so that the launcher can unpack it on any file system
 import os
 import re
 import shutil
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -25,6 +24,7 @@ from pymw_worker.system import durable
 
 from pymw_packager.errors import InterpreterError, StorageError
 from pymw_packager.files import error_context
+from pymw_packager.temporary_folder import work_folder
 
 
 @dataclass(frozen=True)
@@ -112,10 +112,8 @@ def staged(destination: Path) -> Iterator[Path]:
         raise StorageError(f"{destination} already exists; name a new directory.")
     with error_context(destination, "written"):
         destination.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(
-            prefix=f".{destination.name}.", suffix=".tmp", dir=destination.parent, ignore_cleanup_errors=True
-        ) as work:
-            tree = Path(work, "runtime")
+        with work_folder(destination.parent) as work:
+            tree = work / "runtime"
             tree.mkdir()
             yield tree
             durable.rename(tree, destination)

@@ -9,7 +9,6 @@ import gzip
 import hashlib
 import io
 import shutil
-import tempfile
 import zipfile
 from collections.abc import Sequence
 from contextlib import suppress
@@ -84,7 +83,7 @@ def pack_for_browsers(tree: Path, stem: str, folder: Path, platform: Platform, p
 
 def write(platforms: Sequence[Platform], packages: Sequence[str], archive: Path, progress: Progress) -> None:
     """Write the runtime for several platforms into one file, for `read` on another machine."""
-    with error_context(archive, "written"), tempfile.TemporaryDirectory(dir=archive.parent) as work:
+    with error_context(archive, "written"), work_folder(archive.parent) as work:
         tree = Path(work, "runtimes")
         sums = {}
         for platform in platforms:

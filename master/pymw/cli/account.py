@@ -7,6 +7,8 @@ import getpass
 import sys
 from typing import Any
 
+from pymw_packager import store_python
+
 from pymw.errors import KeyFileError
 
 DESCRIPTION = """\
@@ -49,7 +51,7 @@ def _add(options: argparse.Namespace) -> int:
         except KeyFileError as error:
             raise KeyFileError(f"{error}: {source}") from error
         check_account(http, key)
-    print(f"saved in {save_key(http.url, key)}")
+    print(f"saved in {store_python.shown(save_key(http.url, key))}")
     return 0
 
 
@@ -58,9 +60,10 @@ def _remove(options: argparse.Namespace) -> int:
     from pymw.boinc.remote.http import HttpClient  # noqa: PLC0415
 
     path = key_path(HttpClient(options.url).url)
+    shown = store_python.shown(path)
     try:
         path.unlink()
     except FileNotFoundError as error:
-        raise KeyFileError(f"{path} contains no account key") from error
-    print(f"removed {path}")
+        raise KeyFileError(f"{shown} contains no account key") from error
+    print(f"removed {shown}")
     return 0

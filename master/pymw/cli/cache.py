@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from typing import Any
 
-from pymw_packager import cache
+from pymw_packager import cache, store_python
 from pymw_packager.command import OK
 
 from pymw.boinc.protocol.waiting_reasons import size
@@ -50,14 +50,14 @@ def add_to(commands: Any) -> None:
 
 def _show(options: argparse.Namespace) -> int:
     sizes = {kind: cache.size(kind) for kind in cache.kinds()}
-    print(f"{size(sum(sizes.values()))} in {cache.root()}")
+    print(f"{size(sum(sizes.values()))} in {store_python.shown(cache.root())}")
     for kind, nbytes in sizes.items():
         print(f"{size(nbytes):>9}  {kind:8} {_CONTENTS.get(kind, '')}".rstrip())
     return OK
 
 
 def _directory(options: argparse.Namespace) -> int:
-    print(cache.root())
+    print(store_python.shown(cache.root()))
     return OK
 
 
@@ -71,5 +71,5 @@ def _clear(options: argparse.Namespace) -> int:
         if kind in options.kinds or not options.kinds:
             freed += cache.size(kind)
             cache.clear(kind)
-    print(f"removed {size(freed)} from {cache.root()}")
+    print(f"removed {size(freed)} from {store_python.shown(cache.root())}")
     return OK

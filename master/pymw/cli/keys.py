@@ -8,6 +8,7 @@ import os
 import sys
 from typing import Any
 
+from pymw_packager import store_python
 from pymw_packager.user_path import user_path
 
 from pymw.errors import KeyFileError
@@ -30,9 +31,10 @@ def add_to(commands: Any) -> None:
     create.set_defaults(command=_create)
     show = actions.add_parser("show", help="show a key's id and public half")
     show.set_defaults(command=_show)
+    default = store_python.shown(task_keys.path_of())
     for action in (create, show):
         action.add_argument(
-            "--file", metavar="FILE", type=user_path, help=f"the key's file (default: {task_keys.path_of()})"
+            "--file", metavar="FILE", type=user_path, help=f"the key's file (default: {default})"
         )
     actions.add_parser("list", help="list the keys").set_defaults(command=_list)
 
@@ -55,8 +57,8 @@ def _create(options: argparse.Namespace) -> int:
             raise KeyFileError("the two passphrases differ")
     key = task_keys.create(options.file, passphrase)
     print(f"key     {key.id}")
-    print(f"secret  {key.path.with_suffix('.pem')}  (keep a copy in a safe place)")
-    print(f"public  {key.path}  (for pymw-package --key)")
+    print(f"secret  {store_python.shown(key.path.with_suffix('.pem'))}  (keep a copy in a safe place)")
+    print(f"public  {store_python.shown(key.path)}  (for pymw-package --key)")
     return 0
 
 
@@ -69,5 +71,5 @@ def _show(options: argparse.Namespace) -> int:
 
 def _list(options: argparse.Namespace) -> int:
     for key in task_keys.all_public():
-        print(f"{key.id}  {key.name}  {key.path}")
+        print(f"{key.id}  {key.name}  {store_python.shown(key.path)}")
     return 0

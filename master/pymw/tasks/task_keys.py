@@ -9,12 +9,13 @@ passphrase. NAME.pub beside it is public: a line `ed25519 HEX NAME`, as pymw-pac
 
 from __future__ import annotations
 
+import logging
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from pymw_packager import private_keys
+from pymw_packager import private_keys, store_python
 from pymw_packager.errors import UsageError
 from pymw_packager.files import decoded
 from pymw_packager.private_keys import PASSPHRASE as PASSPHRASE  # noqa: PLC0414  released here
@@ -29,6 +30,10 @@ from pymw.errors import KeyFileError
 DEFAULT = "task"
 _SECRET, _PUBLIC = ".pem", ".pub"
 _SIGNED_KINDS = (bundle.KIND, arguments.KIND)
+_IN_STORE_FOLDER = (
+    "warning: the key %s is in the private directory of a Python from the Microsoft Store. Other Pythons "
+    "don't find it, and uninstalling or resetting this Python deletes it, so copy it to a safe place now"
+)
 
 
 @dataclass(frozen=True)
@@ -92,6 +97,8 @@ def create(path: Path | None = None, passphrase: str = "") -> PublicKey:
         raise KeyFileError(
             f"the key {path} cannot be written: {error.strerror}; choose another --file"
         ) from error
+    if store_python.is_redirected(path):
+        logging.getLogger("pymw").warning(_IN_STORE_FOLDER, store_python.shown(path))
     return public_key
 
 

@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 from pathlib import Path
 
+from pymw_packager import store_python
 from pymw_worker.formats import signatures
 
 from pymw.boinc.protocol.backend import Backend
@@ -40,8 +41,9 @@ def _copy_of(key_id: str) -> Path:
 
 def _remedy(backend: Backend, key_ids: Sequence[str], has_key: bool) -> str:
     if backend.is_embedded:  # it trusts only one key, so a new one would be refused
+        copy = store_python.shown(_copy_of(key_ids[0]))
         return (
-            f"name its file with key=, or copy that to {_copy_of(key_ids[0])}. The file is keys/task.pem in "
+            f"name its file with key=, or copy that to {copy}. The file is keys/task.pem in "
             "the project's directory, unless the owner has made the key on another computer"
         )
     own = "send your key's .pub file" if has_key else "run `pymw keys create`, and send the new .pub file"

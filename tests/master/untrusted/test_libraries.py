@@ -316,7 +316,7 @@ def test_a_library_that_only_tasks_import_is_advised(monkeypatch):
     data = values.dumps(url)
     for name in [name for name in sys.modules if name.startswith("mdurl")]:
         monkeypatch.delitem(sys.modules, name)
-    with pytest.raises(UntrustedResult, match=r'allow=\["mdurl"\]'):
+    with pytest.raises(UntrustedResult, match=r"has not imported mdurl._url: import it there"):
         read_untrusted(data)
     assert "mdurl" not in sys.modules
     assert read_untrusted(data, ["mdurl"]) == url

@@ -11,7 +11,7 @@ import dataclasses
 import enum
 import sys
 from collections import OrderedDict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from importlib.util import find_spec
 from types import FunctionType, GetSetDescriptorType, MappingProxyType
@@ -84,9 +84,10 @@ def _is_method(cls: type, name: str) -> bool:
 class Classes:
     """Builds instances of the classes that the user allows, and of those that are data."""
 
-    def __init__(self, allow: Iterable[type | str]) -> None:
-        """Allow classes, and libraries by name. Raises TypeError for anything else."""
+    def __init__(self, allow: Iterable[Callable[..., Any] | str]) -> None:
+        """Allow classes, functions, and libraries by name. Raises TypeError for anything else."""
         self._classes: dict[Key, type] = {}
+        self._functions = set[Any]()
         self._libraries = set[str]()
         self._bases: dict[type, type] = {}
         self._fields: dict[type, frozenset[str]] = {}
@@ -99,8 +100,10 @@ class Classes:
                 self._admit(each)
                 self._named.add(each)
                 self._classes[each.__module__, each.__qualname__] = each
+            elif functions.is_function(each):
+                self._functions.add(functions.unbound(each))
             else:
-                raise TypeError(f"allow takes classes and names of libraries, not {each!r}")
+                raise TypeError(f"allow takes classes, functions and names of libraries, not {each!r}")
 
     def _allow_library(self, name: str) -> None:
         if not name.isidentifier() or find_spec(name) is None:
@@ -132,23 +135,26 @@ class Classes:
         if module not in sys.modules:
             libraries.import_part(module)
         cls = program_classes.loaded(module, name)
-        if cls is not None:
-            self._named.add(cls)
+        if cls is None or program_classes.has_finalizer(cls):
+            return None
+        self._named.add(cls)
         return cls
 
-    def function(self, key: Key) -> Any:
-        """Return the function or method of this name if the user allows it in a value, or else None."""
+    def function(self, key: Key) -> functions.Function | None:
+        """Return the function or method of this name, whether or not the user allows it; or None."""
         module, _ = key
         if module.partition(".")[0] in self._libraries and module not in sys.modules:
             libraries.import_part(module)
-        return self.if_allowed(functions.named(key))
+        return functions.named(key)
 
-    def if_allowed(self, function: functions.Function | None) -> Any:
-        """Return a function's value if the user allows the class or library that defines it, or else None."""
-        if function is None:
-            return None
+    def lists(self, function: functions.Function) -> bool:
+        """Return whether the user allows this function itself."""
+        return functions.unbound(function.value) in self._functions
+
+    def covers(self, function: functions.Function) -> bool:
+        """Return whether the user allows the class or library that defines a function."""
         is_of_class = any(cls is function.definer for cls in self._classes.values())
-        return function.value if is_of_class or function.module.partition(".")[0] in self._libraries else None
+        return is_of_class or function.library in self._libraries
 
     def check_key(self, cls: type) -> bool:
         """Raise UntrustedResult unless instances may be hashed and compared.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cached_property
 from types import FunctionType, MappingProxyType, SimpleNamespace
-from typing import Any
+from typing import Any, ClassVar
 
 from pymw.errors import UntrustedResult
 from pymw.results.untrusted import accounting, exceptions, functions, libraries, pandas_values, standard_types
@@ -47,8 +47,14 @@ _ATTRIBUTE = 100
 _CLASS, _FIELD = 100_000, 200  # a new class, and each character of its fields: it takes long, too
 
 
+class NeedsRehearsal(Exception):
+    """Raised for a function that `allow=` covers, but does not list (rehearsal.py)."""
+
+
 class Interpreter(BasicOpcodes):
     """Reads one pickle within `limits`, and builds only instances that `classes` admits."""
+
+    _handlers: ClassVar[list[Handler]]  # by opcode
 
     def __init__(self, data: bytes, classes: Classes, limits: Limits) -> None:
         budget = Budget(len(data), limits)
@@ -64,7 +70,7 @@ class Interpreter(BasicOpcodes):
     def read(self) -> Any:
         """Return the value of the pickle.
 
-        Raises UntrustedResult, and whatever builders raise for damaged data.
+        Raises UntrustedResult, NeedsRehearsal, and whatever builders raise for damaged data.
         """
         value = self._interpret()
         for instance in self._incomplete.values():
@@ -75,7 +81,7 @@ class Interpreter(BasicOpcodes):
         return value
 
     def _interpret(self) -> Any:
-        data, handlers, position = self._data, _HANDLERS, 0
+        data, handlers, position = self._data, self._handlers, 0
         try:
             while position >= 0:
                 position = handlers[data[position]](self, position + 1)
@@ -137,10 +143,22 @@ class Interpreter(BasicOpcodes):
             value = standard_types.kind_of_data(item.key) or libraries.value(item.key)
             if value is None:
                 self._budget.take(_NAME)  # a class method is a new object each time
-                value = self._classes.function(item.key)
+                value = self._if_allowed(self._classes.function(item.key))
             if value is not None:
                 return value
         return super()._to_value(item)
+
+    def _if_allowed(self, function: functions.Function | None) -> Any:
+        """Return what a value gets for a function; None if the user does not allow it."""
+        if function is None:
+            return None
+        if self._classes.lists(function):
+            return function.value
+        return self._unlisted(function) if self._classes.covers(function) else None
+
+    def _unlisted(self, function: functions.Function) -> Any:
+        """Return what a value gets for a function whose class or library the user allows."""
+        raise NeedsRehearsal
 
     # Names, and calls of what they name.
 
@@ -326,7 +344,7 @@ class Interpreter(BasicOpcodes):
         if base is not None:
             if (described := libraries.value((base.__module__, f"{base.__qualname__}.{name}"))) is not None:
                 return described.__get__(made)
-            if (allowed := self._classes.if_allowed(functions.method(made, name))) is not None:
+            if (allowed := self._if_allowed(functions.method(made, name))) is not None:
                 return allowed
         raise refusal(f"{name_of(cls)}.{str(name)[:40]}", "as a value")
 
@@ -402,4 +420,11 @@ OPCODES: dict[bytes, Handler] = {
     b"h": Interpreter.get1,
     b"j": Interpreter.get4,
 }
-_HANDLERS = [OPCODES.get(bytes([opcode]), Interpreter.unknown) for opcode in range(256)]
+
+
+def handlers(by_opcode: Mapping[bytes, Handler]) -> list[Handler]:
+    """Return the method for each byte."""
+    return [by_opcode.get(bytes([opcode]), Interpreter.unknown) for opcode in range(256)]
+
+
+Interpreter._handlers = handlers(OPCODES)

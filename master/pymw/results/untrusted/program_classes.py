@@ -7,6 +7,7 @@ taken whose instances are data: they can be made, kept and thrown away without a
 
 from __future__ import annotations
 
+import dis
 import enum
 import re
 import sys
@@ -210,6 +211,28 @@ def is_passive(cls: type) -> bool:
             if type(members.get("__dict__")) not in (type(None), GetSetDescriptorType):
                 return False
     return True
+
+
+def has_finalizer(cls: type) -> bool:
+    """Return whether a `__del__` would act on the attributes of an instance that is thrown away."""
+    bases = (base for base in libraries.bases_of(cls) if "__del__" in members_of(base))
+    return any(_uses_instance(members_of(base)["__del__"]) for base in bases if not libraries.is_data(base))
+
+
+def _uses_instance(method: Any) -> bool:
+    """Return whether a method without further parameters may use its `self`."""
+    if type(method) is not FunctionType:
+        return True
+    code = method.__code__
+    # A decorator's wrapper has *args. A closure and super() get `self` without loading it.
+    if code.co_argcount != 1 or code.co_cellvars or "super" in code.co_names:
+        return True
+    used = set[Any]()
+    for instruction in dis.get_instructions(code):
+        if instruction.opcode in dis.haslocal:
+            # Since Python 3.13, one instruction may load two variables.
+            used.update(instruction.argval if type(instruction.argval) is tuple else [instruction.argval])
+    return code.co_varnames[0] in used
 
 
 def written_in_python(cls: type) -> Iterator[type]:

@@ -9,26 +9,30 @@ from importlib.machinery import PathFinder
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.programs.own_modules.module_origin import Owner, is_installed, is_of_pymw
+from pymw.programs.own_modules.module_origin import is_installed, is_of_pymw
 from pymw.results.untrusted import functions, libraries, program_classes
 from pymw.results.untrusted.classes import can_be_allowed, can_be_called, can_be_completed
 from pymw.results.untrusted.nesting import contents_with
-from pymw.results.untrusted.placeholders import Name, Refusal
+from pymw.results.untrusted.placeholders import Key, Name, Refusal
 from pymw.results.untrusted.stand_ins import StandIn, StandInReader
 
 _DEEPEST = 10  # packages in each other; each costs a search, for every name that a stranger sends
 _SHOWN = 5  # classes in a message
 _AS_VALUE = " as a value"
-_OF_FUNCTIONS = (
-    ". A stranger then chooses among all functions that it covers, so check one before you call it"
-)
+_OF_FUNCTIONS = ". A stranger can then make such a function run, so it must be harmless with any arguments"
+_OF_FINALIZERS = ". The __del__ of such a class then runs, so it must be harmless with any attributes"
 
 
 class Tolerant(StandInReader):
-    """Reads a pickle with stand-ins for what is refused, whose names it lists in `missing`."""
+    """Reads a pickle with stand-ins for what is refused, whose names it lists in `missing`.
 
-    def __init__(self, *given: Any) -> None:
+    An unlisted function always gets a stand-in, because this reading has no rehearsal. It counts as missing
+    with `misses_unlisted`.
+    """
+
+    def __init__(self, *given: Any, misses_unlisted: bool) -> None:
         super().__init__(*given)
+        self._misses_unlisted = misses_unlisted
         self.missing: dict[str, None] = {}
         self._class_named = cache(_class_named)
         self._contents = contents_with(lambda cls: cls is StandIn or self._classes.has(cls))
@@ -49,6 +53,11 @@ class Tolerant(StandInReader):
         elif not any(type(each) is StandIn for each in given):
             raise error
         return StandIn(called.name if isinstance(called, Name) else "object", given)
+
+    def _unlisted(self, function: functions.Function) -> StandIn:
+        if self._misses_unlisted:
+            self.missing[function.name + _AS_VALUE] = None
+        return StandIn(function.name, ())
 
     def _call(self, called: Any, args: Any) -> Any:
         try:
@@ -96,43 +105,56 @@ class Tolerant(StandInReader):
 
 
 def advice(missing: Iterable[str]) -> str:
-    """Return the allow= that admits all of these names, or say why there is none."""
+    """Return the narrowest allow= that admits all of these names, or say why there is none."""
     missing = list(missing)
     if problem := next(filter(None, map(libraries.problem, missing)), None):
         return problem
-    allowed: dict[str, None] = {}
-    imports: dict[str, None] = {}
+    entries: dict[Key, None] = {}
+    cautions: dict[str, None] = {}
     hopeless = []
-    has_functions = False
     own = cache(_own_classes)  # a search through all classes, which few refusals need
     for asked in missing:
         is_name = " " not in asked  # otherwise it also says how the class is used
         named = _class_named(asked) or (own().get(asked) if is_name else None)
         if (function := _function_named(asked)) is not None:
-            has_functions = True
-            allow_line = _line_for_function(function)
+            entries[function.key] = None
+            cautions[_OF_FUNCTIONS] = None
+        elif named is not None and can_be_allowed(named[2]):
+            module, name, cls = named
+            entries[module, name] = None
+            if program_classes.has_finalizer(cls):
+                cautions[_OF_FINALIZERS] = None
         else:
-            allow_line = _line(asked, named)
-        if allow_line is None:
             hopeless.append(asked)
-        else:
-            allowed[allow_line[0]] = None
-            imports.update(dict.fromkeys(allow_line[1:]))
     if absent := next(filter(None, map(_unimported_module, hopeless)), None):
         return f"this program has not imported {absent}: import it there, or return plain data"
     if hopeless:
         return f"allow= does not help with {listed(hopeless)}: return plain data in its place"
-    line = f"pymw.Master(..., allow=[{', '.join(allowed)}]) builds {'it' if len(allowed) == 1 else 'them'}"
-    if imports:
-        line += f" (after {'; '.join(imports)})"
-    return line + _OF_FUNCTIONS if has_functions else line
+    return _line(list(entries)) + "".join(cautions)
+
+
+def _line(entries: list[Key]) -> str:
+    """Return what to write to allow these classes and functions, with the imports that it needs."""
+    names = ", ".join(name for _, name in entries)
+    line = f"pymw.Master(..., allow=[{names}]) builds {'it' if len(entries) == 1 else 'them'}"
+    imports = dict.fromkeys(
+        f"from {module} import {name.partition('.')[0]}"
+        for module, name in entries
+        if module not in ("__main__", "builtins")
+    )
+    return f"{line} (after {'; '.join(imports)})" if imports else line
 
 
 def _unimported_module(asked: str) -> str | None:
     """Return the module of a name if it is part of an installed library, and only tasks have imported it."""
-    module = asked.rpartition(".")[0]
-    is_absent = " " not in asked and module not in sys.modules and _class_named(module) is None
-    return module[:200] if is_absent and _is_installed(module.partition(".")[0]) else None
+    name = asked.removesuffix(_AS_VALUE)
+    module = name.rpartition(".")[0]
+    is_absent = " " not in name and module not in sys.modules and _class_named(module) is None
+    if not is_absent or not _is_installed(module.partition(".")[0]):
+        return None
+    package, _, last = module.rpartition(".")
+    is_method = name != asked and package and last[:1].isupper()
+    return (package if is_method else module)[:200]
 
 
 def _own_classes() -> dict[str, tuple[str, str, type]]:
@@ -144,30 +166,6 @@ def listed(names: list[str]) -> str:
     return ", ".join(names[:_SHOWN]) + (" and others" if len(names) > _SHOWN else "")
 
 
-def _line(asked: str, found: tuple[str, str, type] | None) -> tuple[str, ...] | None:
-    """Return what to write into allow= for a class, and the import that it needs; None if nothing helps."""
-    library = asked.partition(".")[0]
-    if library not in sys.modules and " " not in asked and _is_installed(library):
-        return (f'"{library}"',)  # only tasks have imported it, so its classes cannot be looked at
-    if found is None or not can_be_allowed(found[2]):
-        return None
-    module, name, _ = found
-    if program_classes.owner_of(module) is Owner.INSTALLED:
-        return (f'"{library}"',)
-    outer = name.partition(".")[0]
-    return (name,) if module == "__main__" else (name, f"from {module} import {outer}")
-
-
-def _line_for_function(function: functions.Function) -> tuple[str, ...] | None:
-    """Do what `_line` does, for a function or method."""
-    library = function.module.partition(".")[0]
-    if function.definer is not None:
-        name = program_classes.qualname_of(function.definer)
-        if line := _line(f"{function.module}.{name}", (function.module, name, function.definer)):
-            return line
-    return None if library == "__main__" or is_of_pymw(library) else (f'"{library}"',)
-
-
 def _function_named(asked: str) -> functions.Function | None:
     """Return the function that a pickle wants to have in its value, if the program has imported it."""
     if not asked.endswith(_AS_VALUE):
@@ -175,7 +173,7 @@ def _function_named(asked: str) -> functions.Function | None:
     parts = asked.removesuffix(_AS_VALUE).split(".", _DEEPEST)
     keys = [(".".join(parts[:length]), ".".join(parts[length:])) for length in range(1, len(parts))]
     function = next(filter(None, map(functions.named, keys)), None)
-    return function if function is not None and function.module in sys.modules else None
+    return function if function is not None and not is_of_pymw(function.key[0]) else None
 
 
 def _class_named(whole: str) -> tuple[str, str, type] | None:

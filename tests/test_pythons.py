@@ -1,4 +1,5 @@
-"""The master under the oldest and the newest Python: the rules of what travels, in soak all quick tests.
+"""The master under other Pythons. Each gets the checks of bytecode. The oldest and the newest also get the
+rules of what travels, and in soak all quick tests.
 
 The master reads bytecode and pickles classes, and both change with each release.
 """
@@ -6,11 +7,13 @@ The master reads bytecode and pickles classes, and both change with each release
 import os
 import shutil
 import subprocess
+import sysconfig
 from collections.abc import Callable
 from pathlib import Path
 
 import pymw_platforms
 import pytest
+from packaging.version import Version
 from pymw_packager import tools
 from pymw_packager.interpreters.conda import parts
 
@@ -25,6 +28,10 @@ ROOT = Path(__file__).parent.parent
 LINUX = pymw_platforms.load("x86_64-pc-linux-gnu")
 # Not pin_pythons.NEW_MINORS: some of the locked packages have no wheels for those yet.
 OLDEST, NEWEST = "3.10", pin_pythons.MINORS[-1]
+ADMITTED = [
+    minor for minor in (*pin_pythons.MINORS, *pin_pythons.NEW_MINORS) if Version(minor) >= Version(OLDEST)
+]
+SOURCES = [str(ROOT / part) for part in ("master", "worker", "packager", "platforms")]
 TOOLS = (
     "pytest",
     "pytest-timeout",
@@ -71,6 +78,23 @@ def run(command: list[str | Path], folder: Path = ROOT) -> None:
     assert done.returncode == 0, f"{folder}: {command}\n{done.stdout[-8000:]}{done.stderr[-2000:]}"
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("version", ADMITTED)
+def test_the_analyses_of_bytecode_know_each_python(version: str, find_python: Callable[[str], Path]) -> None:
+    if Version(version) < Version(NEWEST):
+        python = find_python(version)
+    else:
+        require(LINUX.is_this_host(), "x86_64 Linux, for the newest Python")
+        runtime = parts.python(LINUX, version, print)
+        python = runtime.folder / runtime.executable
+    # The few packages that the analyses import have no compiled parts, so any Python can use ours.
+    variables = {**os.environ, "PYTHONPATH": os.pathsep.join([*SOURCES, sysconfig.get_path("purelib")])}
+    command = [python, "-B", ROOT / "tests/master/bytecode_checks.py"]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+
+
 @pytest.mark.timeout(1200)
 def test_each_rule_holds(python: Path, tmp_path: Path) -> None:
     """Without pytest there, whose first start in a new environment takes longer than many programs."""
@@ -113,7 +137,7 @@ def test_lazy_imports_and_the_values_of_python_3_15(tmp_path: Path) -> None:
     (site_packages,) = (tmp_path / "env").glob("lib/python*/site-packages")
     (site_packages / "zstandard.py").touch()
     shutil.copy(ROOT / "tests/master/rule_programs/newest_python.py", tmp_path)
-    sources = os.pathsep.join(str(ROOT / part) for part in ("master", "worker", "packager", "platforms"))
+    sources = os.pathsep.join(SOURCES)
     for options in ([], ["-X", "lazy_imports=all"]):
         for interface in ("multicore", "generic"):
             command = [python, *options, "newest_python.py", interface]

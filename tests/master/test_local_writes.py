@@ -9,9 +9,11 @@ from textwrap import indent
 from types import ModuleType
 
 import pytest
-from pymw.programs.graph import changed_by_tasks, write_targets
+from pymw.programs.graph import changed_by_tasks, names, opcodes, write_targets
 from pymw.programs.user_function import UserFunction
 from pymw.tasks.options import Options
+
+from tests.support.extensions import compile_beside
 
 pytestmark = [pytest.mark.moderate, pytest.mark.filterwarnings("ignore::SyntaxWarning")]
 
@@ -95,9 +97,9 @@ def compared(monkeypatch):
 
 def may_be_excused(function):
     """Return whether the most trusting look at a function excuses it. That is far quicker than packing it."""
-    names = {**vars(builtins), **function.__globals__}
-    used = names.keys() & function.__code__.co_names
-    known = frozenset((name, write_targets.identify(names[name])) for name in used)
+    values = {**vars(builtins), **function.__globals__}
+    used = values.keys() & function.__code__.co_names
+    known = frozenset((name, write_targets.identify(values[name])) for name in used)
     return write_targets.are_new(function.__code__, known, write_targets.Assumptions(True, True, True))
 
 
@@ -160,6 +162,13 @@ def test_a_write_to_a_local_object_costs_no_comparison(compared, before, body):
         ("import numpy; T = numpy.ones(2)", "a = numpy.ones(2); a += numpy.negative(a, out=T)"),
         ("import numpy; T = numpy.ones(2)", "a = numpy.ones(2); a.cumsum(0, None, T)"),
         ("import io; T = io.StringIO()", "print(k, file=T)"),
+        (
+            "class Lines(list): write = list.append\nT = Lines()",
+            "print(k, file=T)",
+        ),  # no iterator, unlike a file
+        ("", "return eval('T.pop()'), T[0]"),
+        ("T = [1]", "return eval('T.pop()'), T[0]"),
+        ("import importlib", "return importlib.import_module(k).run(T)"),
         ("import io, contextlib; T = io.StringIO()", "with contextlib.redirect_stdout(T): print(k)"),
         ("T = defaultdict(list)", "total = 0; total += len(T[k])"),
         (POINT + "T = Point(1)", "return T.__init__(k)"),
@@ -173,3 +182,50 @@ def test_a_write_to_a_local_object_costs_no_comparison(compared, before, body):
 )
 def test_a_write_that_only_looks_local_is_compared(compared, before, body):
     assert compared(f"{PROGRAM}\n{before}\ndef f(k):\n {body}")
+
+
+COUNTER = """
+def counter(count):
+    def step(k):
+        nonlocal count
+        if k: count = count + 1
+        return count
+    return step
+T = [counter(0)]
+"""
+
+
+@pytest.mark.parametrize("body", ["return T[0](k)", "rows = []; rows.append(k); return T[0](k)"])
+def test_a_store_into_a_closure_is_a_change(compared, body):
+    assert compared(f"{COUNTER}\ndef f(k):\n {body}")
+
+
+@pytest.mark.parametrize(
+    "body", ["return unread.bump(T)", "rows = []; rows.append(k); return unread.bump(T)"]
+)
+def test_a_module_that_only_the_task_imports_may_change_what_it_gets(compared, tmp_path, monkeypatch, body):
+    (tmp_path / "unread.py").write_text("def bump(table): table[0] += 1\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert compared(f"T = [1]\ndef f(k):\n import unread\n {body}")
+    assert not compared("T = [1]\ndef f(k):\n import unread\n return unread.bump([T[k]])")
+
+
+def test_a_compiled_module_of_the_program_may_change_what_it_gets(compared, tmp_path, monkeypatch):
+    compile_beside(tmp_path / "kernel_of_writes.py", 1)
+    monkeypatch.syspath_prepend(tmp_path)
+    try:
+        assert compared("import kernel_of_writes\nT = [1]\ndef f(k): return kernel_of_writes.answer(T)")
+    finally:
+        del sys.modules["kernel_of_writes"]
+
+
+def test_code_with_an_unknown_instruction_may_change_anything_and_has_no_cache(compared, monkeypatch):
+    source = "T = [1]\ndef f(k):\n if k.model is None: return ~T[k]"
+    assert not compared(source)
+    monkeypatch.setattr(opcodes, "KNOWN", opcodes.KNOWN - {"UNARY_INVERT"})
+    names.names_of.cache_clear()
+    try:
+        assert compared(source)
+        assert not names.names_of(sys.modules["__main__"].f.__code__).tested
+    finally:
+        names.names_of.cache_clear()

@@ -1,6 +1,7 @@
 """The names and instructions by which a task's code shows that it may change an object.
 
-A library's code is not read, so these are the only hints of what a call of it does.
+A library's code is not read, so these are the only hints of what a call of it does. The program's own
+code is expected to change the program's objects, so any of it that was not read counts as a sign.
 """
 
 from __future__ import annotations
@@ -9,8 +10,10 @@ from collections import OrderedDict, defaultdict, deque
 from types import MappingProxyType
 
 from pymw.programs.graph.groups import Group
+from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.names import Names, names_of
 from pymw.programs.graph.snapshot import Snapshot
+from pymw.programs.own_modules import module_origin
 
 DEFINING_NAMES = frozenset(("__dict__", "exec", "globals", "setattr", "vars"))
 # Calls whose values code uses, as in `return next(numbers)`. Others are statements, which count as writes.
@@ -47,9 +50,27 @@ def may_change_objects(snapshot: Snapshot) -> bool:
         return True
     for function in snapshot.reached.codes:
         names = names_of(function.code)
-        if names.deletes or has_changing_keyword(names):
+        if names.deletes or names.assigned_nonlocals or has_changing_keyword(names):
             return True
-    return any(map(is_changing_name, code.names))
+    return any(map(is_changing_name, code.names)) or has_unread_code(snapshot)
+
+
+def has_unread_code(snapshot: Snapshot) -> bool:
+    """Return whether the task may run code of the program whose instructions no analysis has followed.
+
+    That is a module which only the task imports, a compiled module, or what `is_opaque` finds.
+    """
+    if any(snapshot.modules.late.values()) or Lookup.MODULE in snapshot.code.lookups:
+        return True
+    specs = map(module_origin.spec_of, snapshot.reached.modules)
+    return is_opaque(snapshot) or any(spec and module_origin.is_extension(spec) for spec in specs)
+
+
+def is_opaque(snapshot: Snapshot) -> bool:
+    """Return whether the task's functions may use their globals in ways that the analyses cannot see."""
+    if not snapshot.code.read.isdisjoint(("eval", "exec")):
+        return True
+    return any(names_of(function.code).is_in_doubt for function in snapshot.reached.codes)
 
 
 def is_changing_name(name: str) -> bool:

@@ -21,6 +21,8 @@ from types import CodeType
 
 from pymw_worker.task_process.contents import KEYS
 
+from pymw.programs.graph.opcodes import CONSTANT_LOADS
+
 GLOBAL_READS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_FROM_DICT_OR_GLOBALS", "DELETE_GLOBAL")
 ATTRIBUTE_OPERATIONS = ("LOAD_ATTR", "LOAD_METHOD", "STORE_ATTR")
 _WITHOUT_MEANING = ("PUSH_NULL", "PRECALL", "EXTENDED_ARG")
@@ -43,7 +45,8 @@ _LOOKUP_WORDS = {
 
 # Uses of these words that compute no name: it is a constant, or they only write. The number of a call's
 # arguments shows that the string is the whole name. Where branches meet there is a JOIN, which matches none
-# of the patterns, so `globals()[a or "B"]` counts as computed.
+# of the patterns, so `globals()[a or "B"]` counts as computed. So does a default that Python 3.15 loads
+# with LOAD_COMMON_CONSTANT: that only sends more variables, and the keys of runs cover those.
 _CONSTANT = "('|LOAD_CONST|LOAD_SMALL_INT)"
 _HARMLESS_USES = (
     r"globals CALL0 ' \[\]",  # globals()["A"]
@@ -59,12 +62,14 @@ _HARMLESS = re.compile("|".join(_HARMLESS_USES))
 _WRITES = re.compile(r"STORE_SUBSCR|STORE_SLICE|INPLACE|CALL\d* POP_TOP")  # a[0] = 1, a += 1, a.sort()
 
 # Code that asks whether a name has a value, or an entry, before it computes one.
+_ANY_CONSTANT = "|".join(CONSTANT_LOADS)
 _TESTS_OF_VALUE = re.compile(
-    r"(\w+) (?:\S+ \[\] )?(?=LOAD_CONST IS_OP|TO_BOOL|UNARY_NOT|POP_JUMP|COPY (TO_BOOL|POP_JUMP)|JUMP_IF)"
+    rf"(\w+) (?:\S+ \[\] )?(?=(?:{_ANY_CONSTANT}) IS_OP|TO_BOOL|UNARY_NOT|POP_JUMP|COPY (TO_BOOL|POP_JUMP)"
+    r"|JUMP_IF)"
 )
 _TESTS_OF_KEY = re.compile(r"(\w+) (?=CONTAINS_OP|get |setdefault )")
 _COMPARISONS = re.compile(r"(\w+) (?=(?:\S+ )?COMPARE_OP)")  # `best is None or x > best` is not a cache
-_CALL_WITH_DEFAULT = re.compile(rf"' {_CONSTANT} CALL3")
+_CALL_WITH_DEFAULT = re.compile(rf"' ('|{_ANY_CONSTANT}) CALL3")
 _ENDS_OF_EXPRESSIONS = ("STORE_", "RETURN_", "POP_TOP", "COPY", "DUP_TOP", "RAISE_", "RERAISE")
 _TESTS_BY_STRING = re.compile(r"\b(hasattr|getattr|__dict__|vars|globals)\b")
 
@@ -105,7 +110,7 @@ def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
 
     Code that assigns the attribute itself has a cache only if the test decides about the assignment.
     """
-    steps = [step for step in steps if step.opname not in _WITHOUT_MEANING]
+    steps = [part for step in steps if step.opname not in _WITHOUT_MEANING for part in _parts_of(step)]
     assigned = {step.argval for step in steps if step.opname == "STORE_ATTR"}
     for position, step in enumerate(steps):
         if not loads_string(step):
@@ -123,6 +128,15 @@ def _tested_strings(steps: list[dis.Instruction]) -> Iterator[str]:
             is_cache = True
         if is_cache:
             yield step.argval
+
+
+def _parts_of(step: dis.Instruction) -> list[dis.Instruction]:
+    """Divide a step that stands for two since Python 3.13, such as STORE_FAST_LOAD_FAST."""
+    operations = re.findall("(?:LOAD|STORE)_FAST", step.opname)
+    if len(operations) < 2:
+        return [step]
+    pairs = zip(operations, step.argval, strict=True)
+    return [step._replace(opname=operation, argval=name) for operation, name in pairs]
 
 
 def _uses_of_value(steps: list[dis.Instruction], position: int) -> Iterator[dis.Instruction]:
@@ -173,8 +187,7 @@ def _ends_expression(step: dis.Instruction) -> bool:
 
 
 def _loads_local(step: dis.Instruction, name: str) -> bool:
-    names = step.argval if type(step.argval) is tuple else (step.argval,)  # two since Python 3.13
-    return "LOAD_FAST" in step.opname and name in names
+    return step.opname.startswith("LOAD_FAST") and step.argval == name
 
 
 def _with_locals(tested: list[str], code: CodeType) -> set[str]:

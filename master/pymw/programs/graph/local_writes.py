@@ -41,7 +41,9 @@ def has_only_local_writes(snapshot: Snapshot, groups: list[Group]) -> bool:
     """Return whether each sign of change in the task's code concerns an object that the call has created."""
     functions = snapshot.reached.codes
     all_names = [names_of(function.code) for function in functions]
-    if any(names.assigned_globals or change_signs.has_changing_keyword(names) for names in all_names):
+    if any(names.assigned_globals or names.assigned_nonlocals for names in all_names):
+        return False
+    if any(map(change_signs.has_changing_keyword, all_names)) or change_signs.has_unread_code(snapshot):
         return False
     used_names = set[str]().union(*(names.all for names in all_names))
     if _REDIRECTING in used_names or not used_names.isdisjoint(change_signs.DEFINING_NAMES):

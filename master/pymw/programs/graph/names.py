@@ -19,7 +19,7 @@ from itertools import pairwise
 from types import CodeType
 from typing import NamedTuple
 
-from pymw.programs.graph import instructions
+from pymw.programs.graph import instructions, opcodes
 from pymw.programs.graph.instructions import ATTRIBUTE_OPERATIONS, GLOBAL_READS, Lookup
 
 IDENTIFIER = re.compile(r"\b[^\W\d]\w*")
@@ -46,6 +46,7 @@ class Names(NamedTuple):
         keywords: The keywords of its calls, and the strings in other constant tuples.
         tested: The globals and attributes that it may use as caches.
         assigned_first: The globals and their attributes that it always assigns before it reads them.
+        is_in_doubt: Whether it has an instruction that the analyses do not know.
     """
 
     read: frozenset[str]
@@ -61,6 +62,7 @@ class Names(NamedTuple):
     keywords: frozenset[str]
     tested: frozenset[str]
     assigned_first: frozenset[str]
+    is_in_doubt: bool = False
 
     def union(self, other: Names) -> Names:
         """Return the names that either of two code objects uses."""
@@ -96,7 +98,7 @@ def _names_without_inner_code(code: CodeType) -> Names:
     )
     words = instructions.as_words(all_steps)
     tuples = [constant for constant in code.co_consts if type(constant) is tuple]
-    return Names(
+    names = Names(
         read=loaded - arguments_of("STORE_NAME"),  # a class's body reads its own attributes in the same way
         globals=possible_globals,
         passed_on=passed_on,
@@ -110,6 +112,20 @@ def _names_without_inner_code(code: CodeType) -> Names:
         keywords=frozenset(word for each in tuples for word in each if type(word) is str),
         tested=instructions.tested_names(steps, words, code),
         assigned_first=instructions.assigned_first(steps),
+    )
+    return names if opcodes.are_known(steps) else _in_doubt(names, code)
+
+
+def _in_doubt(names: Names, code: CodeType) -> Names:
+    """Return the names of code that may use each of them in any way, and that has no caches."""
+    return names._replace(
+        globals=names.globals.union(code.co_names),
+        passed_on=frozenset(code.co_names),
+        assigned_attributes=frozenset(code.co_names),
+        may_write=True,
+        tested=frozenset(),
+        assigned_first=frozenset(),
+        is_in_doubt=True,
     )
 
 

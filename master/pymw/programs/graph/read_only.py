@@ -21,7 +21,7 @@ from functools import lru_cache
 from types import CodeType
 from typing import NamedTuple
 
-from pymw.programs.graph import instructions
+from pymw.programs.graph import change_signs, instructions
 from pymw.programs.graph.groups import Group
 from pymw.programs.graph.instructions import Lookup
 from pymw.programs.graph.snapshot import Snapshot
@@ -50,6 +50,8 @@ def is_only_read(group: Group, snapshot: Snapshot) -> bool:
     else:  # its objects are the table, and the list in which it is pickled
         is_plain = type(table) in (dict, list, set) and len(group.objects) <= 2
     if not is_plain or variable.path or Lookup.GLOBAL in snapshot.code.lookups:
+        return False
+    if change_signs.is_opaque(snapshot) or variable.name in snapshot.code.late_names:
         return False
     return not any(variable.name in exposed_names(code, is_array) for code in codes)
 

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from pymw.programs.graph import stack_flow
 from pymw.programs.graph.change_signs import CONTAINER_METHODS, is_changing_name
 from pymw.programs.graph.names import names_of
+from pymw.programs.graph.opcodes import CONSTANT_LOADS
 from pymw.programs.graph.stack_flow import Step
 
 _NUMBERS = {f"builtins.{name}" for name in ("bool", "complex", "float", "int")}
@@ -53,7 +54,7 @@ _LEAVE_NONE = re.compile(
     r"|STORE_(ATTR|LOCAL|SLICE|SUBSCR)|DELETE_(LOCAL|SUBSCR)"
 )
 _LEAVE_ONE = re.compile(
-    r"LOAD_(CLOSURE|CONST|LOCAL|SMALL_INT)|PUSH_NULL|SUBSCRIPT|INPLACE|MULTIPLY|OPERATOR|BUILD_\w+|UNARY_\w+"
+    r"LOAD_(CLOSURE|LOCAL)|PUSH_NULL|SUBSCRIPT|INPLACE|MULTIPLY|OPERATOR|BUILD_\w+|UNARY_\w+"
     r"|(COMPARE|CONTAINS|IS)_OP|TO_BOOL|FORMAT_\w+|CONVERT_VALUE|GET_ITER|LIST_TO_TUPLE"
     r"|CALL_(FUNCTION_EX|INTRINSIC_1)|MAKE_FUNCTION|SET_FUNCTION_ATTRIBUTE"
 )
@@ -339,7 +340,7 @@ def _result_count(step: Step) -> int | None:
         return max(step.effect, 0)
     if _LEAVE_NONE.fullmatch(step.operation):
         return 0
-    return 1 if step.operation in _CALLS or _LEAVE_ONE.fullmatch(step.operation) else None
+    return 1 if step.operation in _CALLS + CONSTANT_LOADS or _LEAVE_ONE.fullmatch(step.operation) else None
 
 
 def _split(stack: _Stack, count: int) -> tuple[_Stack, _Stack]:

@@ -1,6 +1,8 @@
 """A killed job goes back to its project, unless it has saved work."""
 
+import os
 from pathlib import Path
+from signal import SIGTERM
 
 import pytest
 from pymw_worker import names
@@ -33,9 +35,26 @@ def one(number):
 task = pymw_calls.Calls(one)
 """
 COMMAND = """
-from pymw_worker.wrappers.command import Command
+import os
+from pymw_worker.wrappers import command
+def task(line):
+    command._KERNEL_COUNTS = os.path.abspath("vmstat")
+    with open("vmstat", "w") as counts:
+        counts.write("pgfault 5\\noom_kill 7\\n")
+    try:
+        command.Command(["sh", "-c", "echo so far; " + line])()
+    except Exception as error:
+        return type(error).__name__, error.returncode, error.stdout
+"""
+AWAIT_SIGN = f"until [ -e ../{names.SHORTAGE} ]; do sleep 0.01; done"
+# Its memory is free again by the time that the worker sees its end.
+EARLYOOM_S_VICTIM = f"""
+import os, time
 def task():
-    return Command(["sh", "-c", "kill -9 $$"])()
+    os.system("{AWAIT_SIGN}")
+    with open("../is_large", "w") as out:
+        out.write("%d\\n" % os.getpid())
+    time.sleep(600)
 """
 ROOM, SHORTAGE = 900, 100  # available megabytes
 
@@ -51,10 +70,50 @@ def is_postponed(job: Job) -> bool:
     return (job.slot / "boinc_temporary_exit").exists()
 
 
-def test_a_command_whose_program_is_killed_is_given_back_too(jobs: Jobs, tmp_path: Path) -> None:
-    job = jobs(COMMAND)
-    assert run(job, tmp_path, SHORTAGE) == exit_codes.INIT_FAILURE
-    assert exit_codes.stated_kill(job.stderr()) == "shortage"
+@pytest.mark.parametrize(
+    ("line", "available", "kind"),
+    [
+        pytest.param(f"{AWAIT_SIGN}; kill -KILL $$", SHORTAGE, "shortage", id="in a shortage"),
+        pytest.param(f"{AWAIT_SIGN}; kill -TERM $$", SHORTAGE, "shortage", id="by earlyoom"),
+        pytest.param("echo oom_kill 8 > vmstat; kill -KILL $$", ROOM, "room", id="by the kernel"),
+    ],
+)
+def test_a_command_that_is_killed_for_memory_is_given_back(jobs: Jobs, tmp_path: Path, line, available, kind):
+    job = jobs(COMMAND, line)
+    assert run(job, tmp_path, available) == exit_codes.INIT_FAILURE
+    assert exit_codes.stated_kill(job.stderr()) == kind
+
+
+@pytest.mark.parametrize(
+    ("line", "signal"),
+    [
+        ("exec timeout -s KILL 0.1 sleep 60", 9),
+        pytest.param("ulimit -t 1; while :; do :; done", 9, marks=pytest.mark.slow),
+        ("echo oom_kill 8 > vmstat; kill -TERM $$", 15),
+    ],
+)
+def test_any_other_kill_of_a_command_is_its_result(jobs: Jobs, tmp_path: Path, line, signal) -> None:
+    job = jobs(COMMAND, line)
+    (job.task_slot / names.SHORTAGE).mkdir(parents=True)  # an earlier run has left it
+    assert run(job, tmp_path, ROOM) == 0
+    assert job.value() == ("CommandFailed", -signal, "so far\n")
+
+
+@pytest.mark.fault("is killed for memory")
+def test_earlyoom_s_signal_is_a_kill_although_it_has_ended_the_shortage(jobs: Jobs, tmp_path: Path) -> None:
+    job, meminfo = jobs(EARLYOOM_S_VICTIM), Meminfo(tmp_path)
+    meminfo.set(SHORTAGE)
+    job.start(first=f"{meminfo.statement};import pymw_worker.posix.memory_watch as w;w._SHORTAGE_LASTS=600")
+    victim = int(job.until("is_large"))
+    meminfo.set(ROOM)
+    os.kill(victim, SIGTERM)
+    assert job.wait() == exit_codes.INIT_FAILURE and not is_postponed(job)
+    assert exit_codes.stated_kill(job.stderr()) == "room" and "signal 15" in job.stderr()
+
+
+def test_without_a_shortage_that_signal_is_a_shutdown(jobs: Jobs, tmp_path: Path) -> None:
+    job = jobs("import os\ndef task():\n    os.kill(os.getpid(), 15)\n")
+    assert run(job, tmp_path, ROOM) == 0 and is_postponed(job)
 
 
 @pytest.mark.fault("is killed for memory")

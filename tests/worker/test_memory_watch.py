@@ -1,5 +1,7 @@
 """Our processes go first when memory runs out, but only while they are a cause of the shortage."""
 
+import mmap
+import os
 import time
 from pathlib import Path
 
@@ -36,12 +38,13 @@ def task():
     time.sleep(600)
 """
 USUAL = score("self")
+SERVICE = "system.slice/boinc-client.service"
 
 
 @pytest.fixture
 def meminfo(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Meminfo:
     meminfo = Meminfo(tmp_path)
-    monkeypatch.setattr(memory, "MEMINFO", str(meminfo.path))
+    meminfo.use(monkeypatch)
     return meminfo
 
 
@@ -111,14 +114,78 @@ def test_otherwise_only_the_kernel_ends_a_task(jobs: Jobs, meminfo: Meminfo, spa
     assert job.wait() == 0 and job.value() == "done"
 
 
-def test_the_cache_of_zfs_is_available(meminfo: Meminfo, tmp_path: Path, monkeypatch) -> None:
-    arcstats = tmp_path / "arcstats"
-    monkeypatch.setattr(memory, "ZFS_CACHE", str(arcstats))
+@pytest.mark.slow
+@pytest.mark.parametrize("computer", ["zram", "MemoryMax"])
+def test_a_task_gives_way_although_meminfo_shows_room(jobs: Jobs, meminfo: Meminfo, computer) -> None:
+    if computer == "zram":
+        meminfo.set(20, swap=900)
+        meminfo.set_swaps({"/dev/zram0": (1000, 100)})
+    else:
+        meminfo.join(f"0::/{SERVICE}")
+        meminfo.set_group(SERVICE, {"max": 200, "current": 199}, inactive_file=2)
+    job = jobs(HOLD, 150)
+    job.start(first=meminfo.statement)
+    job.wait()
+    assert "memory is nearly gone" in job.stderr()
+    assert exit_codes.stated_kill(job.stderr()) == exit_codes.IN_SHORTAGE
+
+
+def test_mapped_files_are_not_held(tmp_path: Path) -> None:
+    data = tmp_path / "data"
+    data.write_bytes(bytes(64 << 20))
+    for measure in (memory.held_by, memory.share_of):
+        before = measure(os.getpid())
+        with data.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as mapped:
+            assert mapped.find(b"x") == -1
+            assert measure(os.getpid()) - before < 16 << 20
+            with mmap.mmap(-1, len(mapped), flags=mmap.MAP_PRIVATE) as copy:
+                copy.write(mapped)
+                assert measure(os.getpid()) - before > 48 << 20
+
+
+def megabytes() -> list[tuple[int, int, int]]:
+    return [(each.total >> 20, each.available >> 20, each.swap >> 20) for each in memory.supplies()]
+
+
+def test_only_swap_on_a_disk_counts(meminfo: Meminfo) -> None:
+    meminfo.set(20, swap=750)
+    meminfo.set_swaps(
+        {"/dev/zram0": (500, 100), "/dev/zram11": (200, 0), "/dev/sda2": (150, 50), "/var/zram0": (50, 0)}
+    )
+    assert megabytes() == [(1000, 20, 150)]
+
+
+def test_the_cache_of_zfs_is_available_except_in_a_container(meminfo: Meminfo, monkeypatch) -> None:
     meminfo.set(20)
     assert memory.supply().available == 20 << 20
     lines = ["9 1 0x01 123 33456 5 6", "name type data", f"c_min 4 {30 << 20}", f"size 4 {500 << 20}"]
-    arcstats.write_text("\n".join([*lines, "data_size 4 77"]))
+    meminfo.zfs_cache.write_text("\n".join([*lines, "data_size 4 77"]))
     assert memory.supply().available == 490 << 20
+    with os.fdopen(os.memfd_create("lxcfs"), "w+") as of_container:  # on another file system, as under LXC
+        print(meminfo.path.read_text(), file=of_container, flush=True)
+        monkeypatch.setattr(memory, "MEMINFO", f"/proc/self/fd/{of_container.fileno()}")
+        assert memory.supply().available == 20 << 20
+
+
+def test_each_group_with_a_limit_has_a_supply(meminfo: Meminfo) -> None:
+    meminfo.set(900, swap=500)
+    meminfo.join(f"0::/{SERVICE}")
+    meminfo.set_group("", {"max": 4000, "current": 3000})
+    meminfo.set_group("system.slice", {"max": 800, "current": 700, "swap.max": 100, "swap.current": 30})
+    files = {"max": "max", "high": 400, "current": 390, "swap.max": "max", "swap.current": 20}
+    meminfo.set_group(
+        SERVICE, files, file=250, shmem=50, active_file=120, inactive_file=80, slab_reclaimable=9
+    )
+    assert megabytes() == [(1000, 900, 500), (800, 100, 70), (400, 219, 70)]
+
+
+def test_so_has_a_container_under_version_1(meminfo: Meminfo) -> None:
+    meminfo.set(900, swap=500)
+    meminfo.join("4:memory:/docker/1f3a")  # its own group is mounted as the root
+    files = {"limit_in_bytes": 400, "usage_in_bytes": 390, "kmem.usage_in_bytes": 9}
+    files |= {"memsw.limit_in_bytes": 500, "memsw.usage_in_bytes": 420}
+    meminfo.set_group("memory", files, active_file=1, total_active_file=120, total_inactive_file=80)
+    assert megabytes() == [(1000, 900, 500), (400, 219, 70)]
 
 
 def test_an_old_kernels_caches_are_available(meminfo: Meminfo) -> None:
@@ -133,12 +200,40 @@ def test_without_meminfo_nothing_happens(meminfo: Meminfo) -> None:
     assert not memory_watch.MemoryWatch(pytest.fail).look()
 
 
-def test_in_a_container_its_limit_says_what_is_large(meminfo: Meminfo, monkeypatch) -> None:
+@pytest.mark.parametrize(
+    ("available", "used", "cache", "gives_way"),
+    [
+        pytest.param(900, 200, 5, True, id="the group is full"),
+        pytest.param(900, 200, 130, False, id="a large file was read"),
+        pytest.param(0, 70, 0, False, id="other programs have filled the computer"),
+    ],
+)
+def test_in_a_container_its_limit_says_what_is_large(meminfo, monkeypatch, available, used, cache, gives_way):
     monkeypatch.setattr(memory, "held_by", lambda pid: 60 << 20)
-    meminfo.set(0)
-    for limits, is_cause in (([], False), ([200 << 20], True)):
-        monkeypatch.setattr(memory, "limits", limits.copy)
-        assert memory_watch.MemoryWatch(lambda: [0]).look() == is_cause
+    meminfo.set(available)
+    meminfo.join("0::/")
+    meminfo.set_group("", {"max": 200, "current": used}, active_file=cache)
+    assert memory_watch.MemoryWatch(lambda: [0]).look() == gives_way
+
+
+@pytest.mark.parametrize("total", [2000, 16000, 256000])
+def test_it_sees_a_shortage_before_earlyoom_does_and_forgets_it(meminfo: Meminfo, monkeypatch, total) -> None:
+    now = [0.0]
+    clock = memory_watch.Clock(lambda: now[0])
+    monkeypatch.setattr(memory_watch, "Clock", lambda: clock)
+    for first in range(total // 7, total // 7 + 2000, 100):
+        watch = memory_watch.MemoryWatch(list)
+        for available in range(first, total // 10, -20):  # 2 GB a second
+            supply = memory.Supply(total << 20, available << 20, 8 << 30)
+            monkeypatch.setattr(memory, "supplies", [supply].copy)
+            watch.look()
+            now[0] += 0.01
+        assert watch.has_seen_shortage()
+    supply.available = supply.total
+    for _ in range(10):
+        watch.look()
+        now[0] += 1
+    assert not watch.has_seen_shortage()
 
 
 @pytest.mark.parametrize(("available", "least", "most"), [(15000, 10, 11), (300, 300, 501)])

@@ -37,6 +37,7 @@ LACKS = "pymw_lacks"
 FINDINGS = "pymw_findings"
 FILE_REPORT = "pymw_file_report"
 DISK_FULL = "pymw_disk_full"
+SHORTAGE = "pymw_shortage"  # exists while memory is short
 LAYER = "pymw_layer_"  # begins the name by which a job opens a layer
 CHECKPOINT = "pymw_checkpoint"
 STATE = "pymw_state"

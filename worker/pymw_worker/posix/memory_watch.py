@@ -5,7 +5,8 @@ no better: our idle process would die for another program's leak, and systemd wo
 the scientist's terminal. So the scores follow the memory that our processes hold.
 
 The kernel acts only after the computer has stalled, often for minutes. The watch says earlier when a task
-must give way, as earlyoom does. Like earlyoom, it looks more often the less memory is left.
+must give way, as earlyoom does. Like earlyoom, it looks more often the less memory is left. What is left
+is the least of the computer's memory, and of that of each control group around this process.
 """
 
 import os
@@ -20,6 +21,9 @@ _WORKER = "pymw_worker"  # in the command line of every worker
 _IDLE = 16 << 20  # bytes that an idle Python holds; forks share most of them
 _CAUSE = 0.1  # of the memory, which our processes must hold together
 _RESERVE, _MOST_RESERVE = 1.0 / 16, 256 << 20  # of the memory, and in bytes: with less, it is nearly gone
+_EARLYOOM = 0.1  # of the memory; with less, daemons such as earlyoom end processes
+SCARCE = 0.125  # of the memory; with less, there is a shortage
+_SHORTAGE_LASTS = 5.0  # seconds after the last look that saw it: a large process takes a while to end
 
 _FILL_RATE = 4e9  # bytes a second that programs are expected to take at most
 SHORTEST_PAUSE, _LONGEST_PAUSE = 0.02, 1.0  # seconds between two looks
@@ -49,7 +53,7 @@ class MemoryWatch(object):
         self._latest_ranking = _LONGEST_PAUSE  # short tasks need none
         self._left_at_ranking = None
         self._was_gone = False
-        self._limits = None
+        self._shortage_ends = 0.0
         self._usual_score = None  # while some of the processes have the highest
 
     def pause(self):
@@ -62,12 +66,17 @@ class MemoryWatch(object):
         self.is_ranked = False
         if now < self._next_look:
             return False
-        supply = memory.supply()
-        if supply is None:
+        supplies = memory.supplies()
+        if not supplies:
             self._next_look, self.is_ranked = now + _LONGEST_RANKING_PAUSE, True
             return False
-        left = supply.available + supply.swap - min(_RESERVE * supply.total, _MOST_RESERVE)
-        self._next_look = now + min(max(SHORTEST_PAUSE, left / _FILL_RATE), _LONGEST_PAUSE)
+        supply = min(supplies, key=_left_of)
+        left = until_next_look = _left_of(supply)
+        if is_short(supplies):
+            self._shortage_ends = now + _SHORTAGE_LASTS
+        else:  # a look must see the shortage before earlyoom ends it
+            until_next_look = min([left] + [each.available - _EARLYOOM * each.total for each in supplies])
+        self._next_look = now + min(max(SHORTEST_PAUSE, until_next_look / _FILL_RATE), _LONGEST_PAUSE)
         is_due = self._is_ranking_due(left, supply.total, now)
         self._was_gone = left < 0
         if not is_due:
@@ -78,6 +87,10 @@ class MemoryWatch(object):
         self._latest_ranking = now + min(max(_LONGEST_PAUSE, _USUAL_COST * cost), _LONGEST_RANKING_PAUSE)
         self._left_at_ranking, self.is_ranked = left, True
         return is_main_cause and left < 0
+
+    def has_seen_shortage(self):
+        """Return whether memory was short a moment ago. A process that was killed since has freed its own."""
+        return self._clock.now() < self._shortage_ends
 
     def look_again(self):
         """Let the next look judge anew, because some of the processes have ended."""
@@ -93,13 +106,10 @@ class MemoryWatch(object):
 
     def _rank(self, total):
         """Set the scores; return whether the processes are a cause, and no other worker's hold more."""
-        if self._limits is None:
-            self._limits = memory.limits()
         own = self._own()
         sizes = _sizes(own)
         neighbours = self._neighbours() if any(sizes) else []
         others = [_sizes(pids) for pids in neighbours]
-        total = min([total] + self._limits)
         all_sizes = sum(others, sizes)
         least = least_cause(all_sizes, total)
         if least is not None and not _hold_enough(sum(neighbours, own), all_sizes, total):
@@ -124,12 +134,22 @@ def of_worker():
     return MemoryWatch(lambda: census.descendants(()) or [], _of_other_workers)
 
 
+def is_short(supplies):
+    """Return whether one of these supplies is so low that processes may be killed for their memory."""
+    return any([supply.available < SCARCE * supply.total for supply in supplies])
+
+
+def _left_of(supply):
+    """Return the bytes that programs can take from a Supply before a task must give way."""
+    return supply.available + supply.swap - min(_RESERVE * supply.total, _MOST_RESERVE)
+
+
 def least_cause(sizes, total):
     """Return the least size of a process that is a cause of a shortage; None if none of them is.
 
     Args:
         sizes: the bytes that each of our processes holds beyond those of an idle one.
-        total: the bytes of the computer's memory.
+        total: the bytes of the memory that is closest to running out.
     """
     sizes = [size for size in sizes if size]
     if sum(sizes) < _CAUSE * total:

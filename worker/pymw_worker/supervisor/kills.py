@@ -1,5 +1,7 @@
 """Decides what follows when a task's process is killed under a client, which is usually for memory.
 
+A kill is SIGKILL. In a shortage of memory it is also a signal that asks the process to end, as earlyoom's.
+
 A kill counts against the task only if the computer has room afterwards. Otherwise the volunteer's own
 programs may need the memory. A client with a postponed job asks for no work, so only a checkpoint is worth
 postponing for. The project counts the kills of the jobs that it gets back (pymw_server/protocol/kills.py).
@@ -17,8 +19,8 @@ import os
 
 from pymw_worker import names
 from pymw_worker.boinc import exit_codes
-from pymw_worker.posix import memory
-from pymw_worker.supervisor import workspace
+from pymw_worker.posix import memory, memory_watch
+from pymw_worker.supervisor import process, workspace
 
 MOST = 3  # kills in a row, without a new checkpoint
 MOST_IN_ALL = 100  # with checkpoints, which need not mean progress; as clients limit temporary exits
@@ -90,6 +92,37 @@ class Kills(object):
         return self._files.state.kills < MOST and self._count <= MOST_IN_ALL
 
 
+class ShortageSign(object):
+    """Shows the task whether memory is short, so that it can judge the kill of a program that it has run.
+
+    The task could look only afterwards, when that program's memory is free again (wrappers/command.py).
+
+    Args:
+        files: the supervisor's Workspace.
+    """
+
+    def __init__(self, files):
+        self._files = files
+        self._is_shown = None  # an earlier run may have left it
+
+    def show(self, is_short):
+        """Make or remove the sign. It is a folder, because mkdir follows no link that the task has made."""
+        if is_short == self._is_shown:
+            return
+        self._is_shown = is_short
+        try:
+            (os.mkdir if is_short else os.rmdir)(os.path.join(self._files.folder, names.SHORTAGE))
+        except OSError:
+            pass  # it is so already, or the disk is full
+
+
+def is_kill(status, watch):
+    """Return whether a task's process was killed, given its exit status and the worker's MemoryWatch."""
+    if status in process.ENDED_FROM_OUTSIDE:
+        return watch.has_seen_shortage() or memory_watch.is_short(memory.supplies())
+    return status == process.KILLED
+
+
 def is_in_batch_job():
     """Return whether a batch system has lent this computer, and so limits its memory."""
     return os.path.isfile(os.path.join(os.pardir, os.pardir, names.BATCH_JOB))  # a worker runs in slots/N
@@ -104,8 +137,7 @@ def kind_of_kill(peak, lent):
     """
     if is_in_batch_job() and peak >= MOST_OF_BATCH_JOB * lent > 0:
         return exit_codes.IN_BATCH_JOB
-    supply = memory.supply()
-    if supply is None or has_room(supply, peak, lent):
+    if all([has_room(supply, peak, lent) for supply in memory.supplies()]):
         return exit_codes.WITH_ROOM
     return exit_codes.IN_SHORTAGE
 
@@ -113,8 +145,8 @@ def kind_of_kill(peak, lent):
 def has_room(supply, peak, lent):
     """Return whether other programs leave a killed task as much memory as it can expect.
 
-    That is clearly more than it has had, or most of the computer's, or all that the volunteer lends.
+    That is clearly more than it has had, or most of this Supply, or all that the volunteer lends.
     """
-    scarce = supply.total / 8.0  # daemons such as earlyoom kill even small tasks below a tenth
+    scarce = memory_watch.SCARCE * supply.total  # below that, earlyoom may kill even a small task
     expected = min(scarce + 2 * peak, supply.total * 2 / 3.0, lent or supply.total)
     return supply.available >= max(scarce, expected)

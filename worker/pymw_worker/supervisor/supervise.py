@@ -138,6 +138,7 @@ class Supervisor(object):
         self._scratch = self._workspace.scratch
         self._kills = kills.Kills(self._workspace, client)
         self._memory = keeper.watch if keeper else memory_watch.of_worker()
+        self._shortage = kills.ShortageSign(self._workspace)
         self._gives_way = slot.has_client and not kills.is_in_batch_job()
         self._suspended = False
         self._logical_names = slot.logical_names()
@@ -284,7 +285,7 @@ class Supervisor(object):
         if end == NO_MEMORY:
             self._say("ending: %s" % end)
             end = ENDED
-        if end == ENDED and self._slot.has_client and self._tree.poll() == process.KILLED:
+        if end == ENDED and self._was_killed():
             return self._act_on_kill()
         if end == NO_ROOM or (end == ENDED and self._disk.has_run_out(self._tree.status)):
             return self._act_on_full_disk()
@@ -307,6 +308,12 @@ class Supervisor(object):
         if end == CANCELLED:  # with an outcome, the client sees no error, and the job can stay for others
             return self._conclude_stopped("", CANCELLED, "was stopped")
         return self._act_on_request(end)
+
+    def _was_killed(self):
+        """Return whether kills.py decides what follows the end of the task's process."""
+        status = self._tree.poll()
+        is_shutdown = status != process.KILLED and self._interruption.signal is not None
+        return self._slot.has_client and not is_shutdown and kills.is_kill(status, self._memory)
 
     def _act_on_request(self, request):
         """Obey the client or a signal while the task has no process; return what `_run_once` does."""
@@ -339,6 +346,8 @@ class Supervisor(object):
 
     def _act_on_kill(self):
         """Do what kills.py decides for a task that was killed; return what `_run_once` does."""
+        if self._tree.status != process.KILLED:
+            self._say("the signal %d has ended the task in a shortage of memory" % -self._tree.status)
         if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
             self._workspace.state.kills = 0
         step = self._kills.next_step(self._tree.memory, self._crashes.may_go_on())
@@ -368,6 +377,7 @@ class Supervisor(object):
         self._leftovers.remove()
         self._slot.check()
         if self._slot.has_client:
+            self._shortage.show(False)
             workspace.make_removable(self._slot.folder)
             workspace.remove_links(self._slot)
         if self._workspace.state.kept and os.path.isdir(self._workspace.folder):
@@ -508,7 +518,10 @@ class Supervisor(object):
 
     def _must_give_way(self):
         """Return whether the computer needs the task's memory. The processes of earlier jobs go first."""
-        if not (self._memory.look() and self._gives_way):
+        is_needed = self._memory.look()
+        if self._slot.has_client:
+            self._shortage.show(self._memory.has_seen_shortage())
+        if not (is_needed and self._gives_way):
             return False
         if self._keeper is not None and self._keeper.release():
             self._memory.look_again()

@@ -19,7 +19,8 @@ from pymw_worker import errors, names, text
 # {x}, {1} and {}, also with a format such as {x:.3f}; {{x}} is the text {x}. Other braces stay as they are.
 FIELD = re.compile("\\{\\{([A-Za-z_]\\w*|[0-9]*)\\}\\}|\\{([A-Za-z_]\\w*|[0-9]*)(:[^{}\\s]*)?\\}")
 EXACT = "exact"  # in the place of is_text: output is text if it is UTF-8, and otherwise bytes
-_SIGKILL = 9
+_SIGKILL, _SIGTERM = 9, 15
+_KERNEL_COUNTS = "/proc/vmstat"
 # In arithmetic, bash runs the command in a value such as a[$(ls)], even if it comes from a variable.
 _ARITHMETIC = re.compile(r"\(\(|\[\[|\$\[|\$\{\w+[:\[]|\]=|\b(let|declare|typeset|local|read|unset)\b|\s-v\s")
 _SUBSCRIPT = re.compile(r"\[.*(\$[({]|`)", re.DOTALL)
@@ -97,13 +98,14 @@ class Command(object):
         line = self.line(args, kwargs)
         reason = "no program was given for this platform"
         for program in self._found(line):
+            earlier_kills = _kernel_s_kills()
             try:
                 status, outputs = _run(line, program, self.shell, to_repeat)
             except EnvironmentError:
                 reason = text.message_of(sys.exc_info()[1])  # the program for the next platform may run here
                 continue
-            if status == -_SIGKILL:
-                _share_kill()
+            if _has_lacked_memory(status, earlier_kills):
+                os.kill(os.getpid(), _SIGKILL)  # so the worker handles it like the kill of any task
             if self.is_text == EXACT:
                 outputs = [_exact(output) for output in outputs]
             elif self.is_text:
@@ -184,16 +186,46 @@ class Command(object):
         raise failed
 
 
-def _share_kill():
-    """Under a client, end this process as its program has ended, so that the worker handles the kill.
+def _has_lacked_memory(status, earlier_kills):
+    """Return whether there is evidence that a program was killed for memory, and the worker can act on that.
 
-    When memory runs out, Linux kills the large program and not this process. That must not fail the call,
-    because the volunteer's own programs may be the cause.
+    When memory runs out, Linux or earlyoom kills the large program and not this process. That must not fail
+    the call, because the volunteer's own programs may be the cause. But `timeout` and `ulimit -t` send the
+    same signals, and then the program's output is the call's result.
+
+    Args:
+        earlier_kills: what `_kernel_s_kills` has returned before the program's start.
     """
+    slot = _client_s_slot()
+    if not slot or status not in (-_SIGKILL, -_SIGTERM):
+        return False
+    if hasattr(names, "SHORTAGE") and os.path.isdir(os.path.join(slot, names.SHORTAGE)):
+        return True
+    return status == -_SIGKILL and _kernel_s_kills() > earlier_kills
+
+
+def _client_s_slot():
+    """Return the task's slot if its worker gives killed jobs back to a project; otherwise None."""
     slot = os.environ.get(names.SLOT_VARIABLE)
-    has_client = slot and os.path.exists(os.path.join(slot, "init_data.xml"))
-    if has_client and os.name == "posix" and getattr(names, "GIVES_KILLS_BACK", False):
-        os.kill(os.getpid(), _SIGKILL)
+    if slot and os.name == "posix" and getattr(names, "GIVES_KILLS_BACK", False):
+        return slot if os.path.exists(os.path.join(slot, "init_data.xml")) else None
+    return None
+
+
+def _kernel_s_kills():
+    """Return how many processes Linux has killed for memory; 0 if it does not tell, or no worker asks."""
+    if not _client_s_slot():
+        return 0
+    try:
+        descriptor = os.open(_KERNEL_COUNTS, os.O_RDONLY)
+    except EnvironmentError:
+        return 0
+    stream = os.fdopen(descriptor, "rb")
+    try:
+        count = re.search(r"\boom_kill (\d+)", stream.read().decode("latin-1"))  # since Linux 4.13
+    finally:
+        stream.close()
+    return int(count.group(1)) if count else 0
 
 
 def is_variable(field):

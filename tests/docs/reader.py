@@ -39,6 +39,8 @@ class Reader:
         self.home.mkdir()
         for name in ("Makefile", "examples", "benchmarks", "tests"):
             (folder / name).symlink_to(ROOT / name)
+        (folder / "pymw-source").mkdir()  # the README's name for its clone
+        (folder / "pymw-source/Makefile").symlink_to(ROOT / "Makefile")
         path = [str(Path(sys.executable).parent), os.environ["PATH"]]
         cache = platformdirs.user_cache_path()
         self._environment = {

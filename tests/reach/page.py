@@ -30,8 +30,8 @@ These rows come from [one script](testing.md#real-systems), which anyone can run
 builds and tries the app versions, and follows the README with a private BOINC client. A *skipped* step has
 not run, and does not count as working. No real Windows and no real Mac has run this script yet.
 
-On Debian, the script ran without root. Wine had no BOINC client. Wine also does not enforce the integrity
-levels on which the sandbox for Windows relies, so that step must fail there.
+The rows for Debian are without root, and those for Wine without a BOINC client. Wine does not enforce the
+integrity levels on which the sandbox for Windows relies, so that step must fail there.
 """
 CLIENTS = """\
 Each of these BOINC clients is Debian's unmodified package, and ran on the release of Debian that it comes
@@ -53,9 +53,9 @@ with mingw-w64 for Windows. [testing.md](testing.md#real-parts) explains how to 
 were signed, and the client's data directory was named `BOINC größe`. On Windows, the only installed Python
 was `C:\\Python25`, and the rows with an embedded Python had none.
 
-For the README's steps, the program, `pymw project serve` and a volunteer's client were all on Windows. That
-run used the 64-bit launcher, and the other runs on Windows used the 32-bit one. With `--compute`, the client
-was in the project's directory, whose path had Cyrillic letters. Only the code page 1252 has been tried.
+In the README's steps, the program, `pymw project serve` and a volunteer's client are all on Windows, with the
+64-bit launcher. The other tests on Windows use the 32-bit one. With `--compute`, the client is in the
+project's directory, whose path has Cyrillic letters. Only the code page 1252 has been tried.
 """
 PAYLOADS = """\
 On each of these systems, which had no Python, the launcher unpacked the embedded Python and the worker ran a
@@ -80,8 +80,7 @@ Apache, PHP 8.2 and MariaDB. A 64-bit and a 32-bit Linux client were attached, o
 and `--gpu`. BOINC's example application got work on the same project.
 
 Each cell names the last release of PyMW that was tried on that server, and each trial worked. An empty cell
-was not tried. PyMW 1.2.0 ran on 2026-12-27, 1.4.0 on 2026-12-29, 1.5.0 on 2026-12-30, and 1.9.0 on
-2027-01-02 and 2027-01-03.
+was not tried.
 
 | what was tried | BOINC 1.2.1 | BOINC 1.4.7 | BOINC 1.6.2 | commit `c5c6cb79` |
 | --- | --- | --- | --- | --- |

@@ -3,6 +3,14 @@
     pymw.interfaces.multicore.MulticoreInterface(4)    or, shorter, pymw.interfaces.MulticoreInterface(4)
 
 Their modules are imported on first use.
+
+base.py       the four methods that each interface needs; start reading here
+abilities.py  the optional ones
+boinc/        the interface for volunteers, whose `__init__.py` lists its parts
+multicore/    the parent's side of our process pool
+pool/         the child's side, which other pools use too
+packing/      puts several calls into a BOINC job
+job_table.py  records where each of these calls is
 """
 
 from __future__ import annotations

@@ -1,1 +1,6 @@
-"""Runs: a program with `run=` saves its tasks and results in a folder, and continues from there."""
+"""Runs: a program with `run=` saves its tasks and results in a folder, and continues from there.
+
+run.py         the dispatcher of a run; start reading here
+promise.py     says when the program may be stopped
+left_calls.py  postpones or cancels the calls of loops that the program has left
+"""

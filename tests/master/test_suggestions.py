@@ -61,6 +61,12 @@ def test_all_arguments_of_a_master_are_known():
         pymw.Options().changed(max_workers=2)
 
 
+@pytest.mark.parametrize(("name", "place"), [("key", "BOINCInterface"), ("min_quorum", "set_boinc_args")])
+def test_an_argument_of_the_interface(name, place):
+    with pytest.raises(TypeError, match=place):
+        pymw.Master(**{name: 2})
+
+
 @pytest.mark.parametrize(
     ("typed", "url"),
     [

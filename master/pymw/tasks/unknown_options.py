@@ -9,6 +9,8 @@ OF_MASTER = (
     *("allow", "files_to", "interface", "max_workers", "progress"),
     *("project", "run", "spot_check", "trusted"),
 )
+_OF_BOINC = ("account", "key")
+_OF_BOINC_ARGS = ("max_total_results", "min_quorum", "target_nresults")
 # What other pools, Slurm, HTCondor, and PyMW's interfaces and commands call the same things.
 _OTHER_NAMES = {
     "max_workers": ("processes", "n_jobs", "jobs", "n_workers", "workers", "nprocs", "ncpus", "threads"),
@@ -27,6 +29,10 @@ def message(name: str, options: Collection[str]) -> str:
     """Return the error message for this name, given the names of all options."""
     if name in OF_MASTER:
         return f"unknown option {name}: it is an argument of pymw.Master, and the same for all its tasks"
+    if name in _OF_BOINC:
+        return f"unknown option {name}: write pymw.Master(pymw.BOINCInterface(PROJECT, {name}=...))"
+    if name in _OF_BOINC_ARGS:
+        return f"unknown option {name}: give it to the method set_boinc_args of a pymw.BOINCInterface"
     meanings = {other: own for own, others in _OTHER_NAMES.items() for other in others}
     meanings |= {own: own for own in (*options, *OF_MASTER)}
     similar = difflib.get_close_matches(name.lower(), meanings, 1, cutoff=0.7)

@@ -15,5 +15,6 @@ Volunteers download it once, whether it is in a variable, a closure, a partial o
     lean_function.py     does that for a function, and takes the values of a partial out of its bundle
     blob_files.py        puts the blobs of a job into data files; interfaces/boinc/blobs.py stages these
 
+pickles/tensors.py lets torch's tensors take the same ways.
 shared_memory.py recognizes the arrays that the program itself shares with other processes.
 """

@@ -129,7 +129,7 @@ class Reducer:
     def _with_references(self, value: Any, depth: int = 0) -> Any:
         """Return the arguments or the state of a reduction, with references in place of large data."""
         if type(value) is PickleBuffer:
-            return self._buffer_or_reference(value)
+            return self.buffer_or_reference(value)
         if type(value) is bytes and len(value) >= LEAST:  # such as a table of polars: the task copies them
             stored = self._store.stored_bytes(value, self._task)
             if stored is not None:
@@ -142,7 +142,8 @@ class Reducer:
                 return replaced
         return value
 
-    def _buffer_or_reference(self, buffer: PickleBuffer) -> Any:
+    def buffer_or_reference(self, buffer: PickleBuffer) -> Any:
+        """Return what loads the stored copy of a large buffer; else the buffer itself."""
         with buffer.raw() as data:
             if not self._count_as_large(len(data)):
                 return buffer

@@ -44,6 +44,7 @@ from pymw.programs.pickles import (
     own_annotations,
     rebuilding,
     synchronizers,
+    tensors,
 )
 from pymw.programs.pickles.qualified_names import is_found_as, module_name_of, module_with
 from pymw.programs.pickles.references import References
@@ -234,7 +235,8 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         kind = type(obj)
         if kind not in self._reducers:
             is_pipe = module_name_of(kind) == "multiprocessing.connection"
-            self._reducers[kind] = self._reduce_pipe if is_pipe else self.dispatch_table.get(kind)
+            usual = self.dispatch_table.get(kind) or tensors.reducer(kind, self._large_data)
+            self._reducers[kind] = self._reduce_pipe if is_pipe else usual
             if self._reducers[kind] is None and added_attributes.are_possible_in(kind):
                 self._omitting_types.add(kind)
         reducer = self._reducers[kind]

@@ -386,7 +386,11 @@ def of_xarray():
     yield from (series, series.to_series())
 
 
-@pytest.mark.parametrize("library", [module.name for module in pkgutil.iter_modules(libraries.__path__)])
+# check_tensors.py has torch, which needs its own environment.
+DESCRIBED = [module.name for module in pkgutil.iter_modules(libraries.__path__) if module.name != "torch"]
+
+
+@pytest.mark.parametrize("library", DESCRIBED)
 def test_values_are_whole_and_changed_bytes_are_a_value_or_a_refusal(library):
     samples = []
     for value in globals()[f"of_{library.lower()}"]():

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from pymw_worker.pickling import state_comparison, tables
+from pymw_worker.pickling import state_comparison, tables, tensors
 
 from pymw import results
 from pymw.errors import UntrustedResult
@@ -45,6 +45,7 @@ class StateComparison(state_comparison.Comparison):
     * EXCEPTIONS, properties that keep their value in an attribute of their name, and what cannot be pickled;
     * what is behind the missing values of pandas and polars, and the latter's hints such as "is sorted";
     * sympy's `nargs` and `is_commutative` with their usual values, which only some constructors store;
+    * the address of a tensor's storage, and the rest of that storage;
     * unyt's registry, which is the program's own;
     * by which method rdkit has found the rings of a molecule.
     """
@@ -60,6 +61,9 @@ class StateComparison(state_comparison.Comparison):
         cls, pandas = type(value), shared_tables.imported_module("pandas")
         if pandas is not None and (parts := _of_pandas(value, pandas)) is not None:
             return cls, parts
+        if (reduce := tensors.reducer(cls)) is not None:
+            _, arguments = reduce(value)
+            return cls, dict(enumerate(arguments))
         names = [f"{base.__module__}.{base.__qualname__}" for base in cls.__mro__]
         if "unyt.unit_registry.UnitRegistry" in names:
             return "a registry", {}

@@ -21,6 +21,7 @@ from pymw_worker.pickling import (
     molecules,
     raised,
     tables,
+    tensors,
     zones,
 )
 
@@ -34,6 +35,7 @@ _VALUES = (
 ).split()
 _BUILT_IN = (types.BuiltinFunctionType, types.ModuleType, type(len), type(range(0)), slice, type(Ellipsis))
 _CHANGEABLE = arrays.CHANGEABLE + tuple(tables.CHANGEABLE) + frames.CHANGEABLE + molecules.CHANGEABLE
+_CHANGEABLE += tensors.CHANGEABLE
 
 
 class Forms(object):
@@ -104,7 +106,7 @@ def _standard_reducer(kind):
 
 
 def _library_reducer(kind):
-    for library in (arrays, tables, frames, molecules, zones):
+    for library in (arrays, tables, frames, molecules, tensors, zones):
         reducer = library.reducer(kind)
         if reducer is not None:
             return reducer

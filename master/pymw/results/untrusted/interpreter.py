@@ -7,6 +7,7 @@ up in a module: a name is a Name here, and tables say what is built for it.
 from __future__ import annotations
 
 import uuid
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from functools import cached_property
@@ -325,8 +326,8 @@ class Interpreter(BasicOpcodes):
         self._budget.take(_ATTRIBUTE * (len(state) if type(state) in (dict, tuple, list) else 1))
         if kind is uuid.UUID:
             standard_types.complete_uuid(made, state)
-        elif kind is SimpleNamespace:
-            standard_types.complete_namespace(made, state)
+        elif kind is SimpleNamespace or kind is OrderedDict:
+            standard_types.complete_attributes(made, state)
         elif (described := libraries.state(kind)) is not None:
             accounting.complete(described, made, state, self._budget)
         elif issubclass(kind, Exception):

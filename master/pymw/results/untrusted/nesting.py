@@ -36,7 +36,8 @@ _BY_TYPE: dict[type, Contents] = {
     SimpleNamespace: _in_attributes,
     slice: lambda part: (part.start, part.stop, part.step),
     **dict.fromkeys((list, tuple, set, frozenset, deque), iter),
-    **dict.fromkeys((dict, OrderedDict, Counter, defaultdict), _in_dict),
+    **dict.fromkeys((dict, Counter, defaultdict), _in_dict),
+    OrderedDict: lambda ordered: chain(_in_dict(ordered), _in_attributes(ordered)),
 }
 # The class of Python 3.15, or nothing.
 FROZENDICT: tuple[Any, ...] = tuple(filter(None, [vars(builtins).get("frozendict")]))

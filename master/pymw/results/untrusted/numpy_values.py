@@ -180,7 +180,7 @@ class Arrays:
 
     def _subarray(self, inner: Any, shape: Any) -> Any:
         """Make a dtype that is an array of a fixed shape."""
-        inner, shape = self.checked(inner), _checked_shape(shape)
+        inner, shape = self.checked(inner), checked_shape(shape)
         size = inner.itemsize * math.prod(shape)
         if size > _INT_MAX or (inner.itemsize == 0 and math.prod(shape) > 1):
             raise ValueError("invalid shape of a dtype")
@@ -264,7 +264,7 @@ class Arrays:
         if order not in ("C", "F") or axes is not None:
             raise ValueError("invalid order of axes")
         if order == "F":
-            return self._array(data, dtype, _checked_shape(shape)[::-1]).T
+            return self._array(data, dtype, checked_shape(shape)[::-1]).T
         return self._array(data, dtype, shape)
 
     def _array_of_worker(
@@ -288,7 +288,7 @@ class Arrays:
         raw = data.encode("latin-1") if type(data) is str else data  # Python 2 has one type for both
         if type(raw) not in (bytes, bytearray):
             raise refusal("an array of objects")
-        count = math.prod(_checked_shape(shape))
+        count = math.prod(checked_shape(shape))
         if count * self.checked(dtype).itemsize != len(raw) or (dtype.itemsize == 0 and count > 1):
             raise UntrustedResult(f"the result is damaged: {len(raw)} bytes for an array of {count} {dtype}")
         self._budget.take(_ARRAY + len(raw))
@@ -314,7 +314,7 @@ class Arrays:
             raise UntrustedResult("the result is damaged: an array has truth values that do not exist")
 
     def _array_of_objects(self, data: Any, shape: Any, order: Any) -> Any:
-        count = math.prod(_checked_shape(shape))
+        count = math.prod(checked_shape(shape))
         if type(data) is not list or len(data) != count:
             raise ValueError(f"expected a list of {count} objects")
         self._budget.take(_ARRAY + OBJECT * count)
@@ -331,7 +331,7 @@ class Arrays:
         return array
 
     def _array_of_texts(self, data: Any, shape: Any, dtype: Any) -> Any:
-        count = math.prod(_checked_shape(shape))
+        count = math.prod(checked_shape(shape))
         missing = getattr(dtype, "na_object", None)
         if len(data) != count or not {str, type(missing)}.issuperset(map(type, data)):
             raise ValueError(f"expected a list of {count} texts")
@@ -395,7 +395,7 @@ def _unit(metadata: Any) -> str:
     return "" if name == "generic" else f"[{count}{name}]"
 
 
-def _checked_shape(shape: Any) -> Shape:
+def checked_shape(shape: Any) -> Shape:
     """Return the shape. Raises ValueError if it is invalid, or has millions of empty rows."""
     if type(shape) is not tuple or not {int}.issuperset(map(type, shape)) or len(shape) > _MAX_DIMENSIONS:
         raise ValueError("invalid shape")

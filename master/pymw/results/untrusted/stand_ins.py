@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import Any
 
 from pymw.errors import UntrustedResult
-from pymw.results.untrusted import standard_types
+from pymw.results.untrusted import standard_types, tensors
 from pymw.results.untrusted.classes import Classes
 from pymw.results.untrusted.interpreter import Interpreter
 from pymw.results.untrusted.limits import LIMITS
@@ -112,6 +112,7 @@ class _Describer(StandInReader):
         self._usual_builders = {
             **standard_types.builders(self._budget, self._hashing),
             **self._arrays.builders(),
+            **tensors.as_arrays(self._budget),
         }
         del self._usual_builders["types", "SimpleNamespace"]  # an export shows it like any other object
 

@@ -42,6 +42,7 @@ _KINDS: dict[Key, type] = {
         *(datetime.timedelta, Decimal, Fraction, OrderedDict, Counter),
     )
 }
+_METHODS = frozenset(dir(OrderedDict))
 _SEPARATORS = re.compile(r"[/\\]")
 _PART, _DEQUE, _ENTRY = 150, 800, 100  # bytes of memory: of a path's part, a deque, a place in a dictionary
 
@@ -284,10 +285,12 @@ _BUILDERS: dict[Key, Build] = {
 }
 
 
-def complete_namespace(made: types.SimpleNamespace, state: Any) -> None:
-    """Give a namespace its names. Raises UntrustedResult."""
-    if type(state) is not dict or not {str}.issuperset(map(type, state)) or any(map(is_special, state)):
-        raise refusal("types.SimpleNamespace.__setstate__")
+def complete_attributes(made: types.SimpleNamespace | OrderedDict[Any, Any], state: Any) -> None:
+    """Set the attributes of a namespace, or of an OrderedDict such as torch's. Raises UntrustedResult."""
+    cls = type(made)
+    is_named = type(state) is dict and {str}.issuperset(map(type, state))
+    if not is_named or any(map(is_special, state)) or (cls is OrderedDict and _METHODS & state.keys()):
+        raise refusal(f"{cls.__module__}.{cls.__name__}.__setstate__")
     made.__dict__.update(state)
 
 

@@ -206,7 +206,7 @@ class Chooser:
                 dependencies.append(dependency)
             elif other in map(name_of, here):  # the program does without it, so its tasks can
                 continue
-            elif self._may_come_from_index(distribution, other):
+            elif source.package.is_public or self._may_come_from_index(distribution, other):
                 dependencies.append(dependency)
             else:
                 choice.lacking[other] = (

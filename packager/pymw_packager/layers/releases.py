@@ -177,6 +177,30 @@ class Releases:
 
         return _remembered(distribution, python, ["not yanked", self._address], download)
 
+    def wheel_without_label(self, distribution: Distribution, python: TaskPython) -> Path | None:
+        """Return the public wheel of 2.0 for an installed 2.0+cpu, if it is of the same code; otherwise None.
+
+        PyTorch's own index labels its builds for CPUs, but on Windows and macOS PyPI's builds are the same.
+        Any other label stands for something that the public release lacks.
+        """
+        release, _, label = distribution.version.partition("+")
+        if label != "cpu" or distribution.is_own_project:
+            return None
+
+        def download() -> Path:
+            offered = [file for file in self.index.release(distribution.name, release) if not file.is_yanked]
+            best = _best(offered, python.all_ranks)
+            if best is not None:
+                wheel = self.index.download(best)
+                if _has_same_modules(distribution, wheel):  # a stranger may have published that name
+                    return wheel
+            raise _no_wheel(distribution, python)
+
+        try:
+            return _remembered(distribution, python, ["without label", self._address], download)
+        except NoWheelError:
+            return None
+
     def _other_release(self, distribution: Distribution, python: TaskPython) -> str:
         """Return the remedy for a missing wheel: the next release with one, or else the last; "" if none."""
         versions = self.index.versions_with_wheel(distribution.name, python.all_ranks)

@@ -3,6 +3,7 @@
 pure Python                        as installed, for all platforms
 compiled, for this platform        as installed, if its wheel was made for any such computer
 compiled, otherwise                the wheel of the same release; or as installed, if it runs there
+labelled +cpu, and none of these   the public wheel with that number
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from packaging.utils import parse_wheel_filename
 from pymw_packager import private_files
 from pymw_packager.errors import FetchError, NetworkError, NoWheelError
 from pymw_packager.executables.missing_libraries import libraries_among
-from pymw_packager.interpreters import wheel_tags
+from pymw_packager.interpreters import markers, wheel_tags
 from pymw_packager.layers import added_files, links, needs, pythons
 from pymw_packager.layers.distributions import Distribution
 from pymw_packager.layers.package import Package
@@ -32,6 +33,7 @@ MARKED = "it is marked as private or proprietary"
 NOT_PUBLIC = "the installed release is not publicly available from pip's main index"
 
 _USUAL_GLIBC = "2.28"
+_OF_CUDA = ("nvidia-", "cuda-")  # the beginnings of its packages' names
 
 
 class WithheldError(Exception):
@@ -168,7 +170,21 @@ class Sources:
         except NoWheelError:
             if (is_allowed or proof is Proof.SAME) and self._runs_with_our_python(distribution):
                 return self._as_installed(distribution)
+            if source := self._without_label(distribution):
+                return source
             raise
+
+    def _without_label(self, distribution: Distribution) -> Source | None:
+        """Return the public release in the place of a build for CPUs that the platform lacks, or None."""
+        wheel = self._judge(distribution).wheel_without_label(distribution, self._python)
+        if wheel is None:
+            return None
+        package = self._package(distribution, wheel, is_public=True)
+        environment = markers.environment(self._python.platform, self._python.version)
+        dependencies = map(needs.name_of, markers.applicable(package.requirements, (), environment))
+        if any(name.startswith(_OF_CUDA) for name in dependencies):  # the label has ruled out these gigabytes
+            return None
+        return Source(package.metadata.version, package, self._warning_of_macos(distribution, wheel))
 
     def _is_allowed(self, distribution: Distribution) -> bool:
         """Return whether a distribution may travel without a proof. Raises WithheldError if it is marked."""
@@ -216,13 +232,19 @@ class Sources:
         warnings = []
         if proof is Proof.REBUILT:
             warnings.append(f"{name} {version} was built for this computer, so tasks get the index's build")
-        tags = parse_wheel_filename(wheel.name)[3]
-        if tags.isdisjoint(self._python.ranks):
-            macos = min(wheel_tags.macos_of(tag.platform) for tag in tags)[0]
-            warnings.append(f"{name} {version} needs macOS {macos}, so its tasks fail on older Macs")
+        if warning := self._warning_of_macos(distribution, wheel):
+            warnings.append(warning)
         return Source(
             version, self._package(distribution, wheel, proof is not Proof.NONE), "; ".join(warnings)
         )
+
+    def _warning_of_macos(self, distribution: Distribution, wheel: Path) -> str:
+        tags = parse_wheel_filename(wheel.name)[3]
+        if not tags.isdisjoint(self._python.ranks):
+            return ""
+        macos = min(wheel_tags.macos_of(tag.platform) for tag in tags)[0]
+        release = f"{distribution.name} {distribution.version}"
+        return f"{release} needs macOS {macos}, so its tasks fail on older Macs"
 
     def _package(self, distribution: Distribution, source: Distribution | Path, is_public: bool) -> Package:
         listed: list[str] = []

@@ -24,7 +24,7 @@ from pymw_worker import names, text
 
 __name__ = "pymw_worker.file_watch"  # its name in workers of any age
 
-VERSION = 6  # a worker that has another one uses the file that comes with the function
+VERSION = 7  # a worker that has another one uses the file that comes with the function
 MISSED = "pymw: not in the task's folder: "  # begins a line with a path that the task has not found
 MISMATCH = "pymw: the value has a path of this computer\n"  # a whole line
 LINE = "pymw: file: "  # begins a line with one of the following kinds, a number and a path
@@ -393,7 +393,14 @@ class Watch(object):
         entries = [(kind, number, name) for name, (kind, number) in sorted(changes.items())]
         entries += self._listings(aliases) + self._uses_outside() + sorted(self._permissions) + more
         entries += self._readings(changes)
-        tell(_lines(entries) + [MISSED + name + "\n" for name in self._still_missed()])
+        tell(_lines(entries) + self._lines_of_missed())
+
+    def report_missed(self):
+        """Tell the master only which paths the task has lacked."""
+        tell(self._lines_of_missed())
+
+    def _lines_of_missed(self):
+        return [MISSED + name + "\n" for name in self._still_missed()]
 
     def _readings(self, changes):
         # Code that cannot be watched has probably read what it has changed.

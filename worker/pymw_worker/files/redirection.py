@@ -27,7 +27,7 @@ from pymw_worker.placed_files import Home, PlacedFiles, quietly, state_of
 
 __name__ = "pymw_worker.places"  # its name in workers of any age, by which other modules look for it
 
-VERSION = 8  # a worker that has another one uses the file that comes with the function
+VERSION = 9  # a worker that has another one uses the file that comes with the function
 
 _OUTSIDE = ("pymw_parent", "pymw_program")  # the names of folders outside of the program's current one
 
@@ -41,6 +41,13 @@ def is_about_program(message):
     """Return whether an error names a path of the program's computer: other computers lack it, too."""
     message = slashed(message.replace(os.environ.get(names.SLOT_VARIABLE, "\0"), ""))
     return bool([places for places in _loaded if places.is_named_in(message)])
+
+
+def report_failed_loading():
+    """Report the files that the function or its arguments have lacked, although no call will follow."""
+    for places in _loaded:
+        if places.watch is not None:
+            quietly(places.watch.report_missed)
 
 
 def may_redirect():

@@ -17,6 +17,8 @@ from pymw_worker.text import to_bytes, to_text
 
 # The client sends the last 63 KiB of stderr.txt; the rest is for the worker's own messages.
 MAX_QUOTED = 60 << 10
+# Characters of the lines about missing files. The master reads only the end of a failed job's stderr.
+_MAX_MISSED = 1200
 
 # Ends the message about a process that has died. The master then sends the job's other calls out again.
 IN_CALL = " (in call %d of this job)"
@@ -161,6 +163,7 @@ def explain(workspace, delivered, run):
         for title, text in (("stderr", to_text(stderr)), ("traceback", _traceback(workspace))):
             if text.strip():
                 write("--- the task's %s ---\n%s\n" % (title, text[-MAX_QUOTED // 2 :].rstrip()))
+        _repeat_missed_files(to_text(stderr))
         lacking = missing_list.read(workspace.path(names.LACKS))
         if lacking:
             write("%s%s\n" % (missing_list.LINE, lacking))
@@ -178,6 +181,14 @@ def explain(workspace, delivered, run):
         say_unloadable(delivered.message, delivered.type)
     else:
         say(delivered.message)
+
+
+def _repeat_missed_files(stderr):
+    """Write the findings about the last files that the task has lacked, which a long traceback would hide."""
+    from pymw_worker.files import file_watch
+
+    lines = "".join([line + "\n" for line in stderr.split("\n") if line.startswith(file_watch.MISSED)])
+    write(lines[: lines.rfind("\n", 0, _MAX_MISSED) + 1])
 
 
 def _call_time(workspace, run):

@@ -159,6 +159,9 @@ def _run(load, bundle_path, arguments_path, slot, folder):
         error = sys.exc_info()[1]
         disk_use.note_if_full([getattr(error, "__cause__", None)])
         _keep_traceback(slot)
+        places = sys.modules.get("pymw_worker.places")  # it may be the program's copy, from another release
+        if hasattr(places, "report_failed_loading"):
+            places.report_failed_loading()
         return _unloadable(error)
     if not patterns:
         return dict(_called(slot, folder, called, args, kwargs), agreement=agreement)

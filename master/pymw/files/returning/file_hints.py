@@ -32,7 +32,7 @@ from pymw.tasks.options import Options
 
 # Programs and compiled libraries name the file only in their message.
 _NOT_FOUND = re.compile(
-    r"no such file|not found|no files? found|(not|n't) (find|load|read)|bad input file|not exist|non-existent"
+    r"no such file|not found|no files? found|(not|n't) (find|load|read|exist)|bad input file|non-existent"
     r"|permission denied|read-only file system|(not|can't|unable to) (open|access)",
     re.IGNORECASE,
 )

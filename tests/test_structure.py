@@ -86,6 +86,7 @@ TRAVELLING = (
     "pymw_worker.task_process.call_checks",
     "pymw_worker.task_process.contents",
     "pymw_worker.task_process.library_settings",
+    "pymw_worker.task_process.old_copies",
     "pymw_worker.task_process.pool_state",
     "pymw_worker.task_process.program_state",
     "pymw_worker.task_process.task_changes",

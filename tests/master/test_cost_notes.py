@@ -134,3 +134,82 @@ def test_a_task_that_mostly_saves_checkpoints_is_told_once_to_save_less_often(ca
         for _ in range(2):
             master.submit(save_at_each_step, 0.05).result(120)
     assert caplog.text.count("saving checkpoints, which takes 100.00 ms each time") == 1
+
+
+def test_the_time_of_short_lived_processes_adds_up(caplog):
+    def report(process, calls, milliseconds):
+        line = f"{call_checks.REPORT}costly-variable MODEL 150.00 {calls} {milliseconds} {process}\n"
+        findings.take("embed", None, line)
+
+    findings = TaskFindings()
+    for _ in range(9):  # a kept process repeats its reports with each job
+        report("1-1", 2, 300), report("1-1", 4, 900), report("2-1", 5, 900)
+    assert not caplog.text
+    report("3-1", 2, 300), report("4-1", 20, 3000)
+    (note,) = caplog.messages
+    assert "keeping MODEL the same" in note and "@functools.cache" in note
+
+
+# Each worker ends after three calls, and the clock moves when the model is loaded.
+SHORT_LIVED = (
+    HOLDING.partition("class Table")[0]
+    + """
+import os
+class Model:
+    def __reduce__(self): return load, ()
+def load():
+    clock()[0] += 0.2
+    return Model()
+MODEL = Model()
+def embed(n):
+    MODEL.padding = n
+    return os.getpid()
+with pymw.Master(max_workers=2, fresh=True) as master:
+    print(len(set(master.map(embed, range(15), chunksize=3))))
+"""
+)
+
+
+@pytest.mark.slow
+def test_a_variable_is_named_although_no_process_makes_many_calls(tmp_path):
+    write(tmp_path, {"main.py": SHORT_LIVED})
+    command = [sys.executable, "main.py"]
+    done = warm_python.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=True)
+    assert int(done.stdout) >= 5
+    assert done.stderr.count("embed spends most of its time on keeping MODEL the same") == 1
+
+
+REFILLING = (
+    HOLDING.partition("class Table")[0]
+    + """
+class Box: pass
+BOX, EMPTY, SEEN, RESULTS, MODEL = Box(), types.SimpleNamespace(model=None), [], {}, None
+def slow(seconds=0.2):
+    clock()[0] += seconds
+    return ["weights"]
+def ensure(model, seconds=0.2):
+    return slow(seconds) if not isinstance(model, list) else model
+def by_getattr(n): BOX.model = ensure(getattr(BOX, "model", None))
+def by_attribute(n): EMPTY.model = ensure(EMPTY.model)
+def by_global(n):
+    global MODEL
+    MODEL = ensure(MODEL)
+def quickly(n): BOX.model = ensure(getattr(BOX, "model", None), 0.001)
+def only_writes(n): BOX.last = slow()
+def counts(n): BOX.calls = getattr(BOX, "calls", 0) + len(slow())
+def appends(n): SEEN.append(slow())
+def stores(n): RESULTS[n] = slow()
+with pymw.Master(max_workers=2) as master:
+    for function in (by_getattr, by_attribute, by_global, quickly, only_writes, counts, appends, stores):
+        list(master.map(function, range(20)))
+"""
+)
+
+
+@pytest.mark.slow
+def test_a_variable_that_slow_calls_fill_again_after_it_was_restored_is_named(tmp_path):
+    write(tmp_path, {"main.py": REFILLING})
+    command = [sys.executable, "main.py"]
+    done = warm_python.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300, check=True)
+    named = re.findall(r"(\w+) fills (\w+) again in each call.*@functools.cache", done.stderr)
+    assert named == [("by_getattr", "BOX"), ("by_attribute", "EMPTY"), ("by_global", "MODEL")]

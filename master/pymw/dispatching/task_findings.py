@@ -8,19 +8,16 @@ from functools import partial
 from types import FunctionType
 from typing import Any
 
-from pymw_packager.warn_once import WarnOnce
-from pymw_worker.task_api import saving_cost
-from pymw_worker.task_process import call_checks, findings, task_changes
+from pymw_worker.task_process import call_checks, findings
 
+from pymw.dispatching import cost_notes
 from pymw.dispatching.pool_findings import PoolFindings
 from pymw.programs.bundles import partials
 from pymw.system import doubts
+from pymw.tasks.findings import shown_name
 
 _MAX_WARNINGS = 100  # of one master: a volunteer can write any number of reports
-# The name comes from a volunteer, too. It can only be a variable's name, or a few words.
 _REPORT = re.compile(rf"{re.escape(call_checks.REPORT)}(?P<finding>[a-z-]{{1,30}}) (?P<name>.*)\n")
-_NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
-_COST = re.compile(r"(?P<name>.*) (?P<milliseconds>[0-9]{1,9}\.[0-9]{1,2})")
 _SETTING = re.compile(r"[\w.]{1,100}")
 _OLD_PYTHON = re.compile(r"(2\.[0-7]|3\.[0-5])(?![0-9])")
 _WITHOUT_EFFECT = ("logging", "matplotlib.use", "socket", "sys.")  # a task without them is right, or fails
@@ -63,28 +60,6 @@ _MESSAGES = {
         "return the attribute separately if you need it, and delete it from the object"
     ),
 }
-# These are about time, not values. They are logged, so that a program which makes warnings errors cannot fail
-# by timing.
-_COST_NOTES = {
-    task_changes.COSTLY_VARIABLE: (
-        "{function} spends most of its time on keeping {name} the same for each call, which takes "
-        "{milliseconds} ms per call. If it only reads {name}, move that to a module, write "
-        "`import module` and `module.{name}`, and use map; otherwise give each call a list of inputs"
-    ),
-    task_changes.COSTLY_TASKS: (
-        "{function} spends most of its time on checking {name} for changes at the end of each task, which "
-        "takes {milliseconds} ms per call. Put more calls into a task: use map or imap with a large chunksize"
-    ),
-    task_changes.COSTLY_FUNCTION: (
-        "{function} spends most of its time on copying the data in its partial, closure or `self` for each "
-        "call, which takes {milliseconds} ms per call. If it only reads these data, move them to a module, "
-        "and map a plain function that reads `module.DATA`; otherwise give each call a list of inputs"
-    ),
-    saving_cost.FINDING: (
-        "{function} spends most of its time on saving checkpoints, which takes {milliseconds} ms each time, "
-        "and longer the more files the task has: save only `if checkpoint.every(60)`"
-    ),
-}
 
 
 class TaskFindings:
@@ -97,7 +72,7 @@ class TaskFindings:
     def __init__(self) -> None:
         self._warnings = doubts.Doubts()
         self._count = 0
-        self._notes = WarnOnce()
+        self._costs = cost_notes.CostNotes()
         self.of_pool = PoolFindings()
 
     def take(self, function_name: str, function: Any, lines: str) -> None:
@@ -106,8 +81,8 @@ class TaskFindings:
         for finding, name in reports:
             if finding in _MESSAGES:
                 self._warn(_MESSAGES[finding], function_name, name, function)
-            elif finding in _COST_NOTES and (cost := _COST.fullmatch(name)):
-                self._note_cost(finding, function_name, cost["name"], cost["milliseconds"])
+            elif finding in cost_notes.NOTES:
+                self._costs.take(finding, function_name, name)
             elif finding == call_checks.REFUSED_SETTING and (setting := _SETTING.match(name)):
                 self._warn_of_setting(setting[0])
         for difference in self.of_pool.take(function_name, reports):
@@ -121,13 +96,6 @@ class TaskFindings:
                 'random numbers and the order of a dict: give PyMW_Master the option python="3.6-", or '
                 "portable=True to accept any Python"
             )
-
-    def _note_cost(self, finding: str, function_name: str, name: str, milliseconds: str) -> None:
-        shown_name = name if _NAME.fullmatch(name) else "a variable"
-        message = _COST_NOTES[finding].format(
-            function=function_name, name=shown_name, milliseconds=milliseconds
-        )
-        self._notes.warn(message, topic=(finding, function_name))
 
     def _warn_of_setting(self, name: str) -> None:
         if self._count >= _MAX_WARNINGS or name.startswith(_WITHOUT_EFFECT):
@@ -143,8 +111,7 @@ class TaskFindings:
         self, template: str, function_name: str, name: str, function: Any, topic: Hashable = None
     ) -> None:
         if self._count < _MAX_WARNINGS:
-            shown_name = name if _NAME.fullmatch(name) else "a variable"
-            message = template.format(function=function_name, name=shown_name)
+            message = template.format(function=function_name, name=shown_name(name))
             self._warnings.warn(message, topic, show=partial(self._show, function))
 
     def _show(self, function: Any, message: str) -> None:

@@ -17,6 +17,8 @@ from pymw_worker.task_process import call_checks
 _BEGINNINGS = (call_checks.REPORT, file_watch.LINE, file_watch.MISSED, file_watch.MISMATCH.rstrip())
 _LINE = re.compile(rf"(?:{'|'.join(map(re.escape, _BEGINNINGS))}).*\n?")
 _MOST_LINES = 50_000  # after which a job's later logs add none: a volunteer can send any number
+# A name in a finding can only be that of a variable, or a few words.
+_NAME = re.compile(r"[\w.<>]{1,100}|an argument|the function")
 _LOADED = f"{call_checks.REPORT}{call_checks.LOADED_MODULE} "
 # Bundles of PyMW 1.7.0 and earlier print only this line. It stays in stderr, because it has the reason.
 _REFUSED_SETTING = re.compile(
@@ -67,3 +69,8 @@ def separate(stderr: str) -> tuple[str, Findings | None]:
     for name in _REFUSED_SETTING.findall(stderr):
         lines.append(f"{call_checks.REPORT}{call_checks.REFUSED_SETTING} {name}\n")
     return _LINE.sub("", stderr), Findings(lines) if lines else None
+
+
+def shown_name(name: str) -> str:
+    """Return the name in a finding, unless it is not fit for a message."""
+    return name if _NAME.fullmatch(name) else "a variable"

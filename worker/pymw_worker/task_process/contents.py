@@ -24,7 +24,7 @@ import types
 
 from pymw_worker.pickling import added_attributes
 
-VERSION = 4
+VERSION = 5
 
 # The kinds of change:
 FILLED = "filled"  # a cache has got a value
@@ -96,6 +96,20 @@ class Contents(object):
             if now or before:
                 kinds.update(_changes_of_dictionary(None, now, before, caches))
         return kinds
+
+    def filled_attributes(self):
+        """Return the name and value of each attribute that was empty or missing, and has got a value."""
+        pairs = [(now, before) for name, now, before in self._containers if name is None]
+        pairs += [(_attributes_to_compare(obj), before) for obj, before in self._added.values()]
+        filled = []
+        for now, before in pairs:
+            if type(now) is not dict:
+                continue
+            for name, value in now.items():
+                old_value = before.get(name, ABSENT)
+                if value is not old_value and kind_of_assignment(name, old_value, ()) == ADDED:
+                    filled.append((name, value))
+        return filled
 
     def _has_same_elements(self):
         if list(map(len, self._views)) != self._lengths:

@@ -359,11 +359,13 @@ class State(object):
 
     def _prepare_call(self):
         """Put in place what each call gets anew, and return the function."""
-        function = self._function
-        if self._group_for_each_call is not None:
-            if vars(_here).pop("carried", None) is not self:  # otherwise the arguments have brought it
-                self.load(self._group_for_each_call)
-            function = _here.function
+        group = self._group_for_each_call
+        # Otherwise the arguments have brought it.
+        if group is not None and vars(_here).pop("carried", None) is not self:
+            if self.changes is not None:
+                self.changes.free_called_object(group)
+            self.load(group)
+        function = self._function if group is None else _here.function
         for name in self._importable_by_value:
             _show(name, self.homes[name])
         for variable in self.context:
@@ -536,6 +538,8 @@ class _Unpickler(pickle.Unpickler):
         try:
             return self.load()
         finally:
+            # A function in it may refer to this unpickler, in a cycle that no collector can see.
+            self.memo.clear()
             if self._absent is not None:
                 self._absent.end()
 

@@ -22,8 +22,8 @@ unchecked, but the task ends with a comparison. If that finds a change, calls ma
 A library may change contents without any sign in the function's code. The comparison at the task's end finds
 that too, unless they are very large, and from then on they are compared after each call.
 Contents whose changes stay may grow with each call. They are read again only as often as time allows.
-If all this takes longer than the calls themselves, the costliest variable is reported once. That includes the
-time for which program_state.py loads a called object anew for each call, such as a partial with a table.
+If all this takes longer than the calls themselves, the costliest variable is reported. That includes the time
+for which program_state.py loads a called object anew for each call, such as a partial with a table.
 
 A call that may read a value which has been overwritten and stays reports that, and the master warns. The
 master chooses what to watch (pymw/programs/graph/changed_by_tasks.py). In the place of a pool, changes are
@@ -37,22 +37,27 @@ import os
 import time
 import types
 
-from pymw_worker.task_process import call_checks
+from pymw_worker.task_process import call_checks, old_copies
 from pymw_worker.task_process.contents import ABSENT, ADDED, FILLED, OVERWRITTEN, Contents, kind_of_assignment
 
-VERSION = 7
+VERSION = 8
 
-# The findings. Their name is followed by the milliseconds for each call.
+# The findings. A variable's name and its milliseconds for each call are followed by the calls so far, the
+# milliseconds of all variables, and a name of the process. The master adds up the reports of all processes.
 COSTLY_VARIABLE = "costly-variable"  # it is compared or loaded for each call
 COSTLY_TASKS = "costly-tasks"  # a variable is compared only once in a task, but the tasks are short
 COSTLY_FUNCTION = "costly-function"  # the called object is loaded for each call
+COSTLY_REFILL = "costly-refill"  # calls seem to fill a cache, which is emptied again because no test shows it
+
+NOTICEABLE_SECONDS = 1.0  # of watching in all processes, before which the user does not hear of its cost
+MANY_CALLS = 10  # fewer ones cost little more than loading the variables
 
 _SMALL = 300  # elements of contents that are compared after every call
 _MODERATE = 100000  # elements of contents that are compared after every task with several calls
 _SHARE_OF_TIME = 0.03  # for comparing larger ones
 _HUGE = 1000000  # elements of a pool's contents that get only that share, whatever the task's code does
-_NOTICEABLE_SECONDS = 1.0  # of watching, before which its cost is not reported
-_MANY_CALLS = 10  # fewer ones cost little more than loading the variables
+_REPORTED_SECONDS = 0.05  # of watching, before which a process does not report its share
+_SLOW_CALL = 0.02  # seconds; a quicker call has not loaded anything that deserves a cache
 
 _in_modules = {}  # the _WatchedGroup of each variable of an imported module; all functions share these
 _defined_in_modules = {}  # those of them that calls have defined
@@ -76,6 +81,7 @@ class Plan(object):
         may_change: Whether the task's code shows any sign of changing an object.
         restores_process: Whether the environment variables and the current directory are restored.
         called: The number of the called object's group, if the State loads it for each call.
+        copy_sizes: For each group that may be loaded again: its number, and the bytes of a copy.
     """
 
     def __init__(
@@ -90,6 +96,7 @@ class Plan(object):
         may_change,
         restores_process,
         called=None,
+        copy_sizes=(),
     ):
         self.groups = groups
         self.reloaded = reloaded
@@ -101,6 +108,7 @@ class Plan(object):
         self.may_change = may_change
         self.restores_process = restores_process
         self.called = called
+        self.copy_sizes = copy_sizes
 
 
 class _WatchedGroup(object):
@@ -162,21 +170,37 @@ class _WatchedGroup(object):
 class _Cost(object):
     """Adds up the time for watching a function's variables. Reports it if the calls take less."""
 
-    def __init__(self):
-        self._seconds_by_cause = {}  # by finding and group
+    def __init__(self, state):
+        self._state = state
+        self._process = "%d-%d" % (os.getpid(), time.time() * 1e6)
+        self._seconds_by_cause = {}  # by finding and variable
         self._seconds = 0.0
         self._seconds_in_calls = 0.0
+        self._seconds_of_last_call = 0.0
+        self._reported_seconds = 0.0
         self._calls = 0
         self._call_began = 0.0
-        self._is_reported = False
+        self._has_said_enough = False
 
     def add(self, finding, group, began):
         """Count the time since `began` for a group. The first call has to load it in any case."""
         if self._calls:
-            seconds = time.time() - began
-            cause = finding, group
-            self._seconds_by_cause[cause] = self._seconds_by_cause.get(cause, 0.0) + seconds
-            self._seconds += seconds
+            self._count(finding, group.variables[0], time.time() - began)
+
+    def _count(self, finding, variable, seconds):
+        cause = finding, variable
+        self._seconds_by_cause[cause] = self._seconds_by_cause.get(cause, 0.0) + seconds
+        self._seconds += seconds
+
+    def was_repeated_and_slow(self):
+        """Return whether the last call may have loaded again what an earlier one had loaded."""
+        return self._calls > 1 and self._seconds_of_last_call >= _SLOW_CALL and not self._has_said_enough
+
+    def blame_last_call_on(self, variable):
+        """Count the last call's own time as the cost of emptying a variable."""
+        self._count(COSTLY_REFILL, variable, self._seconds_of_last_call)
+        self._seconds_in_calls -= self._seconds_of_last_call
+        self._seconds_of_last_call = 0.0
 
     def begin_call(self):
         """Take note that a call begins."""
@@ -187,20 +211,26 @@ class _Cost(object):
         self.add(COSTLY_FUNCTION, group, self._call_began)
         self.begin_call()
 
-    def end_call(self, state):
+    def end_call(self):
         """Take note that the call has ended."""
-        self._seconds_in_calls += time.time() - self._call_began
+        self._seconds_of_last_call = time.time() - self._call_began
+        self._seconds_in_calls += self._seconds_of_last_call
         self._calls += 1
-        if self._seconds < _NOTICEABLE_SECONDS or self._is_reported:
-            return
-        if self._calls >= _MANY_CALLS and self._seconds > self._seconds_in_calls:
-            self._is_reported = True
-            self._report(state)
 
-    def _report(self, state):
-        finding, group = max(self._seconds_by_cause, key=self._seconds_by_cause.get)
-        milliseconds = 1000 * self._seconds_by_cause[finding, group] / self._calls
-        call_checks.report(finding, "%s %.2f" % (state.describe(group.variables[0]), milliseconds))
+    def report(self):
+        """Report the cost so far if it is high. The process may end after any call, but lines are scarce."""
+        if self._seconds < _REPORTED_SECONDS or self._has_said_enough:
+            return
+        if self._seconds <= self._seconds_in_calls:
+            return
+        self._has_said_enough = self._calls >= MANY_CALLS and self._seconds >= NOTICEABLE_SECONDS
+        has_doubled = self._seconds >= 2 * self._reported_seconds
+        if self._has_said_enough or has_doubled or self._calls <= MANY_CALLS:
+            self._reported_seconds = self._seconds
+            finding, variable = max(self._seconds_by_cause, key=self._seconds_by_cause.get)
+            milliseconds = 1000 * self._seconds_by_cause[finding, variable] / self._calls
+            share = "%d %d %s" % (self._calls, 1000 * self._seconds, self._process)
+            call_checks.report(finding, "%s %.2f %s" % (self._state.describe(variable), milliseconds, share))
 
 
 class TaskChanges(object):
@@ -227,7 +257,10 @@ class TaskChanges(object):
         self._cached_by_initializer = 0  # values of functools.cache
         self._began = time.time()
         self._seconds = 0.0
-        self._cost = _Cost()
+        self._cost = _Cost(state)
+        self._old_copies = {}  # by group
+        for number, size in plan.copy_sizes:
+            self._old_copies[state.groups[number]] = old_copies.OldCopies(size, number in plan.reloaded)
 
     def _watched_group(self, number, variables, reads_large_arrays, is_only_read=False):
         is_imported = any([variable[0] in self._state.imported_names for variable in variables])
@@ -278,7 +311,9 @@ class TaskChanges(object):
         return [variable for watched in self._watched if watched.bindings for variable in watched.variables]
 
     def before_call(self):
-        """Undo the last call's changes, and report those that stay."""
+        """Undo the last call's changes, and report those that stay. Raises if a freed copy is lost."""
+        if self._stale and not self._running and old_copies.has_process_to_itself():
+            self._replace_large_copies()
         self._running.append(None)
         if len(self._running) > 1:  # the other call needs its changes
             self._restores = False
@@ -288,6 +323,39 @@ class TaskChanges(object):
         if self._namespaces:  # the call's arguments may have defined names
             self._lengths = list(map(len, self._namespaces))
         self._cost.begin_call()
+
+    def free_called_object(self, group):
+        """Free the present copy of the called object, if it is large. The State then loads the next one."""
+        copies = self._old_copies.get(group)
+        if copies and len(self._running) == 1 and old_copies.has_process_to_itself() and copies.add_one():
+            copies.free(self._state, group.variables)
+            copies.note_replacement()
+
+    def _replace_large_copies(self):
+        """Load the large stale groups, each after its old copy is freed."""
+        for group in list(self._stale):
+            if group not in self._old_copies or not self._old_copies[group].add_one():
+                continue
+            began = time.time()
+            variables = self._loaded_variables(group)
+            if variables:
+                group.is_required = True  # no call may run with the emptied variables
+                self._bindings = []
+                self._old_copies[group].free(self._state, variables)
+                self._stale.add(group)  # until the loading has succeeded
+            self._state.load(group)
+            self._stale.discard(group)
+            self._old_copies[group].note_replacement()
+            self._cost.add(COSTLY_VARIABLE, group, began)
+
+    def _loaded_variables(self, group):
+        """Return those of a group's variables that had a value before the last call."""
+        variables = []
+        for watched in self._watched:
+            if watched.group is group:
+                pairs = zip(watched.variables, watched.bindings)
+                variables += [variable for variable, (_, _, value) in pairs if value is not ABSENT]
+        return variables
 
     def note_process(self):
         """Note what a call can change in the process, now that it has its function and the settings."""
@@ -317,8 +385,9 @@ class TaskChanges(object):
     def after_call(self):
         """Find out what the call has changed."""
         if len(self._running) == 1:
-            self._cost.end_call(self._state)
+            self._cost.end_call()
             self._guarded(self._compare)
+            self._cost.report()
             if self._process is not None and self._restores:
                 self._guarded(self._restore_process)
         self._running.pop()
@@ -489,8 +558,11 @@ class TaskChanges(object):
         self._stale.update(self._reloaded)
         self._is_noted = False
         for watched in changes:
+            is_undone = self._restores and not watched.is_imported
+            if is_undone and self._cost.was_repeated_and_slow():
+                self._count_refill(watched, changes[watched])
             watched.contents = None
-            if self._restores and not watched.is_imported:
+            if is_undone:
                 self._stale.add(watched.group)
                 watched.is_due = watched.was_undone = True
                 self._state.disown(watched.group)
@@ -498,6 +570,23 @@ class TaskChanges(object):
                 self._keep(watched, changes[watched], bool(filled or has_own_cache))
         if not (self._restores or self._plan.reported or self._owners or self._state.pool):
             self._watched = []  # nothing is left to do
+
+    def _count_refill(self, watched, changes):
+        """Count a call that looks like `BOX.model = ensure(getattr(BOX, "model", None))` as a cost.
+
+        It has only put objects into empty attributes or globals, which its code may read before that. How
+        long that has taken is unknown, so the master's advice is conditional.
+        """
+        if [kind for _, kind in changes if kind != ADDED]:
+            return
+        filled = watched.contents.filled_attributes() if watched.contents is not None else []
+        for read, name, old_value in watched.bindings:
+            if read(name, ABSENT) is not old_value:
+                filled.append((name, read(name, ABSENT)))
+        for name, value in filled:
+            if name in self._plan.read_names and not issubclass(type(value), (int, float, complex)):
+                self._cost.blame_last_call_on(changes[0][0])
+                return
 
     def _keep(self, watched, changes, is_caching):
         """Let a group's changes stay. Beside a cache, an added value counts as a part of that cache."""

@@ -24,6 +24,7 @@ from pymw_worker.task_process import (
     call_checks,
     contents,
     library_settings,
+    old_copies,
     pool_state,
     program_state,
     task_changes,
@@ -127,7 +128,7 @@ def has_stand_ins(function: bytes) -> bool:
 
 def with_state(function: bytes) -> bytes:
     """Return a function's pickle with the worker's modules that restore its program's state."""
-    of_changes = [call_checks, added_attributes, contents, task_changes]
+    of_changes = [call_checks, added_attributes, contents, old_copies, task_changes]
     return providing([*of_changes, library_settings, program_state, unsent, blobs], function)
 
 

@@ -22,7 +22,7 @@ from enum import Enum, EnumMeta
 from functools import cache, cached_property, lru_cache, partial
 from typing import NamedTuple
 
-from pymw_worker.task_process import pool_state, task_changes
+from pymw_worker.task_process import old_copies, pool_state, task_changes
 from pymw_worker.task_process.contents import KEYS
 
 from pymw.programs import syntax
@@ -81,6 +81,7 @@ def with_watch(state: PickledCall, groups: list[Group], snapshot: Snapshot, work
         may_change,
         restores_process,
         called,
+        _copy_sizes(groups, chosen, called, restores),
     )
     return PickledCall(task_changes.with_plan, state, PickledCall(task_changes.Plan, *arguments))
 
@@ -89,6 +90,21 @@ def _number_of_called_group(groups: list[Group], snapshot: Snapshot) -> int | No
     """Return which group is loaded for each call, because a call could change the callable itself."""
     numbers = [number for number, group in enumerate(groups) if CALLED in group.variables]
     return numbers[0] if numbers and snapshot.function_has_state else None
+
+
+def _copy_sizes(
+    groups: list[Group], chosen: _ChosenGroups, called: int | None, restores: bool
+) -> list[tuple[int, int]]:
+    """Return the number and the bytes of each group that may be copied again after a call."""
+    sizes = {number: _bytes_of(groups[number]) for number, *_ in chosen.watched if restores}
+    if called is not None:  # partials with other values must share their bundle, so it has no exact size
+        is_large = _bytes_of(groups[called]) >= old_copies.MOST_BYTES
+        sizes[called] = old_copies.MOST_BYTES if is_large else 0
+    return sorted(sizes.items())
+
+
+def _bytes_of(group: Group) -> int:
+    return len(group.data) + sum(data.size for data in group.stored)
 
 
 def _needs_process_restored(snapshot: Snapshot) -> bool:

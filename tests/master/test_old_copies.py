@@ -1,0 +1,83 @@
+"""The used copy of a large variable is freed before the next one is loaded."""
+
+import sys
+
+import pytest
+
+from tests.master.programs import write
+from tests.support import warm_python
+from tests.support.soak import more
+
+pytestmark = pytest.mark.slow
+
+# `tally` is imported, so it lasts as long as a worker's process.
+TALLY = "import weakref\nalive, at_loading, fails = weakref.WeakSet(), [], []\n"
+HEAD = """
+import functools, gc, sys, numpy, pymw
+class Model:
+    def __init__(self, has_cycle=True, size=9 << 20):
+        self.weights, self.padding = numpy.ones(size, "u1"), 0
+        self.owner, self.library = self if has_cycle else None, numpy
+    def __setstate__(self, state):
+        tally = __import__("tal" + "ly")
+        tally.at_loading.append(len(tally.alive))
+        if tally.fails: raise tally.fails.pop()
+        tally.alive.add(self)
+        vars(self).update(state)
+    def embed(self, n):
+        self.padding += 1
+        return self.padding, max(__import__("tal" + "ly").at_loading)
+master = pymw.Master(sys.argv[1], max_workers=1, modules=["tally"])
+"""
+
+
+def run(folder, text, interface="multicore"):
+    write(folder, {"main.py": HEAD + text, "tally.py": TALLY})
+    command = [sys.executable, "main.py", interface]
+    done = warm_python.run(command, cwd=folder, capture_output=True, text=True, timeout=300, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout.splitlines()
+
+
+@pytest.mark.parametrize("interface", ["multicore", *more("generic")])
+@pytest.mark.parametrize(
+    "holder",
+    [
+        "MODEL = Model()\ndef embed(n): return MODEL.embed(n)",
+        "embed = functools.partial(Model.embed, Model())",
+        *more(
+            "MODEL = Model(has_cycle=False)\ndef embed(n): return MODEL.embed(n)",
+            "embed = Model().embed",
+            "def embed(n, model=Model()): return model.embed(n)",
+            "embed = (lambda model: lambda n: model.embed(n))(Model())",
+            "class Lab: model = Model()\ndef embed(n): return Lab.model.embed(n)",
+        ),
+    ],
+)
+def test_no_old_copy_is_left_when_the_next_one_is_loaded(tmp_path, holder, interface):
+    text = f"{holder}\nprint(list(master.map(embed, range(5), chunksize=5)))"
+    assert run(tmp_path, text, interface) == [str([(1, 0)] * 5)]
+
+
+def test_copies_without_cycles_and_small_ones_cause_no_collection_for_each_call(tmp_path):
+    text = """
+LARGE, SMALL = Model(has_cycle=False), Model(size=100)
+def collections(): return gc.get_stats()[2]["collections"]
+def large(n): return LARGE.embed(n) and collections()
+def small(n): return SMALL.embed(n) and collections()
+for function in (large, small):
+    counts = list(master.map(function, range(12), chunksize=12))
+    print(counts[-1] - counts[3] <= 1)
+"""
+    assert run(tmp_path, text) == ["True", "True"]
+
+
+def test_no_call_runs_with_a_variable_that_was_freed_and_not_loaded_again(tmp_path):
+    text = """
+MODEL = Model()
+def embed(n):
+    if n == 1: __import__("tal" + "ly").fails.append(OSError("the disk has gone"))
+    return MODEL.embed(n)[0]
+print(list(master.map(embed, range(5), chunksize=5, errors="return")))
+"""
+    assert run(tmp_path, text) == ["[1, 1, OSError('the disk has gone'), 1, 1]"]

@@ -1,0 +1,69 @@
+"""Frees the used copies of large variables, before task_changes.py or program_state.py loads the next one.
+
+    MODEL = SentenceTransformer(...)    # a call changes its tokenizer, so each call gets a new copy
+
+Objects that refer to each other wait for the garbage collector. That counts objects and not bytes, so it lets
+gigabytes of such copies pile up. A collection is slow, though, so only copies with cycles get one.
+
+The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
+workers have.
+"""
+
+import gc
+import sys
+
+VERSION = 1
+
+MOST_BYTES = 8 << 20  # of the used copies of one group
+_TRIALS = 2  # of finding cycles; a library may keep the first copy that it has seen
+
+
+def has_process_to_itself():
+    """Return whether no other call can begin, and see emptied variables. Some executors use threads."""
+    threading = sys.modules.get("threading")
+    return threading is None or threading.current_thread() is threading.main_thread()  # novm
+
+
+class OldCopies(object):
+    """Counts the used copies of one group of variables.
+
+    Args:
+        size: The bytes of each copy.
+        is_mapped: Whether a copy only maps its arrays. It then takes little memory, and too little time for
+            a full collection.
+    """
+
+    def __init__(self, size, is_mapped):
+        self._size = size
+        self._generation = 1 if is_mapped else 2
+        self._bytes = 0
+        self._trials_left = _TRIALS
+        self._has_cycles = False
+
+    def add_one(self):
+        """Count a copy that a call has used; return whether it is time to `free` them."""
+        self._bytes += self._size
+        return self._bytes >= MOST_BYTES
+
+    def free(self, state, variables):
+        """Set the variables of a program_state.State to None, and free what they had."""
+        is_trial = self._trials_left > 0 and not self._has_cycles
+        if is_trial:
+            self._trials_left -= 1
+            gc.collect()  # the calls' own garbage must not count
+        plain = [variable for variable in variables if _takes_any_value(variable)]
+        state.assign(plain, [None] * len(plain))
+        if is_trial:
+            self._has_cycles = gc.collect() > 0
+        elif self._has_cycles:
+            gc.collect(self._generation)
+
+    def note_replacement(self):
+        """Take note that the variables have their next copy, or get it before any call."""
+        self._bytes = 0
+
+
+def _takes_any_value(variable):
+    """Return False for fields such as `__bases__`, and for steps such as `register()`."""
+    name = variable[2]
+    return name in ("__defaults__", "__kwdefaults__") or not (name.startswith("__") or name.endswith("()"))

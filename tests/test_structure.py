@@ -70,6 +70,7 @@ posix.forking wrappers
 task_process
 gpu.probe
 supervisor.process task_process.confinement
+task_process.file_limit
 browser checkpoint files gpu layers task_process.in_wasi
 boinc outputs task_api
 posix windows

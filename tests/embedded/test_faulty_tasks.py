@@ -4,9 +4,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from pymw import ResultLost, results
 from pymw.boinc.protocol import endings
 from pymw.boinc.protocol.backend import FinishedJob
-from pymw.boinc.protocol.exit_statuses import EXCEEDED_MEMORY
+from pymw.boinc.protocol.exit_statuses import EXCEEDED_DISK, EXCEEDED_MEMORY
 from pymw.boinc.protocol.task_messages import TaskMessages
 from pymw.tasks import ending
 from pymw_server.embedded.scheduling.request import Clocks
@@ -55,6 +56,14 @@ def test_without_a_larger_computer_it_fails_at_once_for_lack_of_memory(bench: Be
     assert bench.has_failed("a_1")
     end = endings.ending_of(FinishedJob("a_1", exit_status=EXCEEDED_MEMORY, stderr=ABORTED), 1000)
     assert end.status == ending.MEMORY and "(1012 MB, of 700 MB): state its need with memory=" in end.message
+
+
+def test_a_job_that_its_client_stops_for_its_files_names_the_option() -> None:
+    stderr = "2027-01-04 10:00:00 (7): the job has stayed for 0 more: its guest was stopped"
+    job = FinishedJob("a_1", reason="it has failed", exit_status=EXCEEDED_DISK, stderr=stderr)
+    error = results.failure(endings.ending_of(job, 1000))
+    assert isinstance(error, ResultLost), "so a map sends the job's calls again, one by one"
+    assert str(error).endswith("and BOINC stopped it; state its need with disk=, or write less")
 
 
 def test_a_task_that_is_killed_on_two_computers_is_not_sent_to_all_others(bench: Bench) -> None:

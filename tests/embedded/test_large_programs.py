@@ -79,7 +79,7 @@ def test_a_program_that_exceeds_the_disk_space_names_the_option(tmp_path) -> Non
     with closing(job):
         job.client.link("pymw_data_0", str(Path("solver").rename(job.path("download"))))
         assert job.run("--data=solver=pymw_data_0") == 206
-    assert "raise the option disk" in job.outcome().message
+    assert "disk=" in job.outcome().message
 
 
 @pytest.mark.parametrize(

@@ -67,7 +67,7 @@ def test_files_travel_in_pieces_and_only_as_the_result_names_them(tmp_path: Path
         outputs.unpack(packed, str(tmp_path / "new"), outputs.NOTHING)
     with pytest.raises(FormatError, match="too large"):
         outputs.unpack(packed, str(tmp_path / "new"), digest, 1_000_000)
-    with pytest.raises(FormatError, match="the option disk allows 9"):
+    with pytest.raises(FormatError, match="the option disk= allows 9"):
         outputs.write(packed, files, 9)
 
 

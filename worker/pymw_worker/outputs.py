@@ -102,7 +102,7 @@ def check(files, limit=None):
     member_names.check(list(files), "the task's folder")
     size = sum([os.path.getsize(path) for path in files.values()])
     if limit is not None and size > limit:
-        raise FormatError("the output files have %d bytes; the option disk allows %d" % (size, limit))
+        raise FormatError("the output files have %d bytes; the option disk= allows %d" % (size, limit))
 
 
 def write(path, files, limit=None):

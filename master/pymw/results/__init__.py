@@ -177,8 +177,9 @@ def failure(end: Ending) -> errors.TaskError:
         end.type == outcome.TOO_LARGE or _TOO_LARGE.fullmatch(end.message)
     ):
         remedy = "allow more by the option max_result (max_nbytes of set_boinc_args), or return less"
-    if end.status == ending.UNRETURNABLE and end.type == outcome.TOO_MUCH_DISK:
-        kind, remedy = errors.TaskError, "state its need with disk=, or write less"
+    if end.type == outcome.TOO_MUCH_DISK:
+        kind = errors.TaskError if end.status == ending.UNRETURNABLE else kind
+        remedy = "state its need with disk=, or write less"
     if kind is errors.ModuleMissing:
         remedy = missing_names.remedy_for_standard_module(end.message) or remedy
     if end.type == outcome.BAD_FILES:

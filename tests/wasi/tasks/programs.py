@@ -138,3 +138,9 @@ def spin():
     """Never end, and never call the host."""
     while True:
         pass
+
+
+def written(size):
+    """Write a file of this size."""
+    with open("large", "wb") as file:
+        file.truncate(size)

@@ -148,6 +148,15 @@ def test_a_snapshot_that_cannot_be_used_only_restarts_the_task(
     assert "starting from the beginning, the checkpoint cannot be used" in job.stderr()
 
 
+def test_a_file_above_the_disk_limit_names_the_option(
+    make_job: MakeJob, start: Callable[[Job], None]
+) -> None:
+    job = make_job(programs.written, 2 * 10**9, fields={"rsc_disk_bound": 10**9})
+    start(job)
+    assert job.wait() == 0
+    assert "File too large" in job.outcome().message and "disk=" in job.outcome().message
+
+
 def test_the_client_hears_of_snapshots_and_pauses_and_aborts_the_task(
     make_job: MakeJob, start: Callable[[Job], None]
 ) -> None:

@@ -51,7 +51,7 @@ class OutputFiles(running.TaskCase):
         self.outputs, self.most = ["*"], 100
         found, _, _, _ = self.run_source(LEAVE)
         self.assertEqual((found.status, found.type), (outcome.UNRETURNABLE, outcome.BAD_FILES))
-        self.assertTrue("the option disk allows 100" in found.message, found.message)
+        self.assertTrue("the option disk= allows 100" in found.message, found.message)
 
     def test_data_files_keep_time_and_execute_bit(self):
         facts = {bundle.EXECUTABLE: "run", bundle.TIMES: "1000000000 run\n1 data"}

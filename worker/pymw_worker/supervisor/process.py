@@ -38,7 +38,7 @@ _SIGNAL_CAUSES = {
     "SIGFPE": "probably a division by zero in compiled code",
     "SIGABRT": "compiled code gave up; it may have written why to stderr",
     "SIGXCPU": "a limit on CPU time was reached",
-    "SIGXFSZ": "a limit on the size of files was reached",
+    "SIGXFSZ": "a limit on the size of files was reached, such as the option disk=",
     "SIGTERM": "another program asked it to end; perhaps the computer was shutting down",
     "SIGSYS": "probably a system call that this computer forbids",
 }

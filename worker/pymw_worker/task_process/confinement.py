@@ -8,7 +8,7 @@ from pymw_worker import names
 from pymw_worker.boinc import init_data
 from pymw_worker.formats import arguments
 from pymw_worker.system import durable
-from pymw_worker.task_process import in_wasi
+from pymw_worker.task_process import file_limit, in_wasi
 
 try:
     import resource
@@ -87,8 +87,8 @@ def apply(slot, arguments_path, readable):
     network, gpu = arguments.ask_for_network(arguments_path), bool(arguments.gpu(arguments_path))
     protection = _enter_sandbox(slot, readable, network, gpu)
     disk = data.integer("rsc_disk_bound")
-    if disk > 0:
-        _limit("RLIMIT_FSIZE", disk)
+    if disk > 0 and _limit("RLIMIT_FSIZE", disk) == disk:
+        file_limit.watch(disk)
     return protection.endswith((", no network", ", no TCP"))
 
 
@@ -115,18 +115,20 @@ def _tell(slot, protection):
 
 
 def _limit(name, value):
-    """Lower a limit permanently. A lower limit stays."""
+    """Lower a limit permanently; return its new value, or None. A lower limit stays."""
     try:
         number = getattr(resource, name)
         hard = resource.getrlimit(number)[1]
         if hard != resource.RLIM_INFINITY:
             value = min(value, hard)
         resource.setrlimit(number, (value, value))
+        return value
     except (AttributeError, ValueError, EnvironmentError, OverflowError):
         pass  # unsupported by this system, or too large a number for it
     except Exception:
         if sys.exc_info()[0].__name__ != "error":  # Python 2's resource.error
             raise
+    return None
 
 
 def note_offline():

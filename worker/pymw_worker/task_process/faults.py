@@ -15,7 +15,7 @@ from pymw_worker import names, text
 from pymw_worker.boinc import init_data
 from pymw_worker.errors import NoCard, Unloadable
 from pymw_worker.system import durable
-from pymw_worker.task_process import disk_use
+from pymw_worker.task_process import disk_use, file_limit, in_wasi
 
 # The disk is broken, full or read-only; too many open files on the whole computer.
 _BROKEN = [
@@ -57,14 +57,20 @@ def of_computer(error, frames, slot, folder):
     Without a client, no other computer can run the task: the exception is the result. On a shared disk it is,
     too: all computers have the same files and packages there, and the task may have had effects.
 
+    All failures pass here, also those of a job's single calls, so it lets file_limit.py explain them.
+
     Args:
         frames: its traceback.
         folder: the absolute path of the task's folder, which has the program's modules.
     """
+    if in_wasi.HERE:
+        file_limit.explain([error], slot, folder)
     if names.UNCONFINED_VARIABLE in os.environ or not os.path.exists(os.path.join(slot, init_data.NAME)):
         return None
     chain = _chain(error, frames)
-    is_disk_full = disk_use.note_if_full([cause for cause, _ in chain])
+    errors = [cause for cause, _ in chain]
+    file_limit.explain(errors, slot, folder)
+    is_disk_full = disk_use.note_if_full(errors)
     for cause, its_frames in chain:
         fault = _fault(cause, its_frames, slot, folder)
         if fault:

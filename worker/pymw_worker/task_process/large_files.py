@@ -59,7 +59,7 @@ def _make_runnable(code, name, path, is_volunteer):
             if sys.exc_info()[1].errno != errno.EFBIG:
                 raise
             raise Unloadable(
-                "the program %s is larger than a task's disk space: raise the option disk" % name
+                "the program %s is larger than a task's disk space: state its need with disk=" % name
             )
         durable.rename(path + durable.TEMPORARY, path)
     if not os.access(path, os.X_OK):

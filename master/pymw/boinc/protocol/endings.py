@@ -14,10 +14,18 @@ from typing import Any
 
 from pymw_worker.boinc import exit_codes
 from pymw_worker.errors import Unloadable
+from pymw_worker.formats.outcome import TOO_MUCH_DISK
 
 from pymw import results
 from pymw.boinc.protocol.backend import FinishedJob, Replica
-from pymw.boinc.protocol.exit_statuses import CRASHES, DUMPED, EXCEEDED_MEMORY, EXIT_STATUSES, NOT_STARTED
+from pymw.boinc.protocol.exit_statuses import (
+    CRASHES,
+    DUMPED,
+    EXCEEDED_DISK,
+    EXCEEDED_MEMORY,
+    EXIT_STATUSES,
+    NOT_STARTED,
+)
 from pymw.boinc.protocol.markup import as_printed
 from pymw.boinc.protocol.statuses import ErrorMask, Outcome
 from pymw.errors import ResultsDisagree
@@ -166,7 +174,7 @@ def describe(result: str, host: int, outcome: str, exit_status: int | None, stde
 
 def cause(exit_status: int | None, stderr: str) -> str:
     """Explain in one line why an attempt failed: the last message of PyMW, or the last printed line."""
-    if reason := _not_started(exit_status, stderr) or _exceeded_memory(exit_status, stderr):
+    if reason := _client_s_reason(exit_status, stderr):
         return reason
     text = _MARKS.sub("", unwrap_stderr(stderr))
     lines = MESSAGE.findall(text) or [line.strip() for line in text.splitlines() if line.strip()]
@@ -181,6 +189,13 @@ def has_damaged_installation(exit_status: int | None, stderr: str) -> bool:
     if exit_status == exit_codes.INIT_FAILURE:
         return unloadable_kind(stderr) == Unloadable.INSTALLATION
     return bool(_not_started(exit_status, stderr))
+
+
+def _client_s_reason(exit_status: int | None, stderr: str) -> str:
+    """Explain an end of which the worker knows nothing, or only that it was stopped; otherwise return ""."""
+    if exit_status == EXCEEDED_DISK:
+        return "the task wrote more than its limit to files, and BOINC stopped it"
+    return _not_started(exit_status, stderr) or _exceeded_memory(exit_status, stderr)
 
 
 def _not_started(exit_status: int | None, stderr: str) -> str:
@@ -313,9 +328,11 @@ def _failed(job: FinishedJob) -> CallRecord:
     if status == ending.UNLOADABLE and exit_codes.stated_kill(job.stderr):
         status = ending.MEMORY
     messages = MESSAGE.findall(job.stderr)
-    if reason := _not_started(job.exit_status, job.stderr) or _exceeded_memory(job.exit_status, job.stderr):
+    if reason := _client_s_reason(job.exit_status, job.stderr):
         messages.append(reason)
     kind = unloadable_kind(job.stderr) if status == ending.UNLOADABLE else ""
+    if job.exit_status == EXCEEDED_DISK and not job.cancelled:
+        kind = TOO_MUCH_DISK
     if kind == ending.DIED:  # the worker died under every Python of the computer
         status, kind = ending.DIED, ""
     message = f"{job.reason}; the last computer said: {messages[-1]}" if messages else job.reason

@@ -12,6 +12,7 @@ from pymw_worker.boinc import exit_codes
 
 DOWNLOAD_FAILED = -186
 NOT_STARTED = -185
+EXCEEDED_DISK = 196
 EXCEEDED_MEMORY = 198
 UNSTARTED_LATE = 200
 ABORTED_BY_PROJECT = 202
@@ -62,7 +63,7 @@ EXIT_STATUSES = {
     193: ExitStatus("the application was killed by a signal", Fault.HOST),
     exit_codes.ABORTED_BY_CLIENT: ExitStatus("no sign of life from the client", Fault.HOST),
     exit_codes.CHILD_FAILED: ExitStatus("the process of the task died", Fault.TASK),
-    196: ExitStatus("used too much disk", Fault.TASK),  # the workunit's limit, the same on all computers
+    EXCEEDED_DISK: ExitStatus("used too much disk", Fault.TASK),  # its limit is the same on all computers
     197: ExitStatus("took too long", Fault.TASK),
     EXCEEDED_MEMORY: ExitStatus("needed more memory than this computer lends", Fault.UNFIT),
     199: ExitStatus("the client was ending", Fault.HOST),

@@ -283,7 +283,7 @@ class Differences:
             (function, file_watch.UNSENT),
             f"{function} wrote ",
             report.of_kind(file_watch.UNSENT),
-            ", which did not come back: a task's files must fit into the option disk, be "
+            ", which did not come back: a task's files must fit into the option disk=, be "
             "fewer than 8,000, and have names that Windows can store",
         )
         self._naming.warn(

@@ -130,6 +130,18 @@ def test_a_task_gives_way_although_meminfo_shows_room(jobs: Jobs, meminfo: Memin
     assert exit_codes.stated_kill(job.stderr()) == exit_codes.IN_SHORTAGE
 
 
+@pytest.mark.slow
+def test_a_task_that_is_slow_to_die_has_given_way_too(jobs: Jobs, meminfo: Meminfo) -> None:
+    meminfo.set(20)
+    job = jobs(HOLD, 150)
+    job.start(
+        first=f"{meminfo.statement};import pymw_worker.posix.process as process;process._KILL_TIMEOUT=-1"
+    )
+    job.wait()
+    resize(job, 0)
+    assert exit_codes.stated_kill(job.stderr()) == exit_codes.IN_SHORTAGE
+
+
 def test_mapped_files_are_not_held(tmp_path: Path) -> None:
     data = tmp_path / "data"
     data.write_bytes(bytes(64 << 20))

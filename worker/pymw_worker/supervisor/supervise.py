@@ -284,6 +284,8 @@ class Supervisor(object):
         self._stopwatch.stop()
         if end == NO_MEMORY:
             self._say("ending: %s" % end)
+            if self._tree.poll() is None:  # a process with much swap can take long to die
+                return self._act_on_kill()
             end = ENDED
         if end == ENDED and self._was_killed():
             return self._act_on_kill()
@@ -346,7 +348,7 @@ class Supervisor(object):
 
     def _act_on_kill(self):
         """Do what kills.py decides for a task that was killed; return what `_run_once` does."""
-        if self._tree.status != process.KILLED:
+        if self._tree.status in process.ENDED_FROM_OUTSIDE:
             self._say("the signal %d has ended the task in a shortage of memory" % -self._tree.status)
         if self._checkpoint_mark() not in (None, self._checkpoint):  # saved since the last report
             self._workspace.state.kills = 0

@@ -197,6 +197,8 @@ def _raised(end: Ending, read: Reader) -> BaseException:
         error = getattr(refused, "raised", None) if error is None else error
     if not issubclass(type(error), BaseException):  # it is damaged, or a program of old has written it
         error = errors.TaskError(f"{end.type}: {end.message}" if end.type else end.message)
+    elif read is read_trusted and not raised.is_printable(error):  # a stranger's data run none of its code
+        raised.show_message(error, end.message)
     return with_traceback(error, end.traceback)
 
 

@@ -2,11 +2,13 @@
 
 An ordinary pickle calls the class with `args`, which fails for classes with their own constructor, such as
 `def __init__(self, code, where)`. Here an exception is written as its class, arguments and attributes, with
-its cause and context. Attributes that cannot be pickled are left out.
+its cause and context. Attributes that cannot be pickled are left out. If its `__str__` needs one of
+them, the rebuilt exception shows the worker's message.
 """
 
 import re
 import sys
+import weakref
 
 from pymw_worker import old_paths, text
 
@@ -14,6 +16,8 @@ __name__ = old_paths.name_in_pickles(__name__)
 
 _HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE: a class that Python code has defined
 _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
+_MESSAGE = "_pymw_message"  # the attribute with the message of an exception that cannot compute it any more
+_printable_classes = weakref.WeakValueDictionary()  # by the id of their base, which they keep alive
 
 # Replaces exceptions whose class cannot be imported here. The master sets its own class.
 substitute = RuntimeError
@@ -43,7 +47,10 @@ def by_name(error, can_pickle=None):
 
 def by_class(error, can_pickle=None):
     """Reduce an exception for a program that can unpickle the class itself."""
-    return build, (type(error),) + _parts(error, can_pickle, _same)
+    cls = type(error)
+    if issubclass(cls, Printable):  # its name leads to the original class
+        cls = cls.__bases__[-1]
+    return build, (cls,) + _parts(error, can_pickle, _same)
 
 
 def without_address(value):
@@ -73,9 +80,28 @@ def _parts(error, can_pickle, clean):
         ]
         attributes = dict([(name, value) for name, value in attributes.items() if can_pickle(value)])
         chain = [value if can_pickle(value) else None for value in chain]
+        if not _prints_with(type(error), tuple(args), attributes):
+            attributes[_MESSAGE] = clean(text.message_of(error))
     if chain == [None, None]:
         return tuple(args), attributes, None
     return tuple(args), attributes, tuple(chain) + (_python_attribute(error, "__suppress_context__"),)
+
+
+def _prints_with(cls, args, attributes):
+    """Return whether an exception can be printed if it is built of these parts."""
+    try:
+        return is_printable(build(cls, args, attributes))
+    except Exception:  # the program gets a substitute
+        return True
+
+
+def is_printable(error):
+    """Return whether `str` and `repr` work for an exception. That runs code of its class."""
+    try:
+        str(error), repr(error)
+    except:  # the class's own code may raise anything
+        return False
+    return True
 
 
 def _python_attribute(error, name):
@@ -172,6 +198,54 @@ def furnish(error, attributes):
             own[name] = value
         else:
             place.__set__(error, value)
+    if type(own.get(_MESSAGE)) is text.TEXT:
+        show_message(error, own[_MESSAGE])
+
+
+class Printable(object):
+    """The first base of an exception that shows a message if its own class fails to."""
+
+    __slots__ = ()
+
+    def __init_subclass__(cls):
+        """Keep the hooks of the exception's class from running."""
+
+    def __str__(self):
+        try:
+            return super(Printable, self).__str__()
+        except Exception:
+            return _python_attribute(self, "__dict__").get(_MESSAGE, "")
+
+    def __repr__(self):
+        try:
+            return super(Printable, self).__repr__()
+        except Exception:
+            return "%s(%r)" % (type(self).__name__, str(self))
+
+    def __reduce_ex__(self, protocol):
+        return by_class(self)
+
+
+def show_message(error, message):
+    """Let an exception show a message wherever its own methods fail. No code of its class runs.
+
+    Python looks for these methods only in the class, so the exception gets a subclass with the same name.
+    """
+    cls = type(error)
+    _python_attribute(error, "__dict__")[_MESSAGE] = message
+    if issubclass(cls, Printable) or not cls.__flags__ & _HEAP_TYPE:
+        return
+    names = {"__module__": cls.__module__, "__slots__": ()}
+    names["__qualname__"] = getattr(cls, "__qualname__", cls.__name__)
+    try:
+        subclass = _printable_classes.get(id(cls))
+        if subclass is None:
+            subclass = _printable_classes[id(cls)] = type.__new__(
+                type(cls), cls.__name__, (Printable, cls), names
+            )
+        object.__dict__["__class__"].__set__(error, subclass)
+    except TypeError:  # a compiled class may forbid subclasses
+        pass
 
 
 def _slot(cls, name):

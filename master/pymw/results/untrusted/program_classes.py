@@ -29,6 +29,7 @@ from types import (
 )
 from typing import Any
 
+from pymw_worker.pickling import raised
 from pymw_worker.pickling.values import name_with_fields
 
 from pymw.programs.own_modules.module_origin import Owner, origin_of
@@ -115,7 +116,9 @@ def _own_with_names() -> Iterator[tuple[Key, type]]:
                 met.add(id(cls))
                 waiting.append(cls)
                 module: Any = members_of(cls).get("__module__")
-                if _is_own(module):
+                if _is_own(module) and raised.Printable not in libraries.bases_of(
+                    cls
+                ):  # which has its base's name
                     name = qualname_of(cls)
                     for spelling in {name, name_with_fields(name, members_of(cls))}:
                         yield (module, spelling), cls

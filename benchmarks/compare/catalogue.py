@@ -11,6 +11,7 @@ PROGRAMS = sorted(path.stem for path in FOLDER.glob("[!_]*.py") if path.stem != 
 RELEASES = {
     "1.8.0": "7184c7c5bb2feb70941473909fc5db74522666be",
     "1.9.0": "c46dc655ae07608bce0aa9316bfc343120b2116f",
+    "1.10.0": "d613c35ca1fdae524af531e54a52bef5b2ed490e",
 }
 
 # These also run on a real client. They need no packages, which would have to be downloaded.

@@ -37,6 +37,57 @@ with pymw.Master(1) as master:
 assert not plt.get_fignums()
 plt.get_current_fig_manager().set_window_title("result")
 """,
+    "molecules keep their state": """
+import pickle, subprocess, sys, pymw, pytest
+from pymw import results
+from pymw.programs.changes.key_pickler import Hashing, KeyPickler
+from pymw_worker.pickling import values
+from rdkit import Chem
+from rdkit.Chem import rdDistGeom, rdPartialCharges
+
+def state(molecule):
+    owners = [molecule, *molecule.GetAtoms(), *molecule.GetBonds(), *molecule.GetConformers()]
+    charge = molecule.GetAtomWithIdx(0).GetDoubleProp("_GasteigerCharge")
+    entries = [owner.GetPropsAsDict(True, False, False).items() for owner in owners]
+    properties = [{entry for entry in each if "Gasteiger" not in entry[0]} for each in entries]
+    return type(molecule), properties, charge, vars(molecule), molecule.GetConformer().GetPositions().tolist()
+
+drawn = Chem.MolFromSmiles("C[C@H](O)/C=C/c1ccccc1")
+supplier = Chem.SDMolSupplier()
+supplier.SetData(Chem.MolToMolBlock(drawn) + ">  <id>\\n007\\n\\n$$$$\\n")
+MOLECULE = next(supplier)
+MOLECULE.GetConformer().SetAtomPosition(0, (0.1, 0.2, 0.3))
+MOLECULE.GetConformer().SetDoubleProp("energy", -1.5)
+MOLECULE.GetBondWithIdx(0).SetUnsignedProp("mask", 2**32 - 1)
+MOLECULE.label = "lead"
+rdPartialCharges.ComputeGasteigerCharges(MOLECULE)
+assert MOLECULE.GetProp("id") == "007"
+assert state(results.read_untrusted(values.dumps(MOLECULE))) == state(MOLECULE)
+with pymw.Master(1) as master:
+    for name in ("first", "second"):
+        MOLECULE.SetProp("_Name", name)
+        assert state(master.submit(lambda: MOLECULE).result()) == state(MOLECULE)
+    editable = Chem.RWMol(MOLECULE)
+    assert state(master.submit(lambda each: each, editable).result()) == state(editable)
+assert state(pickle.loads(values.dumps(editable))) == state(editable)
+
+forged = values.dumps(MOLECULE).replace(b"X\\4\\0\\0\\0mask", b"X\\x19\\0\\0\\0_TraversalRingClosureBond")
+with pytest.raises(pymw.UntrustedResult, match="impossible property"):  # MolToSmiles would crash
+    results.read_untrusted(forged)
+
+key, plain = Hashing(KeyPickler).hash, Chem.MolFromSmiles("CCO")
+before = key(plain)
+plain.SetProp("id", "1")
+assert key(plain) != before
+text = "from rdkit import Chem; from pymw_worker import values; values.dumps(Chem.MolFromSmiles('C'))"
+subprocess.run([sys.executable, "-c", text], check=True)  # nothing has imported numpy there
+""",
+    "a mistyped formula can be printed": """
+import patsy, pymw
+with pymw.Master(1) as master:
+    error = master.submit(lambda: patsy.dmatrix("weihgt", {"weight": [1]})).exception()
+assert isinstance(error, patsy.PatsyError) and "weihgt" in str(error)
+""",
     "a filter waits for scipy": """
 import warnings, pymw
 from scipy.integrate import IntegrationWarning

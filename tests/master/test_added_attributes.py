@@ -6,6 +6,7 @@ import decimal
 import fractions
 import pathlib
 import pickle
+import random
 import threading
 from functools import cached_property
 from types import SimpleNamespace
@@ -15,8 +16,9 @@ import pandas as pd
 import pymw
 import pytest
 from pymw.interfaces.pool import returned
+from pymw.programs.changes.key_pickler import Hashing, KeyPickler
 from pymw.programs.pickles import pickling
-from pymw_worker.pickling import added_attributes, omitted_attributes
+from pymw_worker.pickling import added_attributes, lost_classes, omitted_attributes
 from pymw_worker.task_process.contents import Contents
 
 pytestmark = pytest.mark.moderate
@@ -235,3 +237,110 @@ def test_a_comparison_finds_a_change_of_an_added_attribute_and_no_other(kind):
     assert contents.changes(()) == {"added"}
     value.origin = None
     assert "overwritten" in contents.changes(())
+
+
+class Bag(collections.Counter):
+    def __init__(self, *counts):
+        super().__init__(*counts)
+        self.__dict__ = self
+
+
+class Amount(decimal.Decimal):
+    __slots__ = ("unit",)
+
+    def __setattr__(self, name, value):
+        raise AttributeError("an amount is immutable")
+
+
+def test_attributes_are_restored_without_the_operators_and_the_setattr_of_a_subclass():
+    amount = Amount(3)
+    object.__setattr__(amount, "unit", "EUR")
+    bag, amount = pickle.loads(pickling.dumps((Bag({"a": 1, "b": 0, "c": -2, 4: -1}), amount))[0])
+    assert (dict(bag), bag.c, amount.unit) == ({"a": 1, "b": 0, "c": -2, 4: -1}, -2, "EUR")
+
+
+def test_the_key_of_an_object_with_attributes_is_that_of_release_1_10():
+    counts = collections.Counter("a")
+    counts.unit = "mm"
+    assert Hashing(KeyPickler).hash(counts).hex()[:16] == "4db5adbd74e9ca1b"
+
+
+class Vocabulary:
+    pickles = 0
+
+    def __reduce__(self):
+        Vocabulary.pickles += 1
+        return Vocabulary, ()
+
+
+@pytest.mark.parametrize("held", [lambda shared: shared, lambda shared: {"words": shared}])
+def test_what_many_attributes_share_is_tried_once(held, monkeypatch):
+    monkeypatch.setattr(Vocabulary, "pickles", 0)
+    shared, tallies = Vocabulary(), [Tally() for _ in range(10)]
+    for tally in tallies:
+        tally.vocabulary = held(shared)
+    pickling.dumps(tallies)
+    assert Vocabulary.pickles == 2
+
+
+def test_a_part_of_a_refused_attribute_is_not_taken_for_tried():
+    first, second, locks = Tally(), Tally(), [threading.Lock()]
+    first.guards, second.guards = [locks], [locks]
+    assert [vars(copy) for copy in pickle.loads(pickling.dumps([first, second])[0])] == [{"unit": "m"}] * 2
+
+
+class Celsius(np.float64): ...
+
+
+class Label(np.str_): ...
+
+
+class Moment(pd.Timestamp): ...
+
+
+class Dice(np.random.RandomState): ...
+
+
+class Kelvin(np.float64):
+    def __reduce__(self):
+        return Kelvin, (float(self),)
+
+
+class Coin(random.Random): ...
+
+
+class Row(np.void): ...
+
+
+SUBCLASSES = {
+    **MAKERS,
+    "number": lambda: Celsius(20),
+    "text": lambda: Label("a"),
+    "moment": lambda: Moment("2020"),
+    "dice": lambda: Dice(1),
+    "own pickle": lambda: Kelvin(20),
+    "coin": lambda: Coin(1),
+    "class in a dtype": lambda: np.zeros(1, (Row, [("a", "i4")]))[0],
+}
+
+
+@pytest.mark.parametrize("kind", SUBCLASSES)
+def test_a_copy_has_its_class_or_is_reported(kind, lost):
+    value = SUBCLASSES[kind]()
+    data, references = pickling.dumps(value)
+    is_lost = type(pickle.loads(data)) is not type(value)
+    assert lost_classes.is_lost(value) == is_lost == (type(value) in references.lost_classes)
+    for portable in (False, True):
+        returned.dumps([value], portable)
+        assert set(lost) == ({f"{type(value).__name__}.__class__"} if is_lost else set())
+        lost.clear()
+
+
+def test_a_lost_class_is_a_doubt_on_each_way(master):
+    warmth = Celsius(20)
+    with pytest.warns(UserWarning, match="each Celsius as an instance of its base class"):
+        master.submit(lambda: warmth + 1).result()
+    with pytest.warns(UserWarning, match="each Label as an instance of its base class"):
+        master.submit(len, Label("a")).result()
+    with pytest.warns(UserWarning, match="each Dice in the value of .* arrives as an instance of its base"):
+        master.submit(lambda: [Dice(1)]).result()

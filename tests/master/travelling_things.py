@@ -30,6 +30,12 @@ class ColourNN(enum.Enum):
 class SignalNN(np.ndarray): pass
 class LedgerNN(pd.DataFrame): pass
 class TallyNN(collections.Counter): pass
+class BagNN(collections.Counter):
+    def __init__(self, *counts): super().__init__(*counts); self.__dict__ = self
+class CelsiusNN(np.float64): pass
+class DigitsNN(int):
+    def __new__(cls): return super().__new__(cls, csv.field_size_limit())
+    def __reduce__(self): return type(self), ()
 from scipy.linalg.blas import ddot as ddotNN
 from scipy.special import erf
 """
@@ -65,6 +71,9 @@ def _own_things(prefix: str) -> dict[str, Thing]:
         "array subclass": Thing(f"np.arange(3).view({prefix}SignalNN)", False, "sum"),
         "table subclass": Thing(f"{prefix}LedgerNN({{'a': [1, 2]}})", False, "mode"),
         "other subclass": Thing(f"{prefix}TallyNN('ab')", False, "total"),
+        "its own dictionary": Thing(f"{prefix}BagNN({{'a': -1}})", False),
+        "number's subclass": Thing(f"{prefix}CelsiusNN(20)", False),
+        "computed when loaded": Thing(f"{prefix}DigitsNN()", False),
     }
 
 
@@ -153,18 +162,20 @@ QUESTIONS = {
     "new attribute": Question("getattr(it, 'unitNN', None)", "{it}.unitNN = 'mm'"),
     "attribute with a member's name": Question("it.{member} == 'mm'", "{it}.{member} = 'mm'"),
     "earlier call's attribute": Question("getattr(it, 'scale', 1)", change="it.scale = 1000"),
+    "earlier call's, or -1": Question("getattr(it, 'sign', -1)", change="it.sign = 1"),
     "earlier call's, if present": Question("it.gain if hasattr(it, 'gain') else 1", change="it.gain = 9"),
     "earlier call's assignment": Question("it.scale", "it.scale = 1", "it.scale = 1000"),
     "earlier call's change": Question("it.notes[:]", "it.notes = []", "it.notes.append(1)"),
 }
 
 IMPORTS = """\
-import collections, enum, fractions, http, math, pathlib, tarfile, textwrap, types
+import collections, csv, enum, fractions, http, math, pathlib, tarfile, textwrap, types
 import numpy as np, pandas as pd, scipy.linalg.blas
 """
 COMMON = """\
 import sys, warnings
 import judge
+csv.field_size_limit(999)
 warnings.filterwarnings("ignore", "Pandas doesn't allow columns")
 def is_equal(one, other):
     if isinstance(one, types.MethodType) and not isinstance(one.__self__, type):

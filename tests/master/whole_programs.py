@@ -156,7 +156,13 @@ def _add_case(chance: random.Random, i: int, texts: dict[str, list[str]]) -> Non
     # An imported module keeps what tasks change.
     if is_main and chance.random() < 0.7:
         lines += [f"    global V{i}"] if place == "global" else []
-        spoiling = [assign.format(i=i, x=make.format(n=7)), *([change.format(v=name, n=7)] if change else [])]
+        spoiling = [assign.format(i=i, x=make.format(n=7))]
+        if change:  # also through a module that only tasks import
+            spoiling += (
+                change.format(v=name, n=7),
+                f"import spoiler{i}; value = spoiler{i}.run({name}) or value",
+            )
+            texts[f"spoiler{i}"] = [f"def run(v): {change.format(v='v', n=7)}"]
         lines += f"    {chance.choice(spoiling)}", f"    {'' if 'argv' in setting else setting.format(n=7)}"
     lines.append("    return value")
 

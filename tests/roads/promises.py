@@ -19,6 +19,7 @@ from tests.roads.limits import Limit
 from tests.roads.trip import Trip
 from tests.roads.witness import Execution
 from tests.support import sync_marks
+from tests.support.extensions import compile_beside
 from tests.support.waiting import wait_for
 
 ONCE_EACH = [1, 1, 1, 1]
@@ -87,16 +88,25 @@ def settings(trip: Trip) -> None:
         calendar.setfirstweekday(6)
         warnings.filterwarnings("error", "diverges")
 
+        class Seventh:
+            def __init__(self):
+                self.value = decimal.Decimal(1) / 7
+
+            def __reduce__(self):
+                return Seventh, ()
+
+        SEVENTH = Seventh()
+
         def call(number):
             begin(number)
             try:
                 warnings.warn("diverges")
             except UserWarning:
-                return decimal.Decimal(number + 1) / 7, calendar.firstweekday()
+                return decimal.Decimal(number + 1) / 7, calendar.firstweekday(), SEVENTH.value
 
         driver.run(call)
     """)
-    trip.expect([(Context(50).divide(number + 1, 7), 6) for number in NUMBERS])
+    trip.expect([(Context(50).divide(number + 1, 7), 6, Context(50).divide(1, 7)) for number in NUMBERS])
     assert trip.counts == ONCE_EACH
 
 
@@ -125,6 +135,26 @@ def exceptions(trip: Trip) -> None:
     assert ", in solve\n" in shown
     assert shown.count("In the map's call at index 1: call(1)") == (not limits.IS_NO_MAP.applies(trip.road))
     assert trip.counts[1] == 1 + limits.HAS_FINISHED.applies(trip.road), "only a new start repeats it"
+
+
+@promise("programs.md#when-something-fails")
+def exception_without_an_attribute(trip: Trip) -> None:
+    trip.run("""
+        class Mistyped(Exception):
+            def __str__(self):
+                return f"no such name in {self.code.gi_code.co_name}"
+
+        def call(number):
+            begin(number)
+            error = Mistyped()
+            error.code = (name for name in "xy")
+            if number == 1:
+                raise error
+            return number
+
+        driver.run(call)
+    """)
+    assert trip.failure(1, "Mistyped").shown.count("Mistyped: no such name in <genexpr>") >= 2
 
 
 @promise("what-travels.md#if-a-task-changes-a-variable")
@@ -606,9 +636,25 @@ def identities_and_attributes(trip: Trip) -> None:
 
 
 @promise("what-travels.md#what-travels-with-a-task")
-def attribute_that_hides_a_method(trip: Trip) -> None:
+def subclasses_of_libraries(trip: Trip) -> None:
     trip.run("""
-        import numpy
+        import collections, decimal, numpy
+
+        class Tally(collections.Counter):
+            def __init__(self, *counts):
+                super().__init__(*counts)
+                self.__dict__ = self
+
+        class Price(decimal.Decimal):
+            __slots__ = ("unit",)
+
+            def __setattr__(self, name, value):
+                raise AttributeError("a price is immutable")
+
+        class Celsius(numpy.float64): ...
+
+        TALLY, PRICE, WARMTH = Tally({"debt": -2}), Price(3), Celsius(20)
+        object.__setattr__(PRICE, "unit", "EUR")
 
         class Weighted(numpy.ndarray):
             def weighted_sum(self):
@@ -624,12 +670,14 @@ def attribute_that_hides_a_method(trip: Trip) -> None:
         def call(argument):
             number, weights = argument
             begin(number)
+            assert (TALLY["debt"], PRICE.unit, WARMTH) == (-2, "EUR", 20)
             return int(WEIGHTS.sum()), int(weights.sum())
 
         driver.ARGUMENTS = [(number, weighted()) for number in driver.NUMBERS]
         driver.run(call)
     """)
     trip.expect([(14, 14)] * 4)
+    assert trip.output.count("each Celsius as an instance of its base class") == 1
 
 
 @promise("what-travels.md#if-a-task-changes-a-variable")
@@ -673,18 +721,21 @@ def methods_of_libraries(trip: Trip) -> None:
 
 @promise("what-travels.md#what-travels-with-a-task")
 def compiled_routines(trip: Trip) -> None:
+    compile_beside(trip.folder / "lab" / "kernel.py", 42)
+    (trip.folder / "lab" / "__init__.py").touch()
     trip.run("""
+        from lab import kernel
         from scipy.linalg.blas import ddot, dnrm2
 
         def call(argument):
             number, norm = argument
             begin(number)
-            return ddot([number], [2]), norm([3, 4])
+            return ddot([number], [2]), norm([3, 4]), kernel.answer()
 
         driver.ARGUMENTS = [(number, dnrm2) for number in driver.NUMBERS]
         driver.run(call)
     """)
-    trip.expect([(2.0 * number, 5.0) for number in NUMBERS])
+    trip.expect([(2.0 * number, 5.0, 42) for number in NUMBERS])
 
 
 @promise("what-travels.md#settings")

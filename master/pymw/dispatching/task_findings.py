@@ -59,6 +59,10 @@ _MESSAGES = {
         "the value of {function} arrives without the attribute {name}, which its library does not pickle: "
         "return the attribute separately if you need it, and delete it from the object"
     ),
+    findings.LOST_CLASS: (
+        "each {name} in the value of {function} arrives as an instance of its base class, whose library does "
+        "not pickle subclasses: give {name} a method __reduce__, or return plain values"
+    ),
 }
 
 

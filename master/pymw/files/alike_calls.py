@@ -177,10 +177,14 @@ class _WholePickler(pickle.Pickler):
     ProgramPickler does that too, but would write the script's classes with their code for each call.
     """
 
+    def __init__(self, file: Any, protocol: int) -> None:
+        super().__init__(file, protocol)
+        self._added_attributes = added_attributes.Sender(for_keys=False)
+
     def reducer_override(self, obj: Any) -> Any:
         if not added_attributes.are_possible_in(type(obj)):
             return NotImplemented
-        return added_attributes.completed(obj, obj.__reduce_ex__(_PROTOCOL))
+        return self._added_attributes.completed(obj, obj.__reduce_ex__(_PROTOCOL))
 
 
 class _LimitedDigest:

@@ -12,6 +12,8 @@ _ATOMS = frozenset(state_comparison.ATOMS)
 _COLLECTIONS = (list, tuple, set, frozenset)
 _WITHOUT_PARTS = state_comparison.ATOMS + (type, types.ModuleType, types.FunctionType)
 
+CLASS = ".__class__"  # follows the name of a class whose instances lose it (lost_classes.py)
+
 _receivers = []
 
 
@@ -22,12 +24,26 @@ def report_to(receiver):
 
 def report(value):
     """Report the attributes that the objects in a returned value lose, as in "DataFrame.unit"."""
+    try:
+        names = sorted(_lost_in(value)) if _receivers else []
+    except Exception:  # a check must not fail its task
+        return
+    for name in names:
+        report_name(name)
+
+
+def report_name(name):
+    """Report one attribute that a returned value loses."""
     for receiver in _receivers:
         try:
-            for name in sorted(_lost_in(value)):
-                receiver(name)
-        except Exception:  # a check must not fail its task
+            receiver(name)
+        except Exception:
             pass
+
+
+def report_class(kind):
+    """Report that the instances of a class come back with another one."""
+    report_name(kind.__name__ + CLASS)
 
 
 def _lost_in(value):

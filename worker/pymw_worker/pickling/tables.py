@@ -301,6 +301,7 @@ def timedelta(count, unit):
 
 
 def _numpy():
+    __import__("numpy")
     return sys.modules["numpy"]
 
 

@@ -26,7 +26,13 @@ import types
 
 from pymw_worker import text
 from pymw_worker.errors import Unreturnable
-from pymw_worker.pickling import added_attributes, omitted_attributes, state_comparison, value_paths
+from pymw_worker.pickling import (
+    added_attributes,
+    lost_classes,
+    omitted_attributes,
+    state_comparison,
+    value_paths,
+)
 from pymw_worker.pickling.reducers import Forms
 
 if text.PYTHON_3:
@@ -230,6 +236,8 @@ class _Survey(object):
                     _define_by_name(obj)
                     return None
                 changeable[kind] = forms.learn(kind)
+                if kind not in forms.table and lost_classes.is_lost(obj):
+                    omitted_attributes.report_class(kind)
             if kind in forgetful and added_attributes.of(obj):
                 forms.may_omit_attributes = True
             if goes_on:

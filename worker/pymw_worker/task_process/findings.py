@@ -17,6 +17,7 @@ from pymw_worker.pickling import omitted_attributes
 from pymw_worker.system import durable
 
 LOST_ATTRIBUTE = "lost-attribute"  # a finding like those of call_checks.py, but about a returned value
+LOST_CLASS = "lost-class"
 
 # The most bytes of each file. Together they fit into one stream of a log.
 _LIMITS = {names.FINDINGS: log.KEPT // 4, names.FILE_REPORT: log.KEPT * 3 // 4}
@@ -98,7 +99,10 @@ def send_to(receiver):
 
 
 def _of_lost_attribute(name):
-    report(LOST_ATTRIBUTE, name)
+    if name.endswith(omitted_attributes.CLASS):
+        report(LOST_CLASS, name[: -len(omitted_attributes.CLASS)])
+    else:
+        report(LOST_ATTRIBUTE, name)
 
 
 def report(finding, name):

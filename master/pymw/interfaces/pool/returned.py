@@ -8,6 +8,7 @@ for programs that do not have it. The same holds for its functions.
 from __future__ import annotations
 
 import builtins
+import copyreg
 import io
 import pickle
 import sys
@@ -20,7 +21,16 @@ from types import FunctionType, MethodType
 from typing import Any, NamedTuple
 
 import cloudpickle
-from pymw_worker.pickling import added_attributes, methods, omitted_attributes, raised, reducers, values
+from pymw_worker.pickling import (
+    added_attributes,
+    lost_classes,
+    methods,
+    molecules,
+    omitted_attributes,
+    raised,
+    reducers,
+    values,
+)
 from pymw_worker.task_process import program_state
 
 from pymw.programs.pickles import library_members, library_objects
@@ -39,20 +49,31 @@ class _Kind(NamedTuple):
         cls: The class. Keeping it reserves its id.
         is_forgetful: Whether their pickles may lack attributes.
         is_error: Whether they are exceptions that can be rebuilt.
+        is_molecule: Whether they are rdkit's, whose own pickles lack their properties.
+        is_lost: Whether their copies have another class.
     """
 
     cls: type
     is_forgetful: bool
     is_error: bool
+    is_molecule: bool
+    is_lost: bool
 
 
 _kinds: dict[int, _Kind] = {}  # by the id of the class
 
 
-def _learn(cls: type) -> _Kind:
+def _learn(obj: Any) -> _Kind:
+    cls = type(obj)
     if len(_kinds) >= _MOST_KINDS:  # each call may define a class
         _kinds.clear()
-    kind = _kinds[id(cls)] = _Kind(cls, bool(added_attributes.are_possible_in(cls)), raised.has_form(cls))
+    kind = _kinds[id(cls)] = _Kind(
+        cls,
+        is_forgetful=bool(added_attributes.are_possible_in(cls)),
+        is_error=raised.has_form(cls),
+        is_molecule=molecules.is_molecule(cls) and cls not in copyreg.dispatch_table,
+        is_lost=lost_classes.is_lost(obj),
+    )
     return kind
 
 
@@ -75,12 +96,16 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         """Return how to pickle an object, as in pickle.Pickler."""
         if obj is find_class or obj is read:
             return NotImplemented
-        kind = _kinds.get(id(type(obj))) or _learn(type(obj))
+        kind = _kinds.get(id(type(obj))) or _learn(obj)
         if kind.is_forgetful and added_attributes.of(obj):
             self.may_omit_attributes = True
         if kind.is_error:
             self.has_errors = True
             return raised.by_class(obj, self._can_pickle)
+        if kind.is_molecule:
+            return molecules.whole(obj)
+        if kind.is_lost:
+            omitted_attributes.report_class(kind.cls)
         slot = vars(obj).get("__slots__") if isinstance(obj, type) else None
         if not isinstance(slot, str) or slot in vars(obj):
             return self._reduce(obj)

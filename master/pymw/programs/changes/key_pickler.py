@@ -132,6 +132,8 @@ class KeyPickler(ProgramPickler):
         assumed_uninstantiated: The classes that it has written without `__slotnames__`.
     """
 
+    is_for_keys = True
+
     def __init__(self, file: Any, hashing: Hashing, *args_of_other_base: Any) -> None:
         super().__init__(file, *args_of_other_base)
         self.assumed_uninstantiated: set[type] = set()

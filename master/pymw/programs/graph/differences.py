@@ -43,6 +43,7 @@ class Differences:
         """Warn if the task will not have the present value of a readable variable."""
         snapshot = self._snapshot
         name = variable.display_name()
+        self._check_classes(pickled.references)
         if handles.is_opened(pickled.value) and variable not in snapshot.variables.reassigned:
             self._check_handle(variable, pickled)
         elif pickled.error is not None and variable.module in snapshot.modules.imported:
@@ -78,6 +79,7 @@ class Differences:
             for owner_id, arrays in array_views.arrays_in([("the arguments", call)]).items():
                 self._check_overlap(arrays + self._arrays.get(owner_id, []))
         self._check_ids(objects.values())
+        self._check_classes(references)
         # Each worker creates these with their class or module, and only a name could lead to them there.
         for function_id in objects.keys() & snapshot.definitions.function_ids:
             function = objects[function_id]
@@ -113,6 +115,13 @@ class Differences:
             self._workers.warn(
                 f"each task opens {name} as the program did at first, but {changed} may have changed since, "
                 "so it may open something else: pass the path as an argument, and open it in the function"
+            )
+
+    def _check_classes(self, references: References) -> None:
+        for kind in references.lost_classes:
+            self._workers.warn(
+                f"tasks get each {kind.__name__} as an instance of its base class, whose library does not "
+                f"pickle subclasses: give {kind.__name__} a method __reduce__, or pass plain values"
             )
 
     def _check_ids(self, objects: Iterable[Any]) -> None:

@@ -7,6 +7,8 @@ master.submit(lambda: getattr(TABLE, "unit", "m"))  # "m", with the pickle that 
 from __future__ import annotations
 
 import operator
+from collections.abc import Callable
+from types import SimpleNamespace
 from typing import Any
 
 import cloudpickle
@@ -20,53 +22,78 @@ _warnings = doubts.Doubts()
 
 
 def are_possible_in(kind: type) -> bool:
-    """Return whether the instances of a class need `completed`."""
+    """Return whether the instances of a class need `Sender.completed`."""
     return bool(added_attributes.are_possible_in(kind))
 
 
-def completed(obj: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return the reduction of an instance, with the attributes that it has omitted."""
-    return _with_attributes(obj, reduction, added_attributes.of(obj))
+class Sender:
+    """Adds the omitted attributes to the reductions of one pickle.
 
-
-def of_routine(routine: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
-    """Return the reduction of a compiled routine to its name, with the attributes that it has been given.
-
-    `scipy.linalg.get_blas_funcs` adds `dtype` and others, which the worker's own routine would lack.
+    Args:
+        for_keys: Whether the pickle is only hashed. The keys of runs have steps that would run code of the
+            object's class: its `__setattr__`, and its `|=` if it is its own `__dict__`.
     """
-    entries = dict(getattr(routine, "__dict__", {}))
-    added = {name: value for name, value in entries.items() if not name.startswith("_")}
-    return _with_attributes(routine, reduction, added)
 
+    def __init__(self, for_keys: bool) -> None:
+        self._set_slot: Callable[..., Any] = setattr if for_keys else object.__setattr__
+        self._update: Callable[..., Any] = operator.ior if for_keys else dict.update
+        self._trials: Any = None  # a pickler, whose memo has all that has been tried
+        self._refused: dict[int, Any] = {}  # by id
 
-def _with_attributes(obj: Any, reduction: tuple[Any, ...], omitted: dict[str, Any]) -> tuple[Any, ...]:
-    attributes = {name: value for name, value in omitted.items() if _can_send(obj, name, value)}
-    if not attributes:
-        return reduction
-    make, arguments, state, list_items, dict_items = (*reduction, None, None, None)[:5]
-    steps = []
-    if state is not None:
-        steps.append(PickledCall(operator.methodcaller("__setstate__", state), obj))
-    for slot in sorted(attributes.keys() - getattr(obj, "__dict__", {}).keys()):
-        steps.append(PickledCall(setattr, obj, slot, attributes.pop(slot)))
-    if attributes:
-        # Not setattr, with which pandas would assign a column of that name.
-        steps.append(PickledCall(operator.ior, PickledCall(vars, obj), attributes))
-    # Loading the state performs the steps, so its setter need do nothing. Any worker can load this.
-    return make, arguments, steps, list_items, dict_items, operator.is_
+    def completed(self, obj: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
+        """Return the reduction of an instance, with the attributes that it has omitted."""
+        return self._with_attributes(obj, reduction, added_attributes.of(obj))
 
+    def of_routine(self, routine: Any, reduction: tuple[Any, ...]) -> tuple[Any, ...]:
+        """Return the reduction of a compiled routine to its name, with the attributes that it has been given.
 
-def _can_send(obj: Any, name: str, value: Any) -> bool:
-    """Return whether an attribute can be pickled, and warn if not. The task may not need it."""
-    if type(value) in ATOMS:
-        return True
-    try:
-        cloudpickle.dumps(value, buffer_callback=lambda buffer: None)  # without copying arrays
-    except Exception:
-        message = (
+        `scipy.linalg.get_blas_funcs` adds `dtype` and others, which the worker's own routine would lack.
+        """
+        entries = dict(getattr(routine, "__dict__", {}))
+        added = {name: value for name, value in entries.items() if not name.startswith("_")}
+        return self._with_attributes(routine, reduction, added)
+
+    def _with_attributes(
+        self, obj: Any, reduction: tuple[Any, ...], omitted: dict[str, Any]
+    ) -> tuple[Any, ...]:
+        attributes = {name: value for name, value in omitted.items() if self._can_send(obj, name, value)}
+        if not attributes:
+            return reduction
+        make, arguments, state, list_items, dict_items = (*reduction, None, None, None)[:5]
+        steps = []
+        if state is not None:
+            steps.append(PickledCall(operator.methodcaller("__setstate__", state), obj))
+        for slot in sorted(attributes.keys() - getattr(obj, "__dict__", {}).keys()):
+            steps.append(PickledCall(self._set_slot, obj, slot, attributes.pop(slot)))
+        if attributes:
+            # Not setattr, with which pandas would assign a column of that name.
+            steps.append(PickledCall(self._update, PickledCall(vars, obj), attributes))
+        # Loading the state performs the steps, so its setter need do nothing. Any worker can load this.
+        return make, arguments, steps, list_items, dict_items, operator.is_
+
+    def _can_send(self, obj: Any, name: str, value: Any) -> bool:
+        """Return whether an attribute can be pickled, and warn if not. The task may not need it."""
+        if type(value) in ATOMS or self._can_pickle(value):
+            return True
+        _warnings.warn(
             f"the attribute {name} of a {type(obj).__name__} is a {type(value).__name__} that cannot be "
             "sent, so tasks lack it: create it in the function if they need it"
         )
-        _warnings.warn(message)
         return False
-    return True
+
+    def _can_pickle(self, value: Any) -> bool:
+        """Try a value, without the parts that it shares with earlier ones."""
+        if id(value) in self._refused:
+            return False
+        if self._trials is None:
+            nowhere = SimpleNamespace(write=len)
+            self._trials = cloudpickle.Pickler(
+                nowhere, buffer_callback=lambda buffer: None
+            )  # copies no arrays
+        try:
+            self._trials.dump(value)
+        except Exception:
+            self._trials = None  # its memo has the containers around the cause
+            self._refused[id(value)] = value
+            return False
+        return True

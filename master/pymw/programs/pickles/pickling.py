@@ -20,11 +20,13 @@ import pickle
 import sys
 from collections import ChainMap
 from collections.abc import Callable, Container
+from contextlib import suppress
 from enum import Enum
 from types import BuiltinFunctionType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, ClassVar, ForwardRef, TypeVar
 
 import cloudpickle
+from pymw_worker.pickling import lost_classes, molecules
 from pymw_worker.task_process import program_state
 
 from pymw.errors import FunctionError
@@ -74,9 +76,11 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         references: What the values so far refer to.
         remakes_locks: Whether each process gets new locks in the place of the program's. Otherwise a lock is
             refused, unless a function or class itself names it.
+        is_for_keys: Whether the pickle is only hashed.
     """
 
     remakes_locks = True
+    is_for_keys = False
     dispatch_table: ClassVar[Any] = ChainMap(_REDUCERS, cloudpickle.Pickler.dispatch_table)
 
     def __init__(self, file: Any, protocol: int | None = None) -> None:
@@ -85,6 +89,7 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         self._protocol = pickle.HIGHEST_PROTOCOL if protocol is None else protocol
         self._reducers: dict[type, Callable[[Any], Any] | None] = {}  # dispatch_table itself is slow
         self._omitting_types: set[type] = set()  # those of _reducers whose pickles omit attributes
+        self._added_attributes = added_attributes.Sender(self.is_for_keys)
         self._allowed_lock_ids: set[int] = set()
         storing = mapped_data.current()
         self._large_data = mapped_data.Reducer(storing, self.references.stored) if storing else None
@@ -233,10 +238,13 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
     def _default_reduction(self, obj: Any) -> Any:
         """Return what pickle would use without reducer_override, and the attributes that it would omit."""
         kind = type(obj)
-        if kind not in self._reducers:
+        is_first = kind not in self._reducers
+        if is_first:
             is_pipe = module_name_of(kind) == "multiprocessing.connection"
             usual = self.dispatch_table.get(kind) or tensors.reducer(kind, self._large_data)
             self._reducers[kind] = self._reduce_pipe if is_pipe else usual
+            if self._reducers[kind] is None and molecules.is_molecule(kind):
+                self._reducers[kind] = _reduce_molecule_for_keys if self.is_for_keys else molecules.whole
             if self._reducers[kind] is None and added_attributes.are_possible_in(kind):
                 self._omitting_types.add(kind)
         reducer = self._reducers[kind]
@@ -244,7 +252,9 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
             reduction = self._large_data.reduced(obj, self._protocol, reducer)
         else:
             reduction = reducer(obj) if reducer else obj.__reduce_ex__(self._protocol)
-        return added_attributes.completed(obj, reduction) if kind in self._omitting_types else reduction
+        if is_first and reducer is None and lost_classes.is_lost(obj, reduction):
+            self.references.lost_classes.add(kind)
+        return self._added_attributes.completed(obj, reduction) if kind in self._omitting_types else reduction
 
     def _reduce_pipe(self, connection: Any) -> Any:
         """Return how to pickle the end of a pipe; the number of its descriptor means nothing elsewhere."""
@@ -254,6 +264,19 @@ class ProgramPickler(cloudpickle.Pickler):  # type: ignore[misc]
         from multiprocessing.reduction import ForkingPickler  # noqa: PLC0415  few programs need it
 
         return pickle.loads, (bytes(ForkingPickler.dumps(connection)),)
+
+
+def _reduce_molecule_for_keys(molecule: Any) -> Any:
+    """Return rdkit's own reduction if that omits nothing, because the keys of runs have it."""
+    chem = sys.modules["rdkit.Chem"]
+    plain_copy = chem.Mol(molecule.ToBinary())
+    with suppress(RuntimeError, ValueError):  # labels such as R and S follow from the structure
+        chem.AssignStereochemistry(plain_copy, cleanIt=True, force=True, flagPossibleStereoCenters=True)
+    if molecules.binary_of(plain_copy, with_computed=False) == molecules.binary_of(
+        molecule, with_computed=False
+    ):
+        return molecule.__reduce_ex__(pickle.HIGHEST_PROTOCOL)
+    return molecules.whole(molecule, with_computed=False)
 
 
 def _reduce_module_by_contents(module: ModuleType, left_out: tuple[str, ...]) -> Any:
@@ -292,7 +315,7 @@ class WorkerPickler(ProgramPickler):
     def reduce_library_object(self, obj: Any) -> Any:
         reduction = super().reduce_library_object(obj)
         if reduction and self.sends_attributes_of_routines and library_objects.is_compiled_routine(obj):
-            return added_attributes.of_routine(obj, reduction)
+            return self._added_attributes.of_routine(obj, reduction)
         return reduction
 
     def reduce_synchronizer(self, obj: Any) -> Any:

@@ -23,12 +23,14 @@ class References:
         modules: The modules that it names.
         functions: The functions that it has by value.
         types: The types of its objects, other than the built-in containers; a set that keeps its order.
+        lost_classes: Those of these types whose objects arrive with another class.
         stored: The large data beside it.
     """
 
     modules: set[str] = field(default_factory=set)
     functions: list[FunctionType] = field(default_factory=list)
     types: dict[type, None] = field(default_factory=dict)
+    lost_classes: set[type] = field(default_factory=set)
     stored: list[Stored] = field(default_factory=list)
 
     def refusal(self) -> str | None:

@@ -35,7 +35,7 @@ def _check(numbers: Any, allowed: Any) -> None:
             raise ValueError("a molecule with impossible numbers")
 
 
-def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any) -> Any:
+def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any, properties: Any = None) -> Any:
     atoms, bonds, rings, shapes = _taken(atoms, 10), _taken(bonds, 8), _taken(rings), _taken(shapes, 3)
     if len(atoms) > _MOST_ATOMS:
         raise ValueError("a molecule with too many atoms")
@@ -61,7 +61,21 @@ def _molecule(atoms: Any, bonds: Any, rings: Any, shapes: Any) -> Any:
             raise TypeError("a position that does not consist of numbers")
         whole.append((number, is_3d, positions[:]))
         positions.clear()
-    return molecules.molecule(atoms, bonds, rings, whole)
+    properties = [] if properties is None else _taken(properties, 3)
+    owners = range(1 + len(atoms) + len(bonds) + len(whole))
+    for owner, _, _ in properties:  # `molecule` checks the names and values
+        _check([owner], [owners])
+    return molecules.molecule(atoms, bonds, rings, whole, properties)
+
+
+def _attributes(value: Any, state: Any) -> None:
+    """Set the attributes that Python code has given a molecule or a fingerprint."""
+    (attributes,) = state
+    if type(attributes) is not dict or not all(type(name) is str for name in attributes):
+        raise TypeError("invalid attributes")
+    if any(name.startswith("__") or hasattr(type(value), name) for name in attributes):
+        raise ValueError("an attribute that hides a method")
+    vars(value).update(attributes)
 
 
 def _fingerprint(bits: Any) -> Any:
@@ -78,6 +92,10 @@ def _kind(cls: Any, number: Any) -> Any:
 CALLS = {
     "pymw_worker.molecules.fingerprint": _fingerprint,
     "pymw_worker.molecules.molecule": _molecule,
+}
+STATES = {
+    "rdkit.Chem.rdchem.Mol": _attributes,
+    "rdkit.DataStructs.cDataStructs.ExplicitBitVect": _attributes,
 }
 NEW = {
     f"rdkit.Chem.rdchem.{name}": _kind

@@ -26,6 +26,7 @@ class Model:
         vars(self).update(state)
     def embed(self, n):
         self.padding += 1
+        if n % 2: gc.collect(1)  # a long call makes its copy old
         return self.padding, max(__import__("tal" + "ly").at_loading)
 master = pymw.Master(sys.argv[1], max_workers=1, modules=["tally"])
 """
@@ -59,17 +60,17 @@ def test_no_old_copy_is_left_when_the_next_one_is_loaded(tmp_path, holder, inter
     assert run(tmp_path, text, interface) == [str([(1, 0)] * 5)]
 
 
-def test_copies_without_cycles_and_small_ones_cause_no_collection_for_each_call(tmp_path):
+def test_only_large_old_copies_with_cycles_cause_a_full_collection_for_each_call(tmp_path):
     text = """
-LARGE, SMALL = Model(has_cycle=False), Model(size=100)
-def collections(): return gc.get_stats()[2]["collections"]
-def large(n): return LARGE.embed(n) and collections()
-def small(n): return SMALL.embed(n) and collections()
-for function in (large, small):
+def collections(model, ages, n):
+    if ages: gc.collect(1)
+    return gc.get_stats()[2]["collections"]
+for case in [(Model(), True), (Model(), False), (Model(has_cycle=False), True), (Model(size=100), True)]:
+    function = functools.partial(collections, *case)
     counts = list(master.map(function, range(12), chunksize=12))
     print(counts[-1] - counts[3] <= 1)
 """
-    assert run(tmp_path, text) == ["True", "True"]
+    assert run(tmp_path, text) == ["False", "True", "True", "True"]
 
 
 def test_no_call_runs_with_a_variable_that_was_freed_and_not_loaded_again(tmp_path):

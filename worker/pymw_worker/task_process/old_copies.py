@@ -3,7 +3,7 @@
     MODEL = SentenceTransformer(...)    # a call changes its tokenizer, so each call gets a new copy
 
 Objects that refer to each other wait for the garbage collector. That counts objects and not bytes, so it lets
-gigabytes of such copies pile up. A collection is slow, though, so only copies with cycles get one.
+gigabytes of such copies pile up. A full collection is slow, though, so only old copies with cycles get one.
 
 The master sends this file to workers that have another VERSION of it, or none. So it may use only what all
 workers have.
@@ -25,17 +25,11 @@ def has_process_to_itself():
 
 
 class OldCopies(object):
-    """Counts the used copies of one group of variables.
+    """Counts the used copies of one group of variables, given the bytes of each."""
 
-    Args:
-        size: The bytes of each copy.
-        is_mapped: Whether a copy only maps its arrays. It then takes little memory, and too little time for
-            a full collection.
-    """
-
-    def __init__(self, size, is_mapped):
+    def __init__(self, size):
         self._size = size
-        self._generation = 1 if is_mapped else 2
+        self._promotions = None  # as they were before the present copies were loaded
         self._bytes = 0
         self._trials_left = _TRIALS
         self._has_cycles = False
@@ -56,11 +50,18 @@ class OldCopies(object):
         if is_trial:
             self._has_cycles = gc.collect() > 0
         elif self._has_cycles:
-            gc.collect(self._generation)
+            are_young = self._promotions == _count_promotions()
+            gc.collect(1 if are_young else 2)
+        self._promotions = _count_promotions()
 
     def note_replacement(self):
         """Take note that the variables have their next copy, or get it before any call."""
         self._bytes = 0
+
+
+def _count_promotions():
+    """Return how many collections have made objects old, so that only a full one finds them."""
+    return sum([generation["collections"] for generation in gc.get_stats()[1:]])  # novm
 
 
 def _takes_any_value(variable):

@@ -260,7 +260,7 @@ class TaskChanges(object):
         self._cost = _Cost(state)
         self._old_copies = {}  # by group
         for number, size in plan.copy_sizes:
-            self._old_copies[state.groups[number]] = old_copies.OldCopies(size, number in plan.reloaded)
+            self._old_copies[state.groups[number]] = old_copies.OldCopies(size)
 
     def _watched_group(self, number, variables, reads_large_arrays, is_only_read=False):
         is_imported = any([variable[0] in self._state.imported_names for variable in variables])

@@ -192,6 +192,46 @@ def test_a_volunteer_cannot_have_a_secret_suggested(caplog):
     assert "~/.netrc" in warnings and "files=" not in warnings
 
 
+@pytest.mark.parametrize(
+    ("missed", "is_named"),
+    [
+        ("~/.cache/huggingface/token", False),
+        ("~/huggingface/stored_tokens", False),  # a volunteer's home stands for the cache, too
+        ("~/.huggingface/token", False),
+        ("~/.kaggle/kaggle.json", False),
+        ("~/.cache/huggingface/added_tokens.json", True),
+        ("~/.cache/lab/secrets.yaml", True),
+        ("~/.env", True),
+        ("~/study/token", True),
+        (".env", True),
+        (".lab/token", True),
+    ],
+)
+def test_only_a_librarys_login_in_the_home_is_no_doubt(tmp_path, monkeypatch, caplog, missed, is_named):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    path = Path(missed.replace("~/huggingface", "~/.cache/huggingface")).expanduser()
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text("word")
+    warnings = told(f"{file_watch.MISSED}{missed}\n", caplog).warnings
+    assert ("in vain" in warnings) == is_named
+    assert "files=" not in warnings or "added_tokens" in missed
+
+
+def test_a_rehearsal_names_the_programs_own_token_but_not_a_librarys(tmp_path, monkeypatch, caplog):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for folder in (".cache/huggingface", ".lab"):
+        (tmp_path / folder).mkdir(parents=True)
+        (tmp_path / folder / "token").write_text("word")
+
+    def log_in():
+        return [(Path.home() / name / "token").read_text() for name in (".cache/huggingface", ".lab")]
+
+    with pymw.Master("generic", max_workers=1) as master:
+        assert master.submit(log_in).result(SOON) == ["word", "word"]
+    assert "has read ~/.lab/token, which" in caplog.text and "files=" not in caplog.text
+
+
 def test_no_line_to_paste_names_a_file_with_a_secret_in_it(tmp_path, monkeypatch, caplog):
     monkeypatch.chdir(tmp_path)
     Path("config.yaml").write_text("password: hunter2")

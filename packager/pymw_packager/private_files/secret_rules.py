@@ -25,6 +25,14 @@ _NAME = re.compile(
     """,
     re.IGNORECASE | re.VERBOSE,
 )
+# These hold nothing but a login. A model's added_tokens.json is none of them.
+_LOGIN = re.compile(
+    r"""
+      \.? ((access|api|auth|refresh)[_-])? token (\.(json|txt|pickle))?
+    | stored_tokens | credentials(\.json)? | kaggle\.json
+    """,
+    re.IGNORECASE | re.VERBOSE,
+)
 _FOLDERS = frozenset([".git", ".hg", ".svn", ".ssh", ".aws", ".gnupg", ".azure", ".docker", ".kube"])
 _COMPILED = (".pyc", ".so", ".pyd", ".dll", ".dylib")
 _SOURCE = (".py", ".pyi")
@@ -116,6 +124,11 @@ def by_name(name: str) -> bool:
     if not _FOLDERS.isdisjoint(path.parts[:-1]):
         return True
     return path.suffix not in (*_COMPILED, *_SOURCE) and bool(_NAME.fullmatch(path.name))
+
+
+def is_login(file_name: str) -> bool:
+    """Return whether a file in a library's own folder has only the user's login, and no settings."""
+    return bool(_LOGIN.fullmatch(file_name))
 
 
 def by_content(name: str, head: bytes) -> bool:

@@ -21,6 +21,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
+from pymw_packager.private_files import secret_rules
 from pymw_packager.warn_once import WarnOnce
 from pymw_worker.files import file_watch
 
@@ -195,7 +196,7 @@ class Differences:
         self, task: Task, paths: list[Path], verb: str, clause: str, other_way: str = ""
     ) -> None:
         topic = task.work.name, verb
-        by_name = {_shown(path): path for path in paths}
+        by_name = {_shown(path): path for path in paths if not self._is_library_login(task, path)}
         names = self._naming.new(topic, by_name)
         if not names:
             return
@@ -206,6 +207,12 @@ class Differences:
             advice = file_hints.advice_for_inputs(harmless, task.options, _is_from_shell(task), named)
             after += f". {advice}{other_way}"
         self._naming.warn(topic, f"{task.work.name} {verb} ", names, after)
+
+    def _is_library_login(self, task: Task, path: Path) -> bool:
+        """Return whether a path is a login token, which libraries look for even if they need none."""
+        if not secret_rules.is_login(path.name):  # the usual case, without reading the task's strings
+            return False
+        return wanted_files.is_of_library(path, self._named_by(task).words)
 
     def _tell_outside(self, task: Task, end: Ending, report: FileReport) -> None:
         """Name the files that a task has used only because it runs on the program's computer."""

@@ -20,8 +20,10 @@ from typing import Any, NamedTuple
 from weakref import WeakKeyDictionary
 
 from pymw_packager import private_files
+from pymw_packager.private_files import secret_rules
 
 from pymw.files import parcels, strings
+from pymw.files.file_names import name_in_home
 from pymw.files.search import Search, endings_among
 from pymw.future import Future
 from pymw.programs.command import Command
@@ -128,6 +130,21 @@ def places_in_home(name: str) -> list[Path]:
     return [Path.home().joinpath(base, *parts) for base in _BASES]
 
 
+def is_of_library(path: Path, words: frozenset[str]) -> bool:
+    """Return whether a file is in a library's own folder in the home.
+
+    Args:
+        path: As a task has looked for it; a relative one is in the program's folder.
+        words: Named.words.
+    """
+    in_home = name_in_home(path) if path.is_absolute() else None
+    folders = PurePosixPath(in_home or "").parts[:-1]
+    if any(folders[: len(cache)] == cache for cache in _CACHES):
+        return True
+    # If the program names the folder, the file is the program's own.
+    return bool(folders) and folders[0].startswith(".") and folders[-1] not in words
+
+
 def _to_send_for(name: str, words: frozenset[str]) -> Path | None:
     for path in places_in_home(name):
         depth = _depth_of_folder(path.relative_to(Path.home()).parts, words)
@@ -138,7 +155,7 @@ def _to_send_for(name: str, words: frozenset[str]) -> Path | None:
 
 def _may_be_secret(path: Path) -> bool:
     file = path / "any_file" if path.is_dir() else path
-    return private_files.is_secret(file.as_posix(), b"")
+    return private_files.is_secret(file.as_posix(), b"") or secret_rules.is_login(file.name)
 
 
 def _depth_of_folder(parts: tuple[str, ...], words: frozenset[str]) -> int:
